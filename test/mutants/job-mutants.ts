@@ -209,13 +209,13 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a job starts as soon as one of its parents completes',
-    inFile(timers, 'pendingParents.length === 0 &&', 'pendingParents.length >= 0 &&'),
+    inFile(timers, 'open.length === 0 &&', 'open.length >= 0 &&'),
   ),
   jobMutant(
     'a job is deleted while other jobs depend on it',
     inFile(
       'machines/jobs/retention.ts',
-      'table.childrenOf(job.number) === undefined',
+      'table.dependentsOf(job.number) === undefined',
       'table.size > 0',
     ),
   ),
@@ -269,7 +269,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a job that others depend on can be deleted on request',
-    inFile(deletion, 'childrenOf(job.number) !== undefined', 'childrenOf(0) !== undefined'),
+    inFile(deletion, 'dependentsOf(job.number) !== undefined', 'dependentsOf(0) !== undefined'),
   ),
   jobMutant(
     'a worker writes to a job log with a stale token',

@@ -87,7 +87,7 @@ export function createJob(request: NewBullJob, id: string, origin: JobOrigin): J
     expiresAtMs: 0,
     run: initialRunState,
     flow: undefined,
-    nextChildToNotify: 0,
+    nextDependent: 0,
     notes: undefined,
     bull: createBullFields(shareSpecValues(spec), priority, delayMs),
   };

@@ -22,7 +22,7 @@ export type RemovalOptions = {
 
 /** Whether a job of our own API waits for this job, or needs its result. */
 export const hasDependents = (draft: Draft, { number }: JobRecord): boolean =>
-  draft.get(jobsSlot).table.childrenOf(number) !== undefined;
+  draft.get(jobsSlot).table.dependentsOf(number) !== undefined;
 
 /** Removes a job, without an event. */
 export function dropJob(draft: Draft, first: JobRecord, options: RemovalOptions = {}): void {

@@ -61,7 +61,7 @@ export const newJobFields = {
   /** The job expires after this time, unless a worker is running it. */
   ttlMs: optional(durationCodec),
   rules: optional(ruleOverridesCodec),
-  /** Parent jobs that must finish first. They must exist or come earlier in the same batch. */
+  /** Jobs that must finish first. They must exist or come earlier in the same batch. */
   after: optional(
     fields({
       ids: list(jobIdCodec, { max: parentsMax }),
@@ -164,11 +164,11 @@ function insertJob(draft: Draft, jobNumber: number, spec: NewJob, index: number)
   const state = draft.get(jobsSlot);
   const queueConfig = state.configured.size > 0 ? state.configured.get(spec.queue) : undefined;
   checkJobLimit(state, spec.queue);
-  const flow = resolveParents(draft, spec, index);
+  const flow = resolvePrerequisites(draft, spec, index);
   const job = createJob(draft, jobNumber, spec, { queueConfig, flow });
   replaceJob(draft, undefined, job);
   const shouldCancel =
-    flow?.ifDead === 'cancel' && flow.open.some(parent => hasFailed(state, parent));
+    flow?.ifDead === 'cancel' && flow.open.some(number => hasFailed(state, number));
   if (shouldCancel) cancelJob(draft, job);
 }
 
@@ -218,16 +218,14 @@ function createJob(
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
     run: initialRunState,
     flow,
-    nextChildToNotify: 0,
+    nextDependent: 0,
     notes: spec.trace === undefined ? undefined : { trace: spec.trace, errors: [] },
     bull: undefined,
   };
 }
 
-/**
- * Resolves the job's parents. Aborts if one does not exist, which also rules out self-reference.
- */
-function resolveParents(
+/** Aborts if a prerequisite does not exist, which also rules out self-reference. */
+function resolvePrerequisites(
   draft: Draft,
   { after, delayMs, startsAtMs }: NewJob,
   index: number,
@@ -235,18 +233,18 @@ function resolveParents(
   if (after === undefined) return undefined;
   draft.require(delayMs + startsAtMs === 0, 'delayAndAfter');
   const { table } = draft.get(jobsSlot);
-  const parents = [...new Set(after.ids)].map(id => {
-    const parent = table.find(id);
-    if (parent === undefined) throw new Aborted(`parentNotFound ${index}`);
-    return parent.number;
+  const numbers = [...new Set(after.ids)].map(id => {
+    const prerequisite = table.find(id);
+    if (prerequisite === undefined) throw new Aborted(`parentNotFound ${index}`);
+    return prerequisite.number;
   });
   const { ifDead } = after;
   const state = draft.get(jobsSlot);
-  const pendingParents = parents.filter(
+  const open = numbers.filter(
     jobNumber =>
       table.get(jobNumber)?.state !== 'done' && !(ifDead === 'run' && hasFailed(state, jobNumber)),
   );
-  return { parents, open: pendingParents, ifDead };
+  return { parents: numbers, open, ifDead };
 }
 
 /** Whether the job has ended without success. */

@@ -40,12 +40,12 @@ const actionHandlers: Readonly<Record<AdminAction, (draft: Draft, job: JobRecord
   remove: removeJob,
 };
 
-/** Like `isActionAllowed`, but also forbids removing a job whose children still need its result. */
+/** Like `isActionAllowed`, but also forbids removing a job whose dependents still need its result. */
 const isEligibleFor =
   (action: AdminAction, table: JobTable) =>
   (job: JobRecord): boolean =>
     isActionAllowed[action](job) &&
-    (action !== 'remove' || table.childrenOf(job.number) === undefined);
+    (action !== 'remove' || table.dependentsOf(job.number) === undefined);
 
 const outcomeCodec = fields({
   /** `unfit` means that the job's state does not allow the action. */

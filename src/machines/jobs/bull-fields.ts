@@ -30,7 +30,7 @@ export const bullRetentionCodec = fields({
 });
 export type BullRetention = ValueOf<typeof bullRetentionCodec>;
 
-/** A job's parent runs after it. That is the opposite of a parent in `JobDependencies`. */
+/** A job's parent runs after it. */
 export const bullParentCodec = fields({
   ...bullJobRefFields,
   /**

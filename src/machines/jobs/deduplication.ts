@@ -109,7 +109,7 @@ function addWithKey(
 ): number {
   const job = addJob(draft, spec, index);
   const state = draft.get(jobsSlot);
-  // The job is cancelled at once if a parent has failed. It would never release the key.
+  // The job is cancelled at once if a prerequisite has failed. It would never release the key.
   if (mode === 'unfinished' && state.table.get(job)?.state === 'cancelled') return job;
   const endsAtMs = mode === 'throttle' ? draft.at.nowMs + windowMs : 0;
   const key = { queue: spec.queue, id, mode, job, endsAtMs };

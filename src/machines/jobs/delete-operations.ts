@@ -24,7 +24,7 @@ import { jobsSlot } from './state.ts';
 function tryDelete(draft: Draft, job: JobRecord): 'deleted' | 'claimed' | 'hasDependents' {
   if (job.state === 'claimed') return 'claimed';
   // A dependent job would wait forever, or run without this job's result.
-  if (draft.get(jobsSlot).table.childrenOf(job.number) !== undefined) return 'hasDependents';
+  if (draft.get(jobsSlot).table.dependentsOf(job.number) !== undefined) return 'hasDependents';
   removeJob(draft, job);
   dropIdleGroup(draft, job);
   return 'deleted';
@@ -40,7 +40,7 @@ export const deleteJob = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
-  cost: ({ id }, states) => 1 + getState(states, jobsSlot).table.countParents(id),
+  cost: ({ id }, states) => 1 + getState(states, jobsSlot).table.countPrerequisites(id),
   apply: (draft, { id }) => {
     const job = draft.get(jobsSlot).table.find(id);
     return { type: job === undefined ? ('notFound' as const) : tryDelete(draft, job) };

@@ -4,7 +4,7 @@ import { type ChildLink, countChildren, getLinks, listChildren } from './bull-li
 import { customIdMaxBytes, getJobId, type JobRecord, type JobState, parentsMax } from './job.ts';
 import type { JobTable } from './job-table.ts';
 
-/* The jobs that a job waits for: the parents of our own API, and then BullMQ's children. */
+/* The jobs that a job waits for: its prerequisites, and then its BullMQ children. */
 
 export type Dependency = {
   readonly id: string;
@@ -25,19 +25,19 @@ export function* listDependencies(
   states?: States,
   from = 0,
 ): Generator<Dependency> {
-  const { parents = [] } = job.flow ?? {};
-  for (const number of parents.slice(from)) {
-    const parent = table.get(number);
-    const id = getJobId(parent ?? { number, name: undefined });
-    yield { id, state: parent?.state, getResult: () => parent?.run.result };
+  const prerequisites = job.flow?.parents ?? [];
+  for (const number of prerequisites.slice(from)) {
+    const prerequisite = table.get(number);
+    const id = getJobId(prerequisite ?? { number, name: undefined });
+    yield { id, state: prerequisite?.state, getResult: () => prerequisite?.run.result };
   }
-  let count = Math.max(0, parents.length - from);
+  let count = Math.max(0, prerequisites.length - from);
   if (states === undefined) return;
-  const skip = Math.max(0, from - parents.length);
+  const skip = Math.max(0, from - prerequisites.length);
   for (const link of listChildren(getLinks(states), job.number, undefined, skip)) {
     if (count === parentsMax) return;
     count += 1;
-    yield describeChild(table, link, parents.length + skip + count);
+    yield describeChild(table, link, prerequisites.length + skip + count);
   }
 }
 

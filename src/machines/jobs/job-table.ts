@@ -31,10 +31,10 @@ export class JobTable {
   readonly #queues = new Map<string, QueueIndex>();
   /** Job numbers by claim request ID. */
   readonly #jobNumbersByClaim = new Map<string, Set<number>>();
-  /** The non-terminal children of each parent job. */
-  readonly #childrenByParent = new Map<number, RadixMap<true>>();
-  /** Terminal jobs whose children have not all been notified yet. */
-  readonly #parentsToNotify = new RadixMap<true>();
+  /** The non-terminal dependents of each job. */
+  readonly #dependentsByNumber = new Map<number, RadixMap<true>>();
+  /** Terminal jobs whose dependents have not all been notified yet. */
+  readonly #endedToNotify = new RadixMap<true>();
   /** The next timeout of each job, on the replicated clock. */
   readonly deadlines = new IndexedHeap();
   /** Start times of scheduled jobs, in wall time. */
@@ -123,7 +123,7 @@ export class JobTable {
     return this.#jobNumbersByClaim.get(id)?.size ?? 0;
   }
 
-  countParents(id: string): number {
+  countPrerequisites(id: string): number {
     return this.find(id)?.flow?.parents.length ?? 0;
   }
 
@@ -132,14 +132,14 @@ export class JobTable {
     return this.#jobNumbersByClaim;
   }
 
-  /** Returns the numbers of a job's non-terminal children. */
-  childrenOf(number: number): RadixMap<true> | undefined {
-    return this.#childrenByParent.get(number);
+  /** Returns the numbers of a job's non-terminal dependents. */
+  dependentsOf(number: number): RadixMap<true> | undefined {
+    return this.#dependentsByNumber.get(number);
   }
 
-  /** The first terminal job whose children still have to be notified. */
-  get nextParentToNotify(): JobRecord | undefined {
-    return this.get(this.#parentsToNotify.first?.[0] ?? 0);
+  /** The first terminal job whose dependents still have to be notified. */
+  get nextEndedToNotify(): JobRecord | undefined {
+    return this.get(this.#endedToNotify.first?.[0] ?? 0);
   }
 
   /** Sets a group's round-robin position. Undefined clears it. */
@@ -167,8 +167,8 @@ export class JobTable {
       this.#count(after, 1);
       this.deadlines.set(after.number, getDeadline(after));
       this.dates.set(after.number, getStartDate(after));
-      if (after.nextChildToNotify > 0) this.#parentsToNotify.set(after.number, true);
-      else if (this.#parentsToNotify.size > 0) this.#parentsToNotify.delete(after.number);
+      if (after.nextDependent > 0) this.#endedToNotify.set(after.number, true);
+      else if (this.#endedToNotify.size > 0) this.#endedToNotify.delete(after.number);
     } else if (before !== undefined) this.#delete(before);
   }
 
@@ -197,10 +197,11 @@ export class JobTable {
   #addToIndexes(job: JobRecord): void {
     this.#ensureQueue(job.queue).add(job);
     if (!isTerminal(job)) {
-      for (const parent of job.flow?.parents ?? []) {
-        const children = this.#childrenByParent.get(parent) ?? new RadixMap(this.#memoryCounter);
-        this.#childrenByParent.set(parent, children);
-        children.set(job.number, true);
+      for (const prerequisite of job.flow?.parents ?? []) {
+        const dependents =
+          this.#dependentsByNumber.get(prerequisite) ?? new RadixMap(this.#memoryCounter);
+        this.#dependentsByNumber.set(prerequisite, dependents);
+        dependents.set(job.number, true);
       }
     }
     const { claim } = job.run;
@@ -213,10 +214,10 @@ export class JobTable {
     const queueIndex = this.#queues.get(job.queue);
     queueIndex?.remove(job);
     if (queueIndex?.isEmpty) this.#queues.delete(job.queue);
-    for (const parent of job.flow?.parents ?? []) {
-      const children = this.#childrenByParent.get(parent);
-      children?.delete(job.number);
-      if (children?.size === 0) this.#childrenByParent.delete(parent);
+    for (const prerequisite of job.flow?.parents ?? []) {
+      const dependents = this.#dependentsByNumber.get(prerequisite);
+      dependents?.delete(job.number);
+      if (dependents?.size === 0) this.#dependentsByNumber.delete(prerequisite);
     }
     const { claim } = job.run;
     if (claim === undefined) return;
@@ -233,7 +234,7 @@ export class JobTable {
 
   #delete({ number, name }: JobRecord): void {
     this.#jobs.delete(number);
-    this.#parentsToNotify.delete(number);
+    this.#endedToNotify.delete(number);
     if (name !== undefined) this.#numbersByName.delete(name);
     this.deadlines.set(number, undefined);
     this.dates.set(number, undefined);

@@ -158,14 +158,18 @@ export const initialRunState: JobRun = {
   result: undefined,
 };
 
-/** Maximum number of parents that a job can depend on. */
+/** Maximum length of `parents` below. */
 export const parentsMax = 1000;
+/**
+ * A job runs after its prerequisites, and is their dependent. Encoded and public names call a
+ * prerequisite a parent. Elsewhere, parent and child are BullMQ's terms, and the parent runs last.
+ */
 export const dependenciesCodec = fields({
-  /** The parents' job numbers, in the order the client listed them. */
+  /** The prerequisites' job numbers, in the order the client listed them. */
   parents: list(count(), { max: parentsMax }),
-  /** The parents that the job is still waiting for. */
+  /** The prerequisites that the job is still waiting for. */
   open: list(count(), { max: parentsMax }),
-  /** If a parent job ends without success: keep waiting, cancel this job, or run it anyway. */
+  /** If a prerequisite ends without success: keep waiting, cancel this job, or run it anyway. */
   ifDead: enumeration('wait', 'cancel', 'run'),
 });
 export type JobDependencies = ValueOf<typeof dependenciesCodec>;
@@ -201,13 +205,13 @@ export type JobRecord = {
    */
   readonly expiresAtMs: number;
   readonly run: JobRun;
-  /** Dependencies on parent jobs, if any. */
+  /** The job's prerequisites, if any. */
   readonly flow: JobDependencies | undefined;
   /**
    * For a job that has ended: the job number at which to continue notifying its dependent jobs. 0
    * if none remain.
    */
-  readonly nextChildToNotify: number;
+  readonly nextDependent: number;
   /** Undefined below feature level 13. */
   readonly notes: JobNotes | undefined;
   /** Undefined unless BullMQ has added, claimed or changed the job. */
@@ -250,7 +254,7 @@ export const updateJob = (
   expiresAtMs: updates.expiresAtMs ?? job.expiresAtMs,
   run: updates.run ?? job.run,
   flow: updates.flow ?? job.flow,
-  nextChildToNotify: updates.nextChildToNotify ?? job.nextChildToNotify,
+  nextDependent: updates.nextDependent ?? job.nextDependent,
   notes: updates.notes ?? job.notes,
   bull: updates.bull ?? job.bull,
 });
@@ -294,13 +298,13 @@ export const isTerminalRecord = (
 
 /** Approximate size of a job excluding user data. */
 const jobOverheadBytes = 250;
-const bytesPerParent = 16;
+const bytesPerPrerequisite = 16;
 
 export const estimateJobBytes = ({ payload, run, flow, notes, bull }: JobRecord): number => {
   let bytes = jobOverheadBytes + payload.length;
   if (bull !== undefined) bytes += estimateBullBytes(bull);
   if (notes !== undefined) bytes += estimateNotesBytes(notes);
-  if (flow !== undefined) bytes += bytesPerParent * flow.parents.length;
+  if (flow !== undefined) bytes += bytesPerPrerequisite * flow.parents.length;
   if (run === initialRunState) return bytes;
   bytes += (run.progress?.length ?? 0) + (run.result?.length ?? 0);
   for (const { error } of run.attempts) bytes += error?.length ?? 0;

@@ -41,15 +41,7 @@ type Transition = Pick<JobRecord, 'state'> &
  */
 export function transition(draft: Draft, job: JobRecord, target: Transition): void {
   const { sortKey = draft.nextToken() } = target;
-  const {
-    state,
-    run,
-    flow,
-    expiresAtMs,
-    dueAtMs = 0,
-    startsAtMs = 0,
-    nextChildToNotify = 0,
-  } = target;
+  const { state, run, flow, expiresAtMs, dueAtMs = 0, startsAtMs = 0, nextDependent = 0 } = target;
   const changedAtMs = draft.at.wallMs;
   const times = { changedAtMs, dueAtMs, startsAtMs, expiresAtMs };
   const bull =
@@ -57,7 +49,7 @@ export function transition(draft: Draft, job: JobRecord, target: Transition): vo
   replaceJob(
     draft,
     draft.get(jobsSlot).table.get(job.number),
-    updateJob(job, { state, sortKey, run, flow, nextChildToNotify, bull, ...times }),
+    updateJob(job, { state, sortKey, run, flow, nextDependent, bull, ...times }),
   );
   dropIdleGroup(draft, job);
 }
@@ -81,7 +73,7 @@ const getRetryPosition = (draft: Draft, job: JobRecord): { readonly sortKey?: nu
 
 /**
  * Requeues a job with its attempt count reset and its attempt history intact. The job waits again
- * for parents that are not done, because they may be retried too.
+ * for prerequisites that are not done, because they may be retried too.
  */
 export function retryJob(draft: Draft, job: JobRecord): void {
   const flow = reopenDependencies(draft, job);
@@ -94,9 +86,9 @@ export function reopenDependencies(draft: Draft, { flow }: JobRecord): JobRecord
   if (flow === undefined) return undefined;
   const { table } = draft.get(jobsSlot);
   const open = flow.parents.filter(number => {
-    const parent = table.get(number);
-    const isUnfinished = parent !== undefined && parent.state !== 'done';
-    return isUnfinished && !(flow.ifDead === 'run' && isTerminal(parent));
+    const prerequisite = table.get(number);
+    const isUnfinished = prerequisite !== undefined && prerequisite.state !== 'done';
+    return isUnfinished && !(flow.ifDead === 'run' && isTerminal(prerequisite));
   });
   return { ...flow, open };
 }
@@ -270,8 +262,8 @@ export function moveToTerminal(
   run: JobRun,
 ): void {
   const { table } = draft.get(jobsSlot);
-  const nextChildToNotify = table.childrenOf(job.number) === undefined ? 0 : 1;
-  transition(draft, job, { state, ...startRetention(draft, job, state), run, nextChildToNotify });
+  const nextDependent = table.dependentsOf(job.number) === undefined ? 0 : 1;
+  transition(draft, job, { state, ...startRetention(draft, job, state), run, nextDependent });
 }
 
 export const removeJob = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);

@@ -110,8 +110,8 @@ export const jobs = machine(jobsSlot, {
       { table, deduplication: keys, groupWindows: windows }: JobsState,
       { nowMs, wallMs },
     ) => {
-      const { deadlines, dates, nextParentToNotify } = table;
-      if (nextParentToNotify !== undefined) return nowMs;
+      const { deadlines, dates, nextEndedToNotify } = table;
+      if (nextEndedToNotify !== undefined) return nowMs;
       const never = Number.POSITIVE_INFINITY;
       const atMs = Math.min(
         deadlines.firstMs ?? never,

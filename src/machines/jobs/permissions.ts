@@ -28,8 +28,8 @@ export function needsJobs(
 }
 
 /**
- * Returns the permission needed to add jobs. It also covers the queues of their parent jobs,
- * because a job receives its parents' results.
+ * Returns the permission needed to add jobs. It also covers the queues of their prerequisites,
+ * because a job receives their results.
  */
 export function needsSubmit(
   jobs: readonly {
@@ -39,8 +39,8 @@ export function needsSubmit(
   states: States,
 ): Permission {
   const queues = jobs.map(({ queue }) => queue);
-  const parents = jobs.flatMap(({ after }) => after?.ids ?? []);
-  return needs.all([needsQueues('submit', queues), needsJobs('submit', parents, states)]);
+  const prerequisites = jobs.flatMap(({ after }) => after?.ids ?? []);
+  return needs.all([needsQueues('submit', queues), needsJobs('submit', prerequisites, states)]);
 }
 
 /**

@@ -45,15 +45,15 @@ const summaryFields = {
   payloadBytes: count(),
 };
 const summaryCodec = fields(summaryFields);
-/** A parent job. `state` is undefined if it has been removed. */
-const parentFields = { id: jobIdCodec, state: optional(jobStateCodec) };
+/** A job that another job waits for. `state` is undefined if it has been removed. */
+const dependencyFields = { id: jobIdCodec, state: optional(jobStateCodec) };
 const detailsCodec = fields({
   ...summaryFields,
   payload: byteString(),
   rules: retryRulesCodec,
   run: runCodec,
   /** The first jobs that it waits for, and their current states. */
-  after: list(fields(parentFields)),
+  after: list(fields(dependencyFields)),
 });
 
 function toSummary(job: JobRecord, { nowMs }: QueryContext): ValueOf<typeof summaryCodec> {
@@ -116,7 +116,7 @@ export const parents = query({
   output: {
     found: optional(
       fields({
-        parents: list(fields({ ...parentFields, result: optional(byteString()) })),
+        parents: list(fields({ ...dependencyFields, result: optional(byteString()) })),
         next: optional(count()),
       }),
     ),

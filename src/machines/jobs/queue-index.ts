@@ -45,7 +45,7 @@ export class QueueIndex {
   readonly #retryingCounts = new Map<string, number>();
   /** The delayed jobs that a timer of our own API makes ready, by state. */
   readonly #timedByState = new Map<JobState, JobList>();
-  /** The numbers of the ready jobs that have parents in our own API. */
+  /** The numbers of the ready jobs that have prerequisites. */
   readonly #readyDependents = new RadixMap<true>();
   readonly #finished: FinishedTotals = { count: 0, bytes: 0, outputBytes: 0 };
   #bull: BullIndex | undefined;

@@ -90,9 +90,9 @@ export function enforceRetention(draft: Draft, job: JobRecord, state: TerminalSt
     replaceJob(draft, retainedJob, updateJob(retainedJob, { dueAtMs: retainedJob.expiresAtMs }));
 }
 
-/** Deletes a terminal job. If children still need its result, restarts its retention instead. */
+/** Deletes a terminal job. If dependents still need its result, restarts its retention instead. */
 function evictJob(draft: Draft, job: JobRecord): void {
-  if (draft.get(jobsSlot).table.childrenOf(job.number) === undefined) {
+  if (draft.get(jobsSlot).table.dependentsOf(job.number) === undefined) {
     replaceJob(draft, job, undefined);
     return;
   }

@@ -80,7 +80,7 @@ const jobCodec: Codec<BasicJobRecord> = {
     writer.count(job.expiresAtMs);
     optionalRunCodec.write(writer, job.run === initialRunState ? undefined : job.run);
     optionalFlowCodec.write(writer, job.flow);
-    writer.count(job.nextChildToNotify);
+    writer.count(job.nextDependent);
   },
   read: reader => ({
     number: reader.count(),
@@ -100,7 +100,7 @@ const jobCodec: Codec<BasicJobRecord> = {
     expiresAtMs: reader.count(),
     run: shareRunValues(optionalRunCodec.read(reader)),
     flow: optionalFlowCodec.read(reader),
-    nextChildToNotify: reader.count(),
+    nextDependent: reader.count(),
   }),
 };
 

@@ -8,37 +8,37 @@ import { jobsSlot, replaceJob } from './state.ts';
 
 /* The transitions that no request causes: those of timers, and of the jobs that a job depends on. */
 
-/** Updates a blocked job after one of its parents reaches a terminal state. */
-function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
+/** Updates a blocked job after one of its prerequisites reaches a terminal state. */
+function onPrerequisiteEnded(draft: Draft, job: JobRecord, prerequisite: JobRecord): void {
   const { flow } = job;
-  if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
-  const isSatisfied = parent.state === 'done' || flow.ifDead === 'run';
+  if (job.state !== 'blocked' || !flow?.open.includes(prerequisite.number)) return;
+  const isSatisfied = prerequisite.state === 'done' || flow.ifDead === 'run';
   if (isSatisfied) {
-    const pendingParents = flow.open.filter(number => number !== parent.number);
-    if (pendingParents.length === 0 && !awaitsChildren(draft, job))
-      transition(draft, job, { state: 'ready', flow: { ...flow, open: pendingParents } });
-    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open: pendingParents } }));
+    const open = flow.open.filter(number => number !== prerequisite.number);
+    if (open.length === 0 && !awaitsChildren(draft, job))
+      transition(draft, job, { state: 'ready', flow: { ...flow, open } });
+    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open } }));
   } else if (flow.ifDead === 'cancel') cancelJob(draft, job);
 }
 
-/** Notifies at most `limit` children that their parent has ended. Returns how many it notified. */
-function notifyChildren(draft: Draft, parent: JobRecord, limit: number): number {
+/** Notifies at most `limit` dependents that a job has ended. Returns how many it notified. */
+function notifyDependents(draft: Draft, ended: JobRecord, limit: number): number {
   const { table } = draft.get(jobsSlot);
-  const children = [];
-  let nextChildNumber = 0;
-  for (const [number] of table.childrenOf(parent.number)?.entries(parent.nextChildToNotify) ?? []) {
-    if (children.length === limit) {
-      nextChildNumber = number;
+  const dependents = [];
+  let nextNumber = 0;
+  for (const [number] of table.dependentsOf(ended.number)?.entries(ended.nextDependent) ?? []) {
+    if (dependents.length === limit) {
+      nextNumber = number;
       break;
     }
-    children.push(number);
+    dependents.push(number);
   }
-  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: nextChildNumber }));
-  for (const number of children) {
-    const child = table.get(number);
-    if (child !== undefined) onParentEnded(draft, child, parent);
+  replaceJob(draft, ended, updateJob(ended, { nextDependent: nextNumber }));
+  for (const number of dependents) {
+    const dependent = table.get(number);
+    if (dependent !== undefined) onPrerequisiteEnded(draft, dependent, ended);
   }
-  return children.length;
+  return dependents.length;
 }
 
 /** Handles a job's timer: retention, TTL, delay, attempt timeout or lease expiry. */
@@ -53,15 +53,15 @@ function fireJobTimer(draft: Draft, job: JobRecord): void {
   else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
 }
 
-/** Processes child notifications and due timers, up to `limit`. Returns how many it processed. */
+/** Processes notifications and due timers, up to `limit`. Returns how many it processed. */
 export function fireJobTimers(draft: Draft, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const { nowMs, wallMs } = draft.at;
   let count = 0;
   while (count < limit) {
-    const { deadlines, dates, nextParentToNotify } = table;
-    if (nextParentToNotify !== undefined) {
-      count += 1 + notifyChildren(draft, nextParentToNotify, limit - count);
+    const { deadlines, dates, nextEndedToNotify } = table;
+    if (nextEndedToNotify !== undefined) {
+      count += 1 + notifyDependents(draft, nextEndedToNotify, limit - count);
       continue;
     }
     const isDeadlineDue = (deadlines.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;

@@ -29,7 +29,7 @@ import {
   getQueueSettings,
   isFinished,
   type JobsData,
-  listChildren,
+  listDependents,
   putJob,
   transitionJob,
 } from './jobs-data.ts';
@@ -85,7 +85,7 @@ export function insertJob(draft: ModelDraft, request: NewBullJob, id: string): v
     expiresAtMs: 0,
     run: initialRunState,
     flow: undefined,
-    nextChildToNotify: 0,
+    nextDependent: 0,
     notes: undefined,
     bull: { ...initialFields, spec, priority, delayMs },
   });
@@ -161,7 +161,7 @@ export function releaseIfDone(draft: ModelDraft, parent: JobRecord, atMs: number
 
 /** Whether a job of our own API depends on this one. */
 export const isNeeded = (draft: ModelDraft, job: JobRecord): boolean =>
-  listChildren(draft, job).length > 0;
+  listDependents(draft, job).length > 0;
 
 export type Removal = {
   readonly atMs: number;

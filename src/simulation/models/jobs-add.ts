@@ -35,14 +35,14 @@ function resolveFlow(
   index: number,
 ): JobDependencies | undefined {
   if (after === undefined) return undefined;
-  const parents = [...new Set(after.ids.map(id => findJob(draft, id)))];
-  if (parents.includes(undefined)) throw new ModelAborted(`parentNotFound ${index}`);
+  const prerequisites = [...new Set(after.ids.map(id => findJob(draft, id)))];
+  if (prerequisites.includes(undefined)) throw new ModelAborted(`parentNotFound ${index}`);
   const { ifDead } = after;
-  const open = parents.filter(
+  const open = prerequisites.filter(
     job => job?.state !== 'done' && !(ifDead === 'run' && endedUnsuccessfully(job)),
   );
   const numbers = (jobs: readonly (JobRecord | undefined)[]) => jobs.map(job => job?.number ?? 0);
-  return { parents: numbers(parents), open: numbers(open), ifDead };
+  return { parents: numbers(prerequisites), open: numbers(open), ifDead };
 }
 
 export function buildJob(
@@ -74,7 +74,7 @@ export function buildJob(
     dueAtMs: delayMs > 0 ? nowMs + delayMs : 0,
     startsAtMs: startsLaterMs,
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
-    nextChildToNotify: 0,
+    nextDependent: 0,
     notes: request.trace === undefined ? undefined : { trace: request.trace, errors: [] },
     bull: undefined,
   };
@@ -89,10 +89,10 @@ export function addJob(draft: ModelDraft, request: NewJob, index: number): numbe
   const flow = resolveFlow(draft, request, index);
   const job = buildJob(draft, request, number, flow);
   putJob(draft, job);
-  const hasFailedParent = flow?.open.some(parent =>
-    endedUnsuccessfully(getJobsData(draft).jobs.get(parent)),
+  const hasFailedPrerequisite = flow?.open.some(number =>
+    endedUnsuccessfully(getJobsData(draft).jobs.get(number)),
   );
-  if (hasFailedParent && flow?.ifDead === 'cancel')
+  if (hasFailedPrerequisite && flow?.ifDead === 'cancel')
     transitionJob(draft, job, { state: 'cancelled' });
   return number;
 }

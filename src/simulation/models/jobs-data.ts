@@ -100,7 +100,7 @@ export const isWaiting = ({ state }: JobRecord): boolean =>
   ['blocked', 'scheduled', 'ready', 'failed'].includes(state);
 
 /** Returns the unfinished jobs that depend on this job. */
-export const listChildren = (draft: ModelDraft, { number }: JobRecord): readonly JobRecord[] =>
+export const listDependents = (draft: ModelDraft, { number }: JobRecord): readonly JobRecord[] =>
   listJobs(draft).filter(job => !isFinished(job) && job.flow?.parents.includes(number));
 
 /**
@@ -125,8 +125,8 @@ export function transitionJob(
     ? Math.min(retainedUntilMs || Number.POSITIVE_INFINITY, nowMs + 10_000)
     : retainedUntilMs;
   const expiresAtMs = isTerminal ? retainedUntilMs : job.expiresAtMs;
-  const firstChildToNotify = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
-  const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: firstChildToNotify };
+  const nextDependent = isTerminal && listDependents(draft, job).length > 0 ? 1 : 0;
+  const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextDependent };
   const bull = updateBullFields(job, { run: job.run, ...changes }, wallMs);
   putJob(draft, { ...job, ...defaults, ...changes, bull, sortKey: position, changedAtMs: wallMs });
   forgetIdleGroup(draft, job);
@@ -141,9 +141,9 @@ function isKeptUntilRemoved(draft: ModelDraft, { bull, queue }: JobRecord): bool
 /** Returns the job's dependencies as they are if it is retried. */
 export function reopenFlow(draft: ModelDraft, { flow }: JobRecord): JobRecord['flow'] {
   const isOpen = (number: number): boolean => {
-    const parent = getJobsData(draft).jobs.get(number);
-    if (parent === undefined || parent.state === 'done') return false;
-    return !isFinished(parent) || flow?.ifDead !== 'run';
+    const prerequisite = getJobsData(draft).jobs.get(number);
+    if (prerequisite === undefined || prerequisite.state === 'done') return false;
+    return !isFinished(prerequisite) || flow?.ifDead !== 'run';
   };
   return flow && { ...flow, open: flow.parents.filter(isOpen) };
 }
@@ -212,7 +212,7 @@ export function applyRetention(draft: ModelDraft, job: JobRecord): void {
 }
 
 export function deleteIfUnreferenced(draft: ModelDraft, job: JobRecord): void {
-  if (listChildren(draft, job).length === 0) dropJob(draft, job);
+  if (listDependents(draft, job).length === 0) dropJob(draft, job);
   else {
     const retainedUntilMs = getRetentionEndMs(draft, job);
     putJob(draft, {

@@ -11,7 +11,7 @@ import {
   getJobsData,
   isFinished,
   type JobsData,
-  listChildren,
+  listDependents,
   listJobs,
   putJob,
   sortInQueueOrder,
@@ -59,7 +59,7 @@ function addOnce(draft: ModelDraft, { deduplication, ...request }: Request, inde
 function deleteJob(draft: ModelDraft, job: JobRecord | undefined) {
   if (job === undefined) return 'notFound';
   if (job.run.claim !== undefined) return 'claimed';
-  if (listChildren(draft, job).length > 0) return 'hasDependents';
+  if (listDependents(draft, job).length > 0) return 'hasDependents';
   dropJob(draft, job);
   forgetIdleGroup(draft, job);
   return 'deleted';

@@ -46,12 +46,12 @@ export function randomNewJob(random: Random, { value, ttlMs, draft }: GeneratorC
     startsAtMs: randomFraction > 0.85 ? draft.at.wallMs + startDelayMs : 0,
     ttlMs: random.chance(0.2) ? Math.ceil(ttlMs * random.between(0.5, 2)) : undefined,
     rules: random.chance(0.3) ? undefined : randomRules(random, ttlMs),
-    after: randomFraction > 0.3 && randomFraction < 0.5 ? randomParents(random, draft) : undefined,
+    after: randomFraction > 0.3 && randomFraction < 0.5 ? randomAfter(random, draft) : undefined,
   };
 }
 
-/** Picks parent jobs, occasionally including one that may not exist. */
-function randomParents(random: Random, draft: ModelDraft): NewJob['after'] {
+/** Picks prerequisites, occasionally including one that may not exist. */
+function randomAfter(random: Random, draft: ModelDraft): NewJob['after'] {
   const jobs = listJobs(draft);
   const ids = Array.from({ length: 1 + random.below(2) }, () => {
     const { name, number = 0 } = jobs[random.below(jobs.length + 0.05)] ?? {};

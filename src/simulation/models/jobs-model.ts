@@ -16,7 +16,7 @@ import {
   isFinished,
   isWaiting,
   type JobsData,
-  listChildren,
+  listDependents,
   listJobs,
   putJob,
   reopenFlow,
@@ -124,7 +124,7 @@ const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord)
     return true;
   },
   remove: (draft, job) => {
-    if (!isFinished(job) || listChildren(draft, job).length > 0) return false;
+    if (!isFinished(job) || listDependents(draft, job).length > 0) return false;
     dropJob(draft, job);
     return true;
   },
@@ -154,28 +154,28 @@ function findNextDueJob(draft: ModelDraft): JobRecord | undefined {
   return overdueJob ?? startingJob;
 }
 
-/** Updates the blocked children of a finished job, in order of job number. */
-function notifyChildren(draft: ModelDraft, parent: JobRecord): void {
-  putJob(draft, { ...parent, nextChildToNotify: 0 });
-  for (const child of listChildren(draft, parent)) {
-    const { flow } = child;
-    if (child.state !== 'blocked' || !flow?.open.includes(parent.number)) continue;
-    const pendingParents = flow.open.filter(number => number !== parent.number);
-    const updatedFlow = { ...flow, open: pendingParents };
-    if (endedUnsuccessfully(parent) && flow.ifDead !== 'run') {
-      if (flow.ifDead === 'cancel') transitionJob(draft, child, { state: 'cancelled' });
-    } else if (pendingParents.length === 0 && !awaitsBullChildren(draft, child))
-      transitionJob(draft, child, { state: 'ready', flow: updatedFlow });
-    else putJob(draft, { ...child, flow: updatedFlow });
+/** Updates the blocked dependents of a finished job, in order of job number. */
+function notifyDependents(draft: ModelDraft, ended: JobRecord): void {
+  putJob(draft, { ...ended, nextDependent: 0 });
+  for (const dependent of listDependents(draft, ended)) {
+    const { flow } = dependent;
+    if (dependent.state !== 'blocked' || !flow?.open.includes(ended.number)) continue;
+    const open = flow.open.filter(number => number !== ended.number);
+    const updatedFlow = { ...flow, open };
+    if (endedUnsuccessfully(ended) && flow.ifDead !== 'run') {
+      if (flow.ifDead === 'cancel') transitionJob(draft, dependent, { state: 'cancelled' });
+    } else if (open.length === 0 && !awaitsBullChildren(draft, dependent))
+      transitionJob(draft, dependent, { state: 'ready', flow: updatedFlow });
+    else putJob(draft, { ...dependent, flow: updatedFlow });
   }
 }
 
 function runDueTimers(draft: ModelDraft): void {
   dropEndedWindows(draft);
-  notifyAllChildren(draft);
+  notifyAllDependents(draft);
   for (let job = findNextDueJob(draft); job !== undefined; job = findNextDueJob(draft)) {
     fireTimer(draft, job);
-    notifyAllChildren(draft);
+    notifyAllDependents(draft);
   }
 }
 
@@ -191,13 +191,13 @@ function fireTimer(draft: ModelDraft, job: JobRecord): void {
   else failJob(draft, job, 'leaseExpired');
 }
 
-function notifyAllChildren(draft: ModelDraft): void {
-  const findNextParent = (): JobRecord | undefined => {
-    const parents = listJobs(draft).filter(({ nextChildToNotify }) => nextChildToNotify > 0);
-    return parents.sort((a, b) => a.number - b.number)[0];
+function notifyAllDependents(draft: ModelDraft): void {
+  const findNextEnded = (): JobRecord | undefined => {
+    const pending = listJobs(draft).filter(({ nextDependent }) => nextDependent > 0);
+    return pending.sort((a, b) => a.number - b.number)[0];
   };
-  for (let parent = findNextParent(); parent !== undefined; parent = findNextParent())
-    notifyChildren(draft, parent);
+  for (let ended = findNextEnded(); ended !== undefined; ended = findNextEnded())
+    notifyDependents(draft, ended);
 }
 
 /** The reference model of the jobs state machine. */

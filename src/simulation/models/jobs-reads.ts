@@ -11,12 +11,12 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
     startsAtMs,
     expiresAtMs: _expiresAtMs,
     flow,
-    nextChildToNotify: _nextChildToNotify,
+    nextDependent: _nextDependent,
     notes: _notes,
     bull,
     ...rest
   } = job;
-  const parents = flow?.parents ?? [];
+  const prerequisites = flow?.parents ?? [];
   const { attempt, claim } = job.run;
   return {
     ...rest,
@@ -27,9 +27,9 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
     startsAtMs: startsAtMs === 0 ? undefined : startsAtMs,
     worker: claim?.worker,
     payloadBytes: job.payload.length,
-    after: parents.map(number => {
-      const parent = getJobsData(draft).jobs.get(number);
-      return { id: parent?.name ?? `j-${number}`, state: parent?.state };
+    after: prerequisites.map(number => {
+      const other = getJobsData(draft).jobs.get(number);
+      return { id: other?.name ?? `j-${number}`, state: other?.state };
     }),
   };
 }
