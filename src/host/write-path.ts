@@ -15,8 +15,7 @@
 
 import type { RequestResult } from '../consensus/state/types.ts';
 import type { Command, TransactCommand } from '../machines/runtime/command.ts';
-import { type AdmissionRejection, checkAdmission } from './core/admission.ts';
-import { checkDiskSpace } from './core/disk-admission.ts';
+import { type AdmissionRejection, checkAdmission, checkDiskSpace } from './core/admission.ts';
 import type { HostContext } from './core/host-context.ts';
 import type { CommandExecutor } from './custom/command-executor.ts';
 import { appendClaims } from './jobs/commands.ts';

@@ -43,7 +43,7 @@ export const limitMutants: readonly Mutant[] = [
   ),
   limitMutant(
     'a full disk rejects remedies',
-    'host/core/disk-admission.ts',
+    'host/core/admission.ts',
     'isRemedyTransaction(transaction) &&',
     'false &&',
   ),

@@ -1,7 +1,7 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { isInitialState } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
-import { listHoldConditions } from './level-hold.ts';
 
 /**
  * How often the leader checks which feature levels the members support. It must poll, because they
@@ -80,4 +80,28 @@ export class FeatureLevelManager {
       level -= 1;
     return level;
   }
+}
+
+type Context = Pick<HostContext, 'host' | 'applyLoop'>;
+
+/** Returns this server's hold on the feature level, unless the level has already passed it. */
+export function findLevelHold({ host, applyLoop }: Context) {
+  const { levelHold } = host.view().identity;
+  return levelHold !== undefined && applyLoop.state.level <= levelHold.heldLevel
+    ? levelHold
+    : undefined;
+}
+
+function listHoldConditions(context: Context): ConditionReport[] {
+  const { id, levelHold } = context.host.view().identity;
+  if (levelHold === undefined) return [];
+  const { heldLevel, supportedLevel } = levelHold;
+  if (findLevelHold(context) !== undefined) {
+    const cause = `${id} holds the feature level at ${heldLevel}, but supports ${supportedLevel}`;
+    return [{ code: 'featureLevelHeld', cause }];
+  }
+  const cause =
+    `GOSSIP_RAFT_FEATURE_LEVEL is ${heldLevel} on ${id}, but the cluster is already at level ` +
+    `${context.applyLoop.state.level} and cannot be rolled back`;
+  return [{ code: 'featureLevelPassed', cause }];
 }

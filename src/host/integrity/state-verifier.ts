@@ -1,3 +1,4 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { Entry, NodeId } from '../../consensus/state/types.ts';
 import type { Hashing } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
@@ -12,7 +13,6 @@ import {
   reportedCheckpointsMax,
 } from './hash-report.ts';
 import type { OwnCheckpoint } from './hash-state.ts';
-import { listStateConditions } from './state-conditions.ts';
 
 /** How this server's state compared with the voters' at the checkpoint at log index `index`. */
 export type Verdict =
@@ -225,4 +225,18 @@ export class StateVerifier {
     this.#verdict = verdict;
     for (const listener of this.#listeners) listener(verdict);
   }
+}
+
+/** Returns the condition that follows from a server's latest comparison, if any. */
+function listStateConditions(
+  server: string,
+  comparison: Comparison | undefined,
+): ConditionReport[] {
+  if (comparison === undefined || comparison.type === 'agrees') return [];
+  const { type, index, others, sections } = comparison;
+  const place = `at log index ${index}${sections.length > 0 ? `, in ${sections.join(', ')}` : ''}`;
+  const difference = `the state of ${server} differs from that of ${others.join(', ')} ${place}`;
+  return type === 'diverged'
+    ? [{ code: 'stateDiverged', cause: difference }]
+    : [{ code: 'stateDisputed', cause: `${difference}, and no majority of the voters agrees` }];
 }

@@ -2,7 +2,7 @@ import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { listTableConditions } from '../../host/core/table-conditions.ts';
-import { listClaimConditions } from '../../host/jobs/claim-conditions.ts';
+import { listClaimConditions } from '../../host/jobs/claim-capacity.ts';
 import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';
 import { listBackupConditions } from '../../host/time/backup-age.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';

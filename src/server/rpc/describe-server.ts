@@ -2,7 +2,7 @@ import { version } from '../../common/platform/package.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
 import type { Steps } from '../../common/steps.ts';
 import { getIdempotencyMetrics } from '../../host/core/admission.ts';
-import { findLevelHold } from '../../host/core/level-hold.ts';
+import { findLevelHold } from '../../host/core/feature-level.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { describeUpgrade } from '../../host/core/upgrading.ts';
 import { listBackupFigures } from '../../host/time/backup-age.ts';

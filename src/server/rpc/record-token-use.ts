@@ -1,4 +1,4 @@
-import { proposeTokenUses } from '../../host/auth/record-token-use.ts';
+import { proposeTokenUses } from '../../host/auth/propose-record.ts';
 import { authLimits, getAuthState } from '../../machines/auth/state.ts';
 import type { RecordTokenUseReply } from '../../transport/generated/gossipraft/RecordTokenUseReply.ts';
 import type { RecordTokenUseRequest__Output as RecordTokenUseRequest } from '../../transport/generated/gossipraft/RecordTokenUseRequest.ts';

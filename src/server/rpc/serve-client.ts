@@ -3,7 +3,7 @@ import { encodeUtf8, endOfKey, toBuffer } from '../../common/codec/byte-string.t
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
 import { sharedMinBytes } from '../../common/memory/buffer-holder.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
-import { checkDiskSpace } from '../../host/core/disk-admission.ts';
+import { checkDiskSpace } from '../../host/core/admission.ts';
 import { InternalSession } from '../../host/core/internal-session.ts';
 import { parseDenial } from '../../machines/auth/principal.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';

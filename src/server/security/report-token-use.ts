@@ -1,7 +1,7 @@
 import type { PeerAddress } from '../../common/addresses.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { RecordContext } from '../../host/auth/propose-record.ts';
-import { proposeTokenUses, type TokenUse } from '../../host/auth/record-token-use.ts';
+import { proposeTokenUses, type TokenUse } from '../../host/auth/propose-record.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';

@@ -1,4 +1,4 @@
-import type { TokenUse } from '../../host/auth/record-token-use.ts';
+import type { TokenUse } from '../../host/auth/propose-record.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 
 /** A server reports each token at most once in this period, which is thus the precision. */

@@ -4,7 +4,7 @@ import { planRevocation } from '../../../src/api/auth/plan-revocation.ts';
 import { RequestProblem } from '../../../src/api/core/problem.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { dayMs } from '../../../src/common/units.ts';
-import { proposeTokenUses, type TokenUse } from '../../../src/host/auth/record-token-use.ts';
+import { proposeTokenUses, type TokenUse } from '../../../src/host/auth/propose-record.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
 import { parseCertificateId } from '../../../src/security/revocable-certificate.ts';
 import { listAdminAccessConditions } from '../../../src/server/security/admin-access.ts';
