@@ -295,10 +295,9 @@ export class Backend extends EventEmitter implements IQueueBackend {
     const { name, timer } = this.#listing;
     this.#listing = undefined;
     realTimers.clearInterval(timer);
+    const change = { type: 'client', id: this.#clientId, name, ttlMs: undefined } as const;
     // After a failure, the entry expires.
-    this.#calls
-      .configure({ type: 'client', id: this.#clientId, name, ttlMs: undefined })
-      .catch(() => undefined);
+    this.#calls.configure(change).catch(() => undefined);
   }
 
   async disconnectBlocking(): Promise<void> {
@@ -866,8 +865,9 @@ export class Backend extends EventEmitter implements IQueueBackend {
   async #move(jobId: string, to: Move['to'], options: MoveOptions) {
     const { command, token = '', failure, fetchNext, atMs = Date.now() } = options;
     const next = fetchNext && this.closing === undefined ? this.#toFetchRequest(token) : undefined;
-    const move = { id: String(jobId), token: String(token), atMs, to, failure, next };
-    const { code, windowMs, fetched } = await this.#locks.keepDuring(move, this.#report(move));
+    const lock = { id: String(jobId), token: String(token) };
+    const move = { ...lock, atMs, to, failure, next };
+    const { code, windowMs, fetched } = await this.#locks.keepDuring(lock, this.#report(move));
     requireSuccess({ code, jobId, command, state: 'active' });
     const result = fetched === undefined ? [] : await this.#toNextJob(fetched);
     return { code, windowMs, result, finishedOn: atMs };
@@ -970,9 +970,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   async #extend(all: readonly Lock[], lockMs: number): Promise<string[]> {
     const pages: Promise<string[]>[] = [];
     for (let start = 0; start < all.length; start += jobsPerClaimMax) {
-      const locks = all
-        .slice(start, start + jobsPerClaimMax)
-        .map(({ id, token }) => ({ id, token }));
+      const locks = all.slice(start, start + jobsPerClaimMax);
       const page = this.#calls.write('bullmq.extend', { locks, lockMs });
       pages.push(page.then(({ lost }) => lost.flatMap(index => locks[index]?.id ?? [])));
     }
@@ -1011,11 +1009,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
       blockedBy !== 'limit' && page.events.every(({ fields }) => fields[1] === 'delayed');
     if (!onlyDelays) return { member: '0', score: 0 };
     if (this.#lastFetch === lastFetch) this.#lastFetch = { cursor: page.through, blockedBy };
-    const score = page.events.reduce(
-      (min, { fields }) => Math.min(min, Number(fields.at(-1))),
-      Number.POSITIVE_INFINITY,
-    );
-    return { member: '1', score };
+    const dueTimesMs = page.events.map(({ fields }) => Number(fields.at(-1)));
+    return { member: '1', score: dueTimesMs.reduce((min, atMs) => Math.min(min, atMs)) };
   }
 
   async readEvents(id: string, timeoutMs: number): Promise<StreamReadRaw> {
