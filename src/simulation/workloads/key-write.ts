@@ -1,6 +1,10 @@
 import { type ByteString, encodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
-import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
+import {
+  singleOperation,
+  type Transaction,
+  type TransactionResult,
+} from '../../machines/runtime/transaction.ts';
 import { SimulationFailure } from '../core/failure.ts';
 import type { Random } from '../core/random.ts';
 import type { RegisterAction } from '../linearizability/register-history.ts';
@@ -28,12 +32,6 @@ export function randomKeyWrite(random: Random, value: string): KeyWrite {
   return random.chance(0.3) ? createCompareAndSet(key, value) : createAssignment(key, value);
 }
 
-const toTransaction = (operation: Operation): Transaction => ({
-  compare: [],
-  success: [operation],
-  failure: [],
-});
-
 const createPut = (key: ByteString, value: string): Operation => ({
   op: 'keys.put',
   key,
@@ -48,7 +46,7 @@ function createAssignment(key: ByteString, value: string): KeyWrite {
   const action: RegisterAction = { type: 'write', value };
   return {
     key,
-    transaction: toTransaction(createPut(key, value)),
+    transaction: singleOperation(createPut(key, value)),
     action,
     withResult: () => action,
   };
@@ -57,7 +55,7 @@ function createAssignment(key: ByteString, value: string): KeyWrite {
 function createDeletion(key: ByteString): KeyWrite {
   const action: RegisterAction = { type: 'write', value: undefined };
   const range = { start: key, end: endOfKey(key) };
-  const transaction = toTransaction({ op: 'keys.delete', ...range, wantsPrevious: false });
+  const transaction = singleOperation({ op: 'keys.delete', ...range, wantsPrevious: false });
   return { key, transaction, action, withResult: () => action };
 }
 
@@ -86,7 +84,7 @@ function createAddition(key: ByteString): KeyWrite {
   const action: RegisterAction = { type: 'add', by: 1, saw: undefined };
   return {
     key,
-    transaction: toTransaction({ op: 'keys.add', key, by: 1 }),
+    transaction: singleOperation({ op: 'keys.add', key, by: 1 }),
     action,
     withResult: result => ({ ...action, saw: extractSum(requireDone(result).answers) }),
   };

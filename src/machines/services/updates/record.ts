@@ -37,7 +37,6 @@ export const failureCodec = fields({
   /** The cause in the first line, followed by the instance's last output. */
   message: byteString({ max: messageMaxBytes }),
 });
-export type UpdateFailure = ValueOf<typeof failureCodec>;
 
 export const updateKindCodec = enumeration('update', 'restart', 'rollback');
 export type UpdateKind = ValueOf<typeof updateKindCodec>;
