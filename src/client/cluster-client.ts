@@ -1,3 +1,8 @@
+/*
+ * This module is the gRPC client under the gateway, the CLI, the agent and the SDK. It finds the
+ * leader, batches writes and retries them. The entry point is `ClusterClient`.
+ */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
 import { assertSecrets } from '../common/errors/invalid-argument.ts';

@@ -1,3 +1,8 @@
+/*
+ * `common` holds what every module may import: types, codecs, collections, errors, events and
+ * platform helpers. It has no entry point, and imports no other module.
+ */
+
 declare const brand: unique symbol;
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 

@@ -1,3 +1,8 @@
+/*
+ * This module reads and validates the configuration file and the environment. The entry point is
+ * `loadConfiguration`, and the schema is in `cluster-configuration.ts`.
+ */
+
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';

@@ -1,3 +1,5 @@
+/* This module serves etcd's v3 API and imports data from etcd. `startEtcd` opens its port. */
+
 import { hostname } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Endpoint, formatAddress, isWildcard } from '../common/addresses.ts';

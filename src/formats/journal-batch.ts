@@ -1,3 +1,5 @@
+/* This module encodes what both disk and wire carry: journal batches, and `backup-items.ts`. */
+
 import { joinJsonArray, readStoredBatch } from '../common/codec/stored-json.ts';
 
 const batchHeaderBytes = 40;

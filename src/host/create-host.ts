@@ -1,3 +1,8 @@
+/*
+ * The host runs the effects of the consensus core, applies entries, serves reads and performs the
+ * leader's duties, with injected time and I/O. Start at `createHost`, or at `write-path.ts`.
+ */
+
 import { ConditionMonitor } from '../common/conditions/monitor.ts';
 import type { ClusterEvent } from '../common/events/cluster-event.ts';
 import type { Calendar } from '../common/platform/calendar.ts';

@@ -1,3 +1,5 @@
+/* This module runs servers as child processes and reserves ports. Start at `ServerProcess`. */
+
 import { type ChildProcess, type IOType, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';

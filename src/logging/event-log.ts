@@ -1,3 +1,5 @@
+/* This module writes a server's events as log lines, and analyses logs. Start at `EventLog`. */
+
 import { appendFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import pc from 'picocolors';

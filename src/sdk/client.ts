@@ -1,3 +1,8 @@
+/*
+ * The SDK is the public client library. Its entry points are this file, `machine.ts`,
+ * `jobs/index.ts` and `bullmq/index.ts`. They get gRPC code only through `load-grpc.ts`.
+ */
+
 /**
  * `gossip-raft/client`: keys, locks, elections, the journal and your own state machines.
  *

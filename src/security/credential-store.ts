@@ -1,3 +1,8 @@
+/*
+ * This module loads, checks and issues certificates, accepts TLS connections, and hashes tokens and
+ * passwords. A process gets its current credentials from `CredentialStore`.
+ */
+
 import { statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { StartupError } from '../common/errors/startup-error.ts';

@@ -1,3 +1,8 @@
+/*
+ * This module makes a server from a host: it supplies real clocks, disks and networking, handles
+ * RPCs, and starts and stops the components. The entry point is `runServer`.
+ */
+
 import { join } from 'node:path';
 import { formatAddress, type PeerAddress } from '../common/addresses.ts';
 import { StartupError } from '../common/errors/startup-error.ts';

@@ -1,3 +1,8 @@
+/*
+ * The simulator runs real hosts on simulated clocks, disks and networks, injects faults, and checks
+ * them against invariants and reference models. `runSeed` runs one `World` from a seed.
+ */
+
 import { InvariantViolation } from '../common/assert.ts';
 import { SimulationFailure } from './core/failure.ts';
 import type { SimulationOptions } from './core/options.ts';

@@ -1,3 +1,8 @@
+/*
+ * This module keeps a server's log, snapshots, journal archive and metadata on disk. The entry
+ * point is `openServerStorage`. See docs/internals/storage.md.
+ */
+
 import { StartupError } from '../common/errors/startup-error.ts';
 import { JournalArchive } from './archive/journal-archive.ts';
 import { estimateCompactionBytes } from './compaction-space.ts';

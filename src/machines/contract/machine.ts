@@ -1,3 +1,9 @@
+/*
+ * This module holds the pure state machines (keys, leases, journal, jobs and so on). Each
+ * implements the contract in this file, and is registered in `runtime/built-in.ts`. The entry point
+ * is `applyEntry` in `runtime/replicated-state.ts`. See docs/internals/architecture.md.
+ */
+
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
 import type { Expiring, ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
@@ -6,11 +12,6 @@ import type { MachineDefinition } from './definition.ts';
 import type { ApplyPoint, Draft, Slot, States } from './draft.ts';
 import type { Permission } from './permission.ts';
 import type { WhenFull } from './when-full.ts';
-
-/*
- * The contract that every state machine implements (keys, leases, journal, jobs and so on).
- * Machines are registered in `runtime/built-in.ts`. See docs/internals/architecture.md.
- */
 
 /**
  * Defines a write operation. It must be deterministic: it may use only the draft and its input. No

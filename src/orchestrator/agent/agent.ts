@@ -1,3 +1,8 @@
+/*
+ * The orchestrator parses deployments, and runs a node's instances, ports, volumes and logs. The
+ * entry point is `Agent`, which `cli/run/start-agent.ts` assembles.
+ */
+
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { InstanceState } from '../../machines/services/instance.ts';
 import type { Driver } from '../spec/driver.ts';

@@ -1,3 +1,8 @@
+/*
+ * This module carries messages: `peer` between servers, `grpc` over sockets, and `local` within a
+ * process. `wire` converts and validates them. Servers reach each other through `Transport`.
+ */
+
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
