@@ -1029,10 +1029,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     const fromMs = named === '0' ? Number(sinceMs) : 0;
     const events = page.events
       .filter(({ atMs, fields }) => atMs >= fromMs && fields[1] !== settingsEvent)
-      .map(({ atMs, cursor, fields }): [string, string[]] => [
-        toEventId(atMs, cursor),
-        [...fields],
-      ]);
+      .map((event): [string, string[]] => [toEventId(event.atMs, event.cursor), [...event.fields]]);
     this.#position = { id: events.at(-1)?.[0] ?? id, cursor: page.through };
     return events.length === 0 ? null : [[this.toKey('events'), events]];
   }

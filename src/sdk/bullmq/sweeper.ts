@@ -44,12 +44,8 @@ export class Sweeper {
 
   async #sweepPage(action: SweepAction, limit: number, from: SweepCursor) {
     try {
-      const page = await this.#calls.write('bullmq.sweep', {
-        atMs: Date.now(),
-        action,
-        limit,
-        from,
-      });
+      const input = { atMs: Date.now(), action, limit, from };
+      const page = await this.#calls.write('bullmq.sweep', input);
       return { ...page, hasMore: page.next !== undefined };
     } catch (error) {
       if (!isInvalidCall(error)) throw error;
