@@ -1,4 +1,7 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { formatBytes } from '../../common/format-bytes.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import { getClaimCapacity } from '../../machines/jobs/configure.ts';
 import { getClaimAllowance } from '../../machines/jobs/quota-rules.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
@@ -6,9 +9,8 @@ import { measureQuota } from '../../machines/runtime/quota-check.ts';
 import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
-import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { formatBytes } from '../../common/format-bytes.ts';
-import { getState } from '../../machines/contract/draft.ts';
+
+const namedQueuesMax = 5;
 
 type CapacityListener = {
   /** A rate-limited queue allows claims again. */
@@ -70,8 +72,6 @@ export class ClaimCapacity {
     this.#rateLimitTimer?.cancel();
   }
 }
-
-const namedQueuesMax = 5;
 
 /** Reports the queues whose ready jobs wait because their outcomes might not fit into memory. */
 export function listClaimConditions(state: ReplicatedState): ConditionReport[] {
