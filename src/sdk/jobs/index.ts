@@ -52,7 +52,7 @@ export type {
   ListOptions,
   QueueOptions,
   TypedJobBody,
-} from './queue/queue.ts';
+} from './queue/native-queue.ts';
 export { Queue } from './queue/queue.ts';
 export { type ProgressEvent, QueueEvents } from './queue/queue-events.ts';
 export type { StoredJob } from './queue/stored-job.ts';

@@ -1,0 +1,426 @@
+import { RequestProblem } from '../../../api/core/problem.ts';
+import { deduplicationId } from '../../../api/jobs/deduplication.ts';
+import type { JobBody } from '../../../api/jobs/job-body.ts';
+import { queueNameSchema } from '../../../api/jobs/job-fields.ts';
+import type { JobLogBody } from '../../../api/jobs/job-log.ts';
+import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
+import { cleanPageMax } from '../../../api/jobs/removal.ts';
+import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
+import { assertArgument } from '../../../common/errors/arguments.ts';
+import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import type { JobState } from '../../../machines/jobs/job.ts';
+import type { AccessOptions } from '../../http/access-options.ts';
+import { sendTraced } from '../../trace-context.ts';
+import {
+  assertDefaultJobOptions,
+  assertJobId,
+  assertQueueSettings,
+  assertRequestFields,
+  bulkJobsSchema,
+  bullMqCleanSchema,
+  cleanOptionsSchema,
+  clusterSchema,
+  finishedOptionsSchema,
+  jobFilterSchema,
+  jobOptionsSchema,
+  jsonValueSchema,
+  listOptionsSchema,
+  promoteAllSchema,
+  queueOptionsSchema,
+  retryAllSchema,
+  scheduleIdSchema,
+  scheduleOptionsSchema,
+} from '../argument-schemas.ts';
+import type { Dependency, JobPage, JobSummary } from '../backend/admin-backend.ts';
+import {
+  type AddedJob,
+  defaultRequestTimeoutMs,
+  type JobBackend,
+  type QueueBody,
+} from '../backend/backend.ts';
+import { type Cluster, createBackend } from '../backend/create-backend.ts';
+import { type BullMqJobOptions, isObject, translateJobOptions } from '../bullmq/options.ts';
+import { type BullMqJobType, toJobStates } from '../bullmq/states.ts';
+import { type JobOptions, type ScheduleOptions, toJobInput, withDefaults } from '../job-options.ts';
+import { type QueuedJob, toQueuedJob } from './job-handle.ts';
+import { readDependencies, readFinishedJob, readJob, unlessMissing } from './job-reads.ts';
+import { StoredJob } from './stored-job.ts';
+
+export type BulkJob<Data, Type extends string = string> = JobOptions & {
+  readonly type: Type;
+  readonly data: Data;
+};
+type BullMqBulkJob<Data, Type> = {
+  readonly name: Type;
+  readonly data: Data;
+  readonly opts?: BullMqJobOptions;
+};
+
+/** A job as `GET /v1/jobs/{id}` returns it, with the queue's types. */
+export type TypedJobBody<Data, Result> = JobBody & {
+  readonly payload: Data;
+  readonly result?: Result;
+};
+
+export type QueueOptions = AccessOptions & {
+  /** Time limit in milliseconds for each request, including retries. Defaults to 30000. */
+  readonly requestTimeoutMs?: number;
+  /** @deprecated Use `requestTimeoutMs`. */
+  readonly patienceMs?: number;
+  /**
+   * Options for the jobs and schedules that this object adds, unless they set their own. They take
+   * precedence over the cluster-wide `configure({ defaults })`.
+   */
+  readonly defaultJobOptions?: Omit<
+    BullMqJobOptions,
+    'id' | 'jobId' | 'runAt' | 'after' | 'ifDead' | 'deduplication' | 'trace'
+  >;
+};
+
+export type JobFilter<Type extends string = string> = {
+  /** Lists this state, in queue order. By default, lists all states in the order of addition. */
+  readonly state?: JobState | undefined;
+  readonly type?: Type | undefined;
+};
+export type ListOptions<Type extends string = string> = JobFilter<Type> & {
+  /** Maximum number of jobs, from 1 to 1000. Defaults to 100. */
+  readonly limit?: number | undefined;
+  /** The `cursor` of the previous page. */
+  readonly cursor?: string | null | undefined;
+};
+
+type Selection<State extends JobState> = {
+  readonly state: State;
+  /** Selects only jobs that have been in the state for this many milliseconds. Defaults to 0. */
+  readonly olderThanMs?: number | undefined;
+};
+export type CleanOptions = Selection<Exclude<JobState, 'claimed'>> & {
+  /** Maximum number of jobs to remove. Defaults to all. */
+  readonly limit?: number | undefined;
+};
+
+const defaultPageSize = 100;
+const pageSizeMax = 1000;
+
+/** The methods of `Queue` that are not named after BullMQ's. */
+export class NativeQueue<Data, Result, Type extends string> {
+  readonly name: string;
+  readonly #backend: JobBackend;
+  readonly #defaults: JobOptions | undefined;
+
+  constructor(cluster: Cluster, name: string, options: QueueOptions = {}) {
+    assertArgument('new Queue', 'cluster', clusterSchema, cluster);
+    assertArgument('new Queue', 'name', queueNameSchema, name);
+    assertArgument('new Queue', 'options', queueOptionsSchema, options);
+    this.name = name;
+    const { defaultJobOptions: defaults } = options;
+    this.#defaults =
+      defaults === undefined ? undefined : translateJobOptions('new Queue', defaults);
+    assertDefaultJobOptions(this.#defaults);
+    const requestTimeoutMs =
+      options.requestTimeoutMs ?? options.patienceMs ?? defaultRequestTimeoutMs;
+    const { token, ca } = options;
+    this.#backend = createBackend('new Queue', cluster, { token, ca, requestTimeoutMs });
+  }
+
+  /**
+   * Adds a job. Resolves once a majority of the servers has it on disk. For a duplicate, resolves
+   * with the existing job and `duplicate: true`.
+   */
+  async add(
+    type: Type,
+    data: Data,
+    options: BullMqJobOptions = {},
+  ): Promise<QueuedJob<Data, Result, Type>> {
+    const translated = translateJobOptions('Queue.add', options ?? {});
+    assertRequestFields('Queue.add', 'data', jsonValueSchema, data);
+    assertRequestFields('Queue.add', 'options', jobOptionsSchema, translated);
+    const [added] = await this.#add([{ ...translated, type, data }]);
+    return toQueuedJob(this.#backend, added as AddedJob, { type, data });
+  }
+
+  /** Adds up to 10,000 jobs atomically. */
+  addBulk(jobs: readonly BulkJob<Data, Type>[]): Promise<readonly AddedJob[]>;
+  /** Adds up to 10,000 jobs in BullMQ's form atomically. */
+  addBulk(jobs: readonly BullMqBulkJob<Data, Type>[]): Promise<QueuedJob<Data, Result, Type>[]>;
+  async addBulk(
+    given: readonly (BulkJob<Data, Type> | BullMqBulkJob<Data, Type>)[],
+  ): Promise<readonly AddedJob[]> {
+    const isBullMq = Array.isArray(given) && given.some(isBullMqJob);
+    const jobs = (isBullMq ? given.map(translateBulkJob) : given) as readonly BulkJob<Data, Type>[];
+    assertRequestFields('Queue.addBulk', 'jobs', bulkJobsSchema, jobs);
+    const added = await this.#add(jobs);
+    if (!isBullMq) return added;
+    return jobs.map((job, index) => toQueuedJob(this.#backend, added[index] as AddedJob, job));
+  }
+
+  #add(jobs: readonly BulkJob<Data>[]): Promise<readonly AddedJob[]> {
+    const inputs = jobs.map(job => toJobInput(this.name, withDefaults(job, this.#defaults)));
+    return sendTraced(addTrace => this.#backend.add(addTrace(inputs)));
+  }
+
+  /** Returns the job as `GET /v1/jobs/{id}` does, or undefined if it does not exist. */
+  async get(id: string): Promise<TypedJobBody<Data, Result> | undefined> {
+    assertJobId('Queue.get', id);
+    return (await readJob(this.#backend, id)) as TypedJobBody<Data, Result> | undefined;
+  }
+
+  /** Like `get`, with BullMQ's field names and methods. A job of another queue is undefined. */
+  async getJob(id: string): Promise<StoredJob<Data, Result, Type> | undefined> {
+    const body = await this.get(id);
+    return body?.queue === this.name ? new StoredJob(this.#backend, body) : undefined;
+  }
+
+  /**
+   * Resolves when the job reaches a terminal state, or with its current state after `waitMs`
+   * (default: no limit). In an outage it rejects with a ClusterError within `waitMs` + 2 s.
+   */
+  async finished(
+    id: string,
+    options: { waitMs?: number | undefined } = {},
+  ): Promise<TypedJobBody<Data, Result>> {
+    assertJobId('Queue.finished', id);
+    assertArgument('Queue.finished', 'options', finishedOptionsSchema, options);
+    return (await readFinishedJob(this.#backend, id, options.waitMs)) as TypedJobBody<Data, Result>;
+  }
+
+  /** Returns the states and results of the jobs in a job's `after`, in that order. */
+  async dependencies<Value = unknown>(id: string): Promise<Dependency<Value>[]> {
+    assertJobId('Queue.dependencies', id);
+    return await readDependencies(this.#backend, id);
+  }
+
+  /** Returns a job's log, or undefined if the job does not exist. */
+  async logs(id: string): Promise<JobLogBody | undefined> {
+    assertJobId('Queue.logs', id);
+    return await unlessMissing('jobNotFound', this.#backend.admin.readLog(id));
+  }
+
+  /** Returns one page of jobs, without their data. Only the last page has fewer than `limit`. */
+  async list(options: ListOptions<Type> = {}): Promise<JobPage> {
+    assertArgument('Queue.list', 'options', listOptionsSchema, options);
+    const { state, type, limit = defaultPageSize } = options;
+    const jobs: JobSummary[] = [];
+    let { cursor } = options;
+    // A server ends a page after scanning 10,000 jobs, even if none matched.
+    do {
+      const request = { queue: this.name, state, type, limit: limit - jobs.length };
+      const page = await this.#backend.admin.list({ ...request, cursor: cursor ?? undefined });
+      jobs.push(...page.jobs);
+      cursor = page.cursor;
+    } while (cursor !== null && jobs.length < limit);
+    return { jobs, cursor };
+  }
+
+  /** Iterates over all pages of `list`. A job that changes state meanwhile may be missed. */
+  async *jobs(filter: JobFilter<Type> = {}): AsyncGenerator<JobSummary, void> {
+    assertArgument('Queue.jobs', 'filter', jobFilterSchema, filter);
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const page: JobPage = await this.list({ ...filter, limit: pageSizeMax, cursor });
+      yield* page.jobs;
+      cursor = page.cursor;
+    }
+  }
+
+  /** Returns the number of jobs in each state. */
+  async counts(): Promise<Readonly<Record<JobState, number>>> {
+    return (await this.describe()).jobs;
+  }
+
+  /** Cancels a job. Its token is invalid immediately, and its worker notices within a second. */
+  async cancel(id: string): Promise<void> {
+    assertJobId('Queue.cancel', id);
+    await this.#backend.applyAction(id, 'cancel', this.name);
+  }
+
+  /** Requeues a job that ended without success. */
+  async retry(id: string): Promise<void> {
+    assertJobId('Queue.retry', id);
+    await this.#backend.applyAction(id, 'retry', this.name);
+  }
+
+  /** Requeues all jobs in a state, and returns their number. */
+  async retryAll(selection: Selection<'dead' | 'cancelled' | 'expired'>): Promise<number> {
+    assertArgument('Queue.retryAll', 'selection', retryAllSchema, selection);
+    const { state, olderThanMs = 0 } = selection;
+    return await this.#backend.admin.applyToAll({
+      action: 'retry',
+      queue: this.name,
+      state,
+      olderThanMs,
+    });
+  }
+
+  /** Makes a delayed job ready to run now. */
+  async promote(id: string): Promise<void> {
+    assertJobId('Queue.promote', id);
+    await this.#backend.applyAction(id, 'promote', this.name);
+  }
+
+  /** Makes all jobs in a state ready to run now, and returns their number. */
+  async promoteAll(selection: Selection<'scheduled' | 'failed'>): Promise<number> {
+    assertArgument('Queue.promoteAll', 'selection', promoteAllSchema, selection);
+    const { state, olderThanMs = 0 } = selection;
+    return await this.#backend.admin.applyToAll({
+      action: 'promote',
+      queue: this.name,
+      state,
+      olderThanMs,
+    });
+  }
+
+  /**
+   * Removes a job and its log. Resolves with false if this queue has no such job. Rejects with
+   * `wrongState` if a worker holds it or an unfinished job depends on it.
+   */
+  async remove(id: string, ...rest: never[]): Promise<boolean> {
+    assertJobId('Queue.remove', id);
+    if (rest.length > 0) {
+      throw new InvalidArgumentError(
+        'Queue.remove takes no options; remove the jobs from queue.dependencies(id) separately',
+      );
+    }
+    if ((await this.get(id))?.queue !== this.name) return false;
+    return (
+      (await unlessMissing(
+        'jobNotFound',
+        this.#backend.admin.remove(id).then(() => true),
+      )) ?? false
+    );
+  }
+
+  /**
+   * Removes the jobs in a state, in queue order, and returns their IDs. It skips jobs that an
+   * unfinished job depends on. Each 1,000 jobs are removed separately, so an error may leave some.
+   */
+  clean(options: CleanOptions): Promise<string[]>;
+  /** BullMQ's form, with its state names. A `limit` of 0 means all. */
+  clean(graceMs: number, limit: number, type?: Exclude<BullMqJobType, 'active'>): Promise<string[]>;
+  async clean(
+    first: CleanOptions | number,
+    limit?: number,
+    type: BullMqJobType = 'completed',
+  ): Promise<string[]> {
+    if (typeof first !== 'number') {
+      assertArgument('Queue.clean', 'options', cleanOptionsSchema, first);
+      return await this.#clean([first.state], first.olderThanMs, first.limit);
+    }
+    assertArgument('Queue.clean', 'arguments', bullMqCleanSchema, { graceMs: first, limit, type });
+    const states = toJobStates('Queue.clean', type) as CleanOptions['state'][];
+    return await this.#clean(states, first, limit || undefined);
+  }
+
+  async #clean(
+    states: readonly CleanOptions['state'][],
+    olderThanMs = 0,
+    limit = Number.POSITIVE_INFINITY,
+  ): Promise<string[]> {
+    const ids: string[] = [];
+    for (const state of states) {
+      for (let cursor: string | null | undefined; cursor !== null && ids.length < limit; ) {
+        const request = { state, olderThanMs, limit: Math.min(cleanPageMax, limit - ids.length) };
+        const page: { ids: readonly string[]; cursor: string | null } =
+          await this.#backend.admin.clean(this.name, { ...request, cursor });
+        ids.push(...page.ids);
+        cursor = page.cursor;
+      }
+    }
+    return ids;
+  }
+
+  /** Frees a deduplication ID early, and resolves with whether it was in use. */
+  async removeDeduplicationKey(id: string): Promise<boolean> {
+    assertArgument('Queue.removeDeduplicationKey', 'id', deduplicationId, id);
+    return await this.#backend.admin.releaseDeduplication(this.name, id);
+  }
+
+  /**
+   * Creates or replaces a schedule, which adds a job at each occurrence. Repeating the call keeps
+   * its timing. Schedule IDs are cluster-wide; one of another queue is rejected with `idConflict`.
+   */
+  async schedule(id: string, options: ScheduleOptions<Data, Type>): Promise<void> {
+    assertArgument('Queue.schedule', 'id', scheduleIdSchema, id);
+    assertRequestFields('Queue.schedule', 'options', scheduleOptionsSchema, options);
+    const { admin } = this.#backend;
+    const { queue = this.name } =
+      (await unlessMissing('scheduleNotFound', admin.getSchedule(id))) ?? {};
+    if (queue !== this.name) {
+      const detail = `the schedule ${JSON.stringify(id)} belongs to the queue ${JSON.stringify(queue)}`;
+      throw new RequestProblem(
+        'idConflict',
+        detail,
+        'Schedule IDs are cluster-wide. Choose another ID.',
+      );
+    }
+    const { delayMs: _, ...defaults } = this.#defaults ?? {};
+    const { data = null, ...fields } = withDefaults(options, defaults);
+    await admin.putSchedule(id, { ...fields, queue, payload: data });
+  }
+
+  /** Returns a schedule of this queue as `GET /v1/schedules/{id}` does, or undefined. */
+  async getSchedule(id: string): Promise<ScheduleBody<Data> | undefined> {
+    assertArgument('Queue.getSchedule', 'id', scheduleIdSchema, id);
+    const found = await unlessMissing('scheduleNotFound', this.#backend.admin.getSchedule(id));
+    return found?.queue === this.name ? (found as ScheduleBody<Data>) : undefined;
+  }
+
+  /** Returns this queue's schedules, ordered by ID. */
+  async listSchedules(): Promise<ScheduleBody<Data>[]> {
+    const all: ScheduleBody[] = [];
+    for (let start: string | null | undefined; start !== null; ) {
+      const { schedules, next } = await this.#backend.admin.listSchedules(this.name, start);
+      all.push(...schedules);
+      start = next;
+    }
+    return all as ScheduleBody<Data>[];
+  }
+
+  /**
+   * Removes a schedule but not its jobs. Resolves with false if this queue has no such schedule.
+   */
+  async removeSchedule(id: string): Promise<boolean> {
+    assertArgument('Queue.removeSchedule', 'id', scheduleIdSchema, id);
+    if ((await this.getSchedule(id)) === undefined) return false;
+    const removal = this.#backend.admin.removeSchedule(id).then(() => true);
+    return (await unlessMissing('scheduleNotFound', removal)) ?? false;
+  }
+
+  /** Stops all workers from claiming this queue's jobs. Running jobs continue. */
+  pause(): Promise<void> {
+    return this.configure({ paused: true });
+  }
+
+  resume(): Promise<void> {
+    return this.configure({ paused: false });
+  }
+
+  async isPaused(): Promise<boolean> {
+    return (await this.describe()).paused;
+  }
+
+  /** Updates the queue's cluster-wide settings. See docs/guides/jobs.md. */
+  async configure(settings: QueueSettingsInput): Promise<void> {
+    assertQueueSettings(settings);
+    await this.#backend.configure(this.name, settings);
+  }
+
+  /** Returns the queue's settings and the number of jobs in each state. */
+  describe(): Promise<QueueBody> {
+    return this.#backend.queue(this.name);
+  }
+
+  close(): void {
+    this.#backend.close();
+  }
+}
+
+const isBullMqJob = (job: unknown): job is BullMqBulkJob<unknown, string> =>
+  isObject(job) && 'name' in job && !('type' in job);
+
+function translateBulkJob(job: unknown): unknown {
+  if (!isBullMqJob(job)) return job;
+  const { name, opts = {}, ...rest } = job;
+  const options = translateJobOptions('Queue.addBulk', opts, true);
+  assertRequestFields('Queue.addBulk', 'opts', jobOptionsSchema, options);
+  return { ...options, ...rest, type: name };
+}
