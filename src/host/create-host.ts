@@ -206,7 +206,7 @@ function createTasks(
   const verifier = new StateVerifier(context, options.hashing);
   const retention = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
-  const backgroundTasks = [
+  const tasks = [
     timekeeper,
     new SkewMonitor(context, timekeeper),
     leaseManager,
@@ -221,27 +221,15 @@ function createTasks(
     retention,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
-  const queries = new QueryExecutor({
-    ...context,
-    ...sources,
-    dispatcher,
-    meter,
-    retention,
-    runner,
-  });
+  const jobSources = { dispatcher, meter };
+  const queries = new QueryExecutor({ ...context, ...sources, ...jobSources, retention, runner });
   const writes = new WriteScheduler(context);
   context.conditions.addSource(() =>
     [queries, writes, executor].flatMap(source => source.listConditions()),
   );
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
-  return {
-    backgroundTasks: [...backgroundTasks, repair],
-    ...services,
-    retention,
-    writes,
-    lateness,
-  };
+  return { backgroundTasks: [...tasks, repair], ...services, retention, writes, lateness };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */

@@ -337,16 +337,16 @@ export class Backend extends EventEmitter implements IQueueBackend {
 
   async getCounts(types: JobType[], delayedTimestamp?: number): Promise<number[]> {
     const { counts } = await this.#calls.read('bullmq.queue', {});
-    return await Promise.all(
-      types.map(async type => {
-        if (type === 'repeat') return await this.getJobSchedulersCount();
-        if (type === 'delayed' && delayedTimestamp !== undefined)
-          return (await this.#calls.read('bullmq.delayed', { beforeMs: toCount(delayedTimestamp) }))
-            .count;
-        const state = toState(type);
-        return (state && counts[states.indexOf(state)]) ?? 0;
-      }),
-    );
+    const reads = types.map(async type => {
+      if (type === 'repeat') return await this.getJobSchedulersCount();
+      if (type === 'delayed' && delayedTimestamp !== undefined) {
+        const beforeMs = toCount(delayedTimestamp);
+        return (await this.#calls.read('bullmq.delayed', { beforeMs })).count;
+      }
+      const state = toState(type);
+      return (state && counts[states.indexOf(state)]) ?? 0;
+    });
+    return await Promise.all(reads);
   }
 
   async getCountsPerPriority(priorities: number[]): Promise<number[]> {
@@ -363,9 +363,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
         end,
       );
       // BullMQ expects these two from a Redis list, and reverses them.
-      return isAscending && (state === 'waiting' || state === 'active')
-        ? items.toReversed()
-        : items;
+      const isList = state === 'waiting' || state === 'active';
+      return isAscending && isList ? items.toReversed() : items;
     });
     return (await Promise.all(ranges)) as [string][];
   }

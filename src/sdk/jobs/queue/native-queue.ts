@@ -243,12 +243,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   async retryAll(selection: Selection<'dead' | 'cancelled' | 'expired'>): Promise<number> {
     assertArgument('Queue.retryAll', 'selection', retryAllSchema, selection);
     const { state, olderThanMs = 0 } = selection;
-    return await this.#backend.admin.applyToAll({
-      action: 'retry',
-      queue: this.name,
-      state,
-      olderThanMs,
-    });
+    const request = { action: 'retry', queue: this.name, state, olderThanMs } as const;
+    return await this.#backend.admin.applyToAll(request);
   }
 
   /** Makes a delayed job ready to run now. */
@@ -261,12 +257,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   async promoteAll(selection: Selection<'scheduled' | 'failed'>): Promise<number> {
     assertArgument('Queue.promoteAll', 'selection', promoteAllSchema, selection);
     const { state, olderThanMs = 0 } = selection;
-    return await this.#backend.admin.applyToAll({
-      action: 'promote',
-      queue: this.name,
-      state,
-      olderThanMs,
-    });
+    const request = { action: 'promote', queue: this.name, state, olderThanMs } as const;
+    return await this.#backend.admin.applyToAll(request);
   }
 
   /**
@@ -281,12 +273,8 @@ export class NativeQueue<Data, Result, Type extends string> {
       );
     }
     if ((await this.get(id))?.queue !== this.name) return false;
-    return (
-      (await unlessMissing(
-        'jobNotFound',
-        this.#backend.admin.remove(id).then(() => true),
-      )) ?? false
-    );
+    const removal = this.#backend.admin.remove(id).then(() => true);
+    return (await unlessMissing('jobNotFound', removal)) ?? false;
   }
 
   /**

@@ -5,6 +5,7 @@ import { assertArgument, optionsSchema } from '../../../common/errors/arguments.
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
+import { sliceRange } from '../../bullmq/pages.ts';
 import { scheduleAdvice, unsupportedQueueMembers } from '../bullmq/advice.ts';
 import { type BullMqJobOptions, translateJobOptions } from '../bullmq/options.ts';
 import {
@@ -56,10 +57,6 @@ const retryJobsSchema = optionsSchema(
   { timestamp: 'use queue.retryAll({ state, olderThanMs })' },
 );
 const obliterateSchema = optionsSchema({ force: z.boolean().optional(), count: any });
-
-/** Slices like Redis: `end` is inclusive, and negative indexes count from the end. */
-const sliceRange = <Item>(items: readonly Item[], start: number, end: number): Item[] =>
-  items.slice(start, end === -1 ? undefined : end + 1);
 
 /**
  * Adds jobs to one queue, and inspects and manages them. The type parameters describe its jobs'
@@ -194,11 +191,8 @@ export class Queue<
   /** Removes the jobs that are ready and, with `delayed`, those that wait for a delay or a retry. */
   async drain(delayed = false): Promise<void> {
     assertArgument('Queue.drain', 'delayed', z.boolean(), delayed);
-    for (const state of delayed
-      ? (['ready', 'scheduled', 'failed'] as const)
-      : (['ready'] as const)) {
-      await this.clean({ state });
-    }
+    const states = delayed ? (['ready', 'scheduled', 'failed'] as const) : (['ready'] as const);
+    for (const state of states) await this.clean({ state });
   }
 
   /**
