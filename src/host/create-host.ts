@@ -1,3 +1,8 @@
+/*
+ * The host runs the effects of the consensus core, applies entries, serves reads and performs the
+ * leader's duties, with injected time and I/O. Start at `createHost`, or at `write-path.ts`.
+ */
+
 import { ConditionMonitor } from '../common/conditions/monitor.ts';
 import type { ClusterEvent } from '../common/events/cluster-event.ts';
 import type { Calendar } from '../common/platform/calendar.ts';
@@ -49,6 +54,7 @@ import { NodeMonitor } from './services/node-monitor.ts';
 import { watchServices } from './services/service-conditions.ts';
 import { SkewMonitor } from './time/skew-monitor.ts';
 import { Timekeeper } from './time/timekeeper.ts';
+import { appendWrites } from './write-path.ts';
 
 /** The injected environment of a host, and the state loaded from disk at startup. */
 export type HostOptions = RetentionOptions & {
@@ -77,7 +83,6 @@ export type CreatedHost = HostContext & {
   readonly dispatcher: JobDispatcher;
   /** Decides when the expensive commands of clients are proposed. */
   readonly writes: WriteScheduler;
-  /** Proposes the commands of clients. */
   readonly executor: CommandExecutor;
   readonly meter: JobMeter;
   readonly lateness: ScheduleLateness;
@@ -193,14 +198,15 @@ function createTasks(
   const nodeMonitor = new NodeMonitor(context);
   const emit = (event: ClusterEvent): void => observer.onEvent(event);
   const runner = new CodeRunner(context, options.codeLimits, emit);
-  const executor = new CommandExecutor(context, dispatcher, runner);
+  const append = appendWrites.bind(undefined, { dispatcher, ...context });
+  const executor = new CommandExecutor(context, append, runner);
   const halt = (reason: string): void => listener.onHalt(reason);
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
   context.conditions.addSource(() => customMachines.listConditions());
   const verifier = new StateVerifier(context, options.hashing);
   const retention = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
-  const backgroundTasks = [
+  const tasks = [
     timekeeper,
     new SkewMonitor(context, timekeeper),
     leaseManager,
@@ -215,27 +221,15 @@ function createTasks(
     retention,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
-  const queries = new QueryExecutor({
-    ...context,
-    ...sources,
-    dispatcher,
-    meter,
-    retention,
-    runner,
-  });
+  const jobSources = { dispatcher, meter };
+  const queries = new QueryExecutor({ ...context, ...sources, ...jobSources, retention, runner });
   const writes = new WriteScheduler(context);
   context.conditions.addSource(() =>
     [queries, writes, executor].flatMap(source => source.listConditions()),
   );
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
-  return {
-    backgroundTasks: [...backgroundTasks, repair],
-    ...services,
-    retention,
-    writes,
-    lateness,
-  };
+  return { backgroundTasks: [...tasks, repair], ...services, retention, writes, lateness };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */
