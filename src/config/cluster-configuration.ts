@@ -154,8 +154,8 @@ const limitsSchema = z.strictObject(
      */
     snapshotIntervalBytes: positiveInteger('bytes').default(64 * mebibyte),
     /**
-     * Disk space in bytes kept for deletions, revocations and other remedies on a full disk, capped
-     * at 5% of the disk. Defaults to 16 MiB.
+     * Disk space in bytes kept for deletions, revocations and other essential writes on a full
+     * disk, capped at 5% of the disk. Defaults to 16 MiB.
      */
     diskReserveBytes: positiveInteger('bytes').default(16 * mebibyte),
     /**

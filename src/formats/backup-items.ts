@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { asBuffer } from '../common/codec/byte-string.ts';
 import { mebibyte } from '../common/types.ts';
-import { countKeysInRecord } from '../machines/runtime/snapshot-records.ts';
+import { countKeysInRecord } from '../machines/runtime/encoding/snapshot-records.ts';
 import { type ArchivedBatch, decodeBatch, encodeBatchHeader } from './journal-batch.ts';
 
 /*

@@ -2,7 +2,7 @@ import { jobs } from '../machines/jobs/machine.ts';
 import { type JobsState, jobsSlot } from '../machines/jobs/state.ts';
 import { type KeysState, keysSlot } from '../machines/kv/state.ts';
 import { encodeCommand } from '../machines/runtime/command.ts';
-import { quotaShareBytes } from '../machines/runtime/memory-usage.ts';
+import { quotaShareBytes } from '../machines/runtime/quota/memory-usage.ts';
 import type { Operation } from '../machines/runtime/registry.ts';
 import { nextDueMs } from '../machines/runtime/replicated-state.ts';
 import type { HostContext } from './core/host-context.ts';

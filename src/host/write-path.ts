@@ -1,6 +1,6 @@
 /*
- * The path of a client's write from the RPC to the leader's log. `server/rpc/put-entries.ts`
- * validates and authorizes a message, and `server/rpc/propose-writes.ts` takes its commands through
+ * The path of a client's write from the RPC to the leader's log. `server/rpc/writes/put-entries.ts`
+ * validates and authorizes a message, and `server/rpc/writes/propose-writes.ts` takes its commands through
  * these stages:
  *
  * 1. Admit (`admitWrites`): reject the writes that the cluster cannot store or apply.

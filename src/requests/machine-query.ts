@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { abortProblem } from '../api/abort-problem.ts';
 import { toResultField } from '../api/custom/call-fields.ts';
 import type { queryNamesSchema, queryParametersSchema } from '../api/custom/query-fields.ts';

@@ -1,6 +1,6 @@
 import { defaultHistoryLimits } from '../machines/kv/state.ts';
-import { bytesPerRecord } from '../machines/runtime/idempotency-table.ts';
 import { stateLimits } from '../machines/runtime/replicated-state.ts';
+import { bytesPerRecord } from '../machines/runtime/retries/idempotency-table.ts';
 import {
   clockFaultKinds,
   faultKinds,
@@ -9,7 +9,7 @@ import {
   type Workload,
 } from './core/options.ts';
 import { mixSeed, Random } from './core/random.ts';
-import { sampleMachine } from './models/sample-machine.ts';
+import { sampleMachine } from './models/custom/sample-machine.ts';
 
 /** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
 export const targetsLeaderLeases = (seed: number): boolean =>

@@ -3,8 +3,8 @@ import type { MachineDefinition } from '../machines/contract/definition.ts';
 import { customState } from '../machines/custom/state.ts';
 import { ignoreRejection } from '../machines/custom/store-value.ts';
 import { stringifyValue } from '../machines/custom/stored-value.ts';
+import { isStale } from '../machines/runtime/apply/machine-calls.ts';
 import { decodeCommand } from '../machines/runtime/command.ts';
-import { isStale } from '../machines/runtime/machine-calls.ts';
 import type { AppliedItem, ReplicatedState } from '../machines/runtime/replicated-state.ts';
 import type { MachineScenario } from './simulation-options.ts';
 

@@ -9,13 +9,13 @@ import { splitJsonMember } from '../../src/common/codec/json-member.ts';
 import { parseJsonInSteps } from '../../src/common/codec/parse-json-steps.ts';
 import { jsonStepBytes } from '../../src/common/codec/split-json-array.ts';
 import { runToEnd, type Steps } from '../../src/common/steps.ts';
-import { attributeCommand } from '../../src/machines/runtime/attribution.ts';
+import { attributeCommand } from '../../src/machines/runtime/access/attribution.ts';
 import {
   decodeCommand,
   decodeCommandInSteps,
   encodeCommand,
 } from '../../src/machines/runtime/command.ts';
-import { readTransactionsInSteps } from '../../src/server/rpc/validate-commands.ts';
+import { readTransactionsInSteps } from '../../src/server/rpc/writes/validate-commands.ts';
 import { putKey, transactCommand, txn } from '../fixtures/commands.ts';
 
 /* Large input is handled in steps. Each stepwise function must agree with the one that it stands for. */

@@ -1,4 +1,4 @@
-import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
+import { captureState } from '../../src/machines/runtime/encoding/snapshot-records.ts';
 import { ServicesHarness } from '../fixtures/services-harness.ts';
 import { formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';
 

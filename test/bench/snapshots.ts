@@ -1,4 +1,4 @@
-import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
+import { captureState } from '../../src/machines/runtime/encoding/snapshot-records.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { LogHarness, restoreState } from '../machines/runtime/log-harness.ts';
 import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';

@@ -2,11 +2,11 @@ import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { decode } from '../../src/common/codec/codec.ts';
 import { Draft } from '../../src/machines/contract/draft.ts';
 import { jobsSlot } from '../../src/machines/jobs/state.ts';
-import { isJobReport, mayUseReserve } from '../../src/machines/runtime/idempotency-room.ts';
+import { isRemedy } from '../../src/machines/runtime/quota/remedies.ts';
+import { resultBytes } from '../../src/machines/runtime/quota/result-memory.ts';
 import type { Operation, OperationResult } from '../../src/machines/runtime/registry.ts';
-import { isRemedy } from '../../src/machines/runtime/remedies.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
-import { resultBytes } from '../../src/machines/runtime/result-memory.ts';
+import { isJobReport, mayUseReserve } from '../../src/machines/runtime/retries/idempotency-room.ts';
 import {
   getOperationRule,
   isAudited,

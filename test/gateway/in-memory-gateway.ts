@@ -5,7 +5,7 @@ import type { WatchOptions } from '../../src/client/watch/cluster-watch.ts';
 import { createApp } from '../../src/gateway/app.ts';
 import type { GatewayContext } from '../../src/gateway/http/context.ts';
 import { ConcurrencyLimiter } from '../../src/gateway/http/guards/concurrency-limiter.ts';
-import type { ClaimRequest } from '../../src/machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../src/machines/jobs/operations/worker-operations.ts';
 import type { Idempotency } from '../../src/machines/runtime/command.ts';
 import { changesAfter, executeQuery } from '../../src/machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../src/machines/runtime/registry.ts';

@@ -4,9 +4,9 @@ import test from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { patchKinds } from '../../src/machines/custom/patch.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
-import { addEffects } from '../../src/machines/runtime/effects-envelope.ts';
-import { totalMachineBytes } from '../../src/machines/runtime/memory-usage.ts';
-import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
+import { addEffects } from '../../src/machines/runtime/encoding/effects-envelope.ts';
+import { totalMachineBytes } from '../../src/machines/runtime/quota/memory-usage.ts';
+import { sessionsMemoryBytes } from '../../src/machines/runtime/retries/sessions.ts';
 import {
   addBullJobs,
   deduplicateBy,

@@ -4,9 +4,9 @@ import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import type { Entry } from '../../src/consensus/state/types.ts';
 import { isAuthOperation } from '../../src/machines/auth/state.ts';
 import { QueryRefused } from '../../src/machines/contract/machine.ts';
-import { authorizeTransaction } from '../../src/machines/runtime/authorize.ts';
+import { authorizeTransaction } from '../../src/machines/runtime/access/authorize.ts';
 import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
-import { formatCommand } from '../../src/machines/runtime/command-text.ts';
+import { formatCommand } from '../../src/machines/runtime/encoding/command-text.ts';
 import { collectMachineMetrics } from '../../src/machines/runtime/metrics.ts';
 import {
   changesAfter,
@@ -28,9 +28,9 @@ import { decodeResult, encodeResult } from '../../src/machines/runtime/result.ts
 import { operationCodec } from '../../src/machines/runtime/transaction.ts';
 import { validateTransaction } from '../../src/server/validation/transaction.ts';
 import { Random } from '../../src/simulation/core/random.ts';
+import { sampleMachine } from '../../src/simulation/models/custom/sample-machine.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
 import { models } from '../../src/simulation/models/models.ts';
-import { sampleMachine } from '../../src/simulation/models/sample-machine.ts';
 import { forEachSeed } from '../common/codec/mutate-bytes.ts';
 import { generateValue } from '../common/codec/random-reader.ts';
 import { transactCommand } from '../fixtures/commands.ts';

@@ -82,31 +82,31 @@ export const accessMutants: readonly Mutant[] = [
   ),
   accessMutant(
     'RPC access: writes are proposed without a check',
-    inFile('server/rpc/put-entries.ts', 'batch.check(false) === undefined', 'true'),
+    inFile('server/rpc/writes/put-entries.ts', 'batch.check(false) === undefined', 'true'),
   ),
   accessMutant(
     'RPC access: any user may use a session',
     inFile(
-      'server/rpc/write-access.ts',
+      'server/rpc/writes/write-access.ts',
       'authorizeSession(context.applyLoop.state, principal, session)',
       'undefined',
     ),
   ),
   accessMutant(
     'RPC access: watch filters are not checked',
-    inFile('server/rpc/watch.ts', 'authorizeWatch(at, principal, name, filter)', 'undefined'),
+    inFile('server/rpc/reads/watch.ts', 'authorizeWatch(at, principal, name, filter)', 'undefined'),
   ),
   accessMutant(
     'RPC access: claims are not checked',
     inFile(
-      'server/rpc/claim-access.ts',
+      'server/rpc/work/claim-access.ts',
       'authorizeClaim(authContext, principal, request)',
       'undefined',
     ),
   ),
   accessMutant(
     'RPC access: a waiting read is not checked again',
-    inFile('server/rpc/read-access.ts', '{ isAllowed, ...options }', 'options'),
+    inFile('server/rpc/reads/read-access.ts', '{ isAllowed, ...options }', 'options'),
   ),
   accessMutant(
     'RPC access: an anonymous view has the rights of its client',

@@ -1,7 +1,7 @@
 import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const pipeline = 'client/write/command-pipeline.ts';
-const proposer = 'server/rpc/propose-writes.ts';
+const proposer = 'server/rpc/writes/propose-writes.ts';
 
 const admissionMutant = (name: string, ...edit: Parameters<typeof inFile>): Mutant =>
   withFocus('limits')(`admission: ${name}`, inFile(...edit));

@@ -1,9 +1,9 @@
 import { inFile, keyMutant, leaseMutant, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const drafts = 'machines/runtime/entry-draft.ts';
-const transactions = 'machines/runtime/apply-transactions.ts';
+const drafts = 'machines/runtime/apply/entry-draft.ts';
+const transactions = 'machines/runtime/apply/apply-transactions.ts';
 const runtime = 'machines/runtime/replicated-state.ts';
-const records = 'machines/runtime/snapshot-records.ts';
+const records = 'machines/runtime/encoding/snapshot-records.ts';
 const leaseManager = 'host/leases/lease-manager.ts';
 const locks = 'machines/kv/locks.ts';
 
@@ -55,7 +55,7 @@ export const applyMutants: readonly Mutant[] = [
   machineMutant(
     'idempotency keys age by the wall clock',
     inFile(
-      'machines/runtime/deduplication.ts',
+      'machines/runtime/retries/deduplication.ts',
       'const { term, index, nowMs } = at;',
       'const { term, index, wallMs: nowMs } = at;',
     ),
@@ -143,7 +143,7 @@ export const applyMutants: readonly Mutant[] = [
   mutant(
     'an idempotency key does not deduplicate writes across gateways',
     inFile(
-      'machines/runtime/deduplication.ts',
+      'machines/runtime/retries/deduplication.ts',
       'const record = findIdempotencyRecord(keys, key, fingerprint, nowMs);',
       'const record = nowMs < 0 ? findIdempotencyRecord(keys, key, fingerprint, nowMs) : undefined;',
     ),
@@ -151,7 +151,7 @@ export const applyMutants: readonly Mutant[] = [
   mutant(
     'an idempotency key can be reused for a different request',
     inFile(
-      'machines/runtime/deduplication.ts',
+      'machines/runtime/retries/deduplication.ts',
       "if (!record.isSame) return answer({ type: 'keyReused' });\n",
       '',
     ),

@@ -4,7 +4,7 @@ import { inFile, type Mutant, machineMutant } from './mutant.ts';
 export const authMutants: readonly Mutant[] = [
   machineMutant(
     'auth state: a request without a token is allowed',
-    inFile('machines/runtime/authorize.ts', "permission.type === 'public'", 'true'),
+    inFile('machines/runtime/access/authorize.ts', "permission.type === 'public'", 'true'),
   ),
   machineMutant(
     'auth state: the secret of a token is not checked',
@@ -24,16 +24,16 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: apply does not recheck the grants',
-    inFile('machines/runtime/access-hooks.ts', 'denial ?? new', 'new'),
+    inFile('machines/runtime/access/access-hooks.ts', 'denial ?? new', 'new'),
   ),
   machineMutant(
     'auth state: later operations are checked only against the initial state',
-    inFile('machines/runtime/access-hooks.ts', 'index === 0', 'index >= 0'),
+    inFile('machines/runtime/access/access-hooks.ts', 'index === 0', 'index >= 0'),
   ),
   machineMutant(
     'auth state: unattributed commands may manage users',
     inFile(
-      'machines/runtime/access-hooks.ts',
+      'machines/runtime/access/access-hooks.ts',
       'if (isAuthOperation(operation)) throw',
       'if (false) throw',
     ),
@@ -53,7 +53,7 @@ export const authMutants: readonly Mutant[] = [
   machineMutant(
     'auth state: a denial is not cached',
     inFile(
-      'machines/runtime/apply-transactions.ts',
+      'machines/runtime/apply/apply-transactions.ts',
       'session, item.sequence, { result: deniedResult',
       'undefined, item.sequence, { result: deniedResult',
     ),
@@ -112,20 +112,24 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: any sender may write to a session',
-    inFile('machines/runtime/sessions.ts', 'session.owner === owner', 'true'),
+    inFile('machines/runtime/retries/sessions.ts', 'session.owner === owner', 'true'),
   ),
   machineMutant(
     'auth state: any caller may read the results of a session',
-    inFile('machines/runtime/authorize.ts', 'owner === getOwnerId(states, principal)', 'true'),
+    inFile(
+      'machines/runtime/access/authorize.ts',
+      'owner === getOwnerId(states, principal)',
+      'true',
+    ),
   ),
   machineMutant(
     'auth state: a user may adopt a session',
-    inFile('machines/runtime/authorize.ts', 'mayAdoptSession && ', ''),
+    inFile('machines/runtime/access/authorize.ts', 'mayAdoptSession && ', ''),
   ),
   machineMutant(
     'auth state: snapshots lose the session owners',
     inFile(
-      'machines/runtime/snapshot-records.ts',
+      'machines/runtime/encoding/snapshot-records.ts',
       'restoreSessionOwners(sessions, sessionOwners);',
       '',
     ),
@@ -133,14 +137,18 @@ export const authMutants: readonly Mutant[] = [
   machineMutant(
     'auth state: all users share their idempotency keys',
     inFile(
-      'machines/runtime/idempotency-scope.ts',
+      'machines/runtime/retries/idempotency-scope.ts',
       'owner === undefined\n    ? idempotency',
       'true\n    ? idempotency',
     ),
   ),
   machineMutant(
     'auth state: a colliding idempotency key replays a foreign result',
-    inFile('machines/runtime/idempotency-scope.ts', 'result : undefined', 'result : result'),
+    inFile(
+      'machines/runtime/retries/idempotency-scope.ts',
+      'result : undefined',
+      'result : result',
+    ),
   ),
   machineMutant(
     'auth state: a removed user keeps its tokens',
@@ -164,10 +172,14 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: backups contain invitations',
-    inFile('machines/runtime/snapshot-records.ts', '...state.states, auth', '...state.states'),
+    inFile(
+      'machines/runtime/encoding/snapshot-records.ts',
+      '...state.states, auth',
+      '...state.states',
+    ),
   ),
   machineMutant(
     'auth state: the text mirror shows token hashes',
-    inFile('machines/runtime/command-text.ts', 'success.some(isAuthOperation) || ', ''),
+    inFile('machines/runtime/encoding/command-text.ts', 'success.some(isAuthOperation) || ', ''),
   ),
 ];

@@ -32,7 +32,7 @@ const lockMutants: readonly Mutant[] = [
   ),
   define(
     'a stalled job is retried without limit',
-    'jobs/bull-lifecycle',
+    'jobs/bull/bull-lifecycle',
     'stallCount > stallsMax &&',
     'false &&',
   ),
@@ -50,7 +50,7 @@ const lockMutants: readonly Mutant[] = [
   ),
   define(
     'a delayed job runs early',
-    'jobs/bull-lifecycle',
+    'jobs/bull/bull-lifecycle',
     'delayed && delayed.startsAtMs <= atMs ?',
     'delayed ?',
   ),
@@ -71,7 +71,7 @@ const flowMutants: readonly Mutant[] = [
   ),
   define(
     'a worker of our own API runs a parent that must fail',
-    'jobs/worker-operations',
+    'jobs/operations/worker-operations',
     'if (!failIfDeferred(draft, job)) ',
     '',
   ),
@@ -167,7 +167,7 @@ const boundaryMutants: readonly Mutant[] = [
   ),
   define(
     'erase keeps the event stream',
-    'runtime/erase',
+    'runtime/apply/erase',
     'emptyStream(bullmq.stream.events.end)',
     'bullmq.stream',
   ),
@@ -252,7 +252,7 @@ const outcomeMutants: readonly Mutant[] = [
   ),
   define(
     'dropped events go unreported',
-    'jobs/event-archive',
+    'jobs/events/event-archive',
     'if (after < droppedThrough) throw',
     'if (after < 0) throw',
   ),
@@ -263,7 +263,7 @@ const simulatedQuotaMutants: readonly Mutant[] = [
   withFocus('quota')(
     'quota: claims go on although their outcomes may not fit',
     inFile(
-      'machines/jobs/worker-operations.ts',
+      'machines/jobs/operations/worker-operations.ts',
       'getDraftAllowance(draft, name)',
       '{ count: jobsMax }',
     ),

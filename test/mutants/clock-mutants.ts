@@ -5,7 +5,7 @@ const timekeeper = 'host/time/timekeeper.ts';
 const scheduleSteps = 'machines/schedules/clock-step.ts';
 const stallExtensions = 'host/leases/stall-extensions.ts';
 const expiry = 'host/expiry.ts';
-const idempotency = 'machines/runtime/idempotency-keys.ts';
+const idempotency = 'machines/runtime/retries/idempotency-keys.ts';
 
 /** Mutants of entry timestamps, the log clock and time-based expiry. */
 export const clockMutants: readonly Mutant[] = [
@@ -32,7 +32,7 @@ export const clockMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'the log clock compares timestamps from different leaders',
-    inFile('machines/runtime/log-clock.ts', 'term === clock.term ?', 'clock.term > 0 ?'),
+    inFile('machines/runtime/apply/log-clock.ts', 'term === clock.term ?', 'clock.term > 0 ?'),
   ),
   mutant(
     'dates ignore a step of the leader’s wall clock',
@@ -125,7 +125,7 @@ export const clockMutants: readonly Mutant[] = [
   machineMutant(
     'deleting an idempotency key breaks lookups of colliding keys',
     inFile(
-      'machines/runtime/idempotency-table.ts',
+      'machines/runtime/retries/idempotency-table.ts',
       '      slots[vacantSlot] = nextAddress;\n      vacantSlot = slot;\n',
       '',
     ),

@@ -266,7 +266,7 @@ export const coreMutants: readonly Mutant[] = [
   mutant(
     'a retried command takes effect again',
     inFile(
-      'machines/runtime/sessions.ts',
+      'machines/runtime/retries/sessions.ts',
       'return session.cachedResults.get(sequence)?.result;',
       'return undefined;',
     ),

@@ -1,6 +1,6 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const transactions = 'machines/runtime/apply-transactions.ts';
+const transactions = 'machines/runtime/apply/apply-transactions.ts';
 const machine = 'machines/custom/machine.ts';
 const diff = 'machines/custom/create-patch.ts';
 const executor = 'host/custom/command-executor.ts';
@@ -133,7 +133,7 @@ export const effectMutants: readonly Mutant[] = [
   mutant(
     'effects: a client can submit effects',
     inFile(
-      'server/rpc/validate-commands.ts',
+      'server/rpc/writes/validate-commands.ts',
       'if (hasEffects(bytes))',
       'if (hasEffects(bytes) && commandIndex < 0)',
     ),

@@ -1,7 +1,7 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const erase = 'machines/runtime/erase.ts';
-const table = 'machines/runtime/idempotency-table.ts';
+const erase = 'machines/runtime/apply/erase.ts';
+const table = 'machines/runtime/retries/idempotency-table.ts';
 const retention = 'host/retention/journal-retention.ts';
 
 /** Mutants of journal retention and of the erasure of deleted data. */
@@ -29,7 +29,7 @@ export const eraseMutants: readonly Mutant[] = [
   machineMutant(
     'erasure lets a retry run again',
     inFile(
-      'machines/runtime/deduplication.ts',
+      'machines/runtime/retries/deduplication.ts',
       'if (encodedResult.length === 0) {',
       'if (encodedResult.length === 0) {\n    return undefined;',
     ),

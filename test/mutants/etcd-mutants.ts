@@ -123,7 +123,7 @@ export const etcdMutants: readonly Mutant[] = [
   ),
   etcdMutant(
     'etcd: a granted lease has no owner',
-    inFile('machines/runtime/access-hooks.ts', " || result.op === 'etcd.grant'", ''),
+    inFile('machines/runtime/access/access-hooks.ts', " || result.op === 'etcd.grant'", ''),
   ),
   etcdMutant(
     "etcd: a put can attach another user's lease",

@@ -52,8 +52,8 @@ export const httpAccessMutants: readonly Mutant[] = [
     'HTTP access: jobs are claimed without the token',
     inFile(
       'gateway/jobs/worker-routes.ts',
-      '{ waitMs, signal, client, settleFollows',
-      '{ waitMs, signal, client: client.withToken(undefined), settleFollows',
+      '{ waitMs, signal, client, settleFollows }',
+      '{ waitMs, signal, client: client.withToken(undefined), settleFollows }',
     ),
   ),
   gatewayMutant(

@@ -8,13 +8,13 @@ const sdkMutant = withFocus('gateway');
 
 const lifecycle = 'machines/jobs/lifecycle.ts';
 const timers = 'machines/jobs/timers.ts';
-const workerOperations = 'machines/jobs/worker-operations.ts';
+const workerOperations = 'machines/jobs/operations/worker-operations.ts';
 const configure = 'machines/jobs/configure.ts';
 const groups = 'machines/jobs/groups.ts';
 const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
 const deduplication = 'machines/jobs/deduplication.ts';
-const deletion = 'machines/jobs/delete-operations.ts';
+const deletion = 'machines/jobs/operations/delete-operations.ts';
 const dispatcher = 'host/jobs/dispatcher.ts';
 const prefetch = 'sdk/jobs/worker/prefetch-buffer.ts';
 
@@ -273,7 +273,11 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a worker writes to a job log with a stale token',
-    inFile('machines/jobs/log-operations.ts', 'job.run.token !== token', 'job.run.token < token'),
+    inFile(
+      'machines/jobs/operations/log-operations.ts',
+      'job.run.token !== token',
+      'job.run.token < token',
+    ),
   ),
   jobMutant(
     'a job log exceeds its size limit',

@@ -11,7 +11,7 @@ export const keptDataMutants: readonly Mutant[] = [
   serviceMutant(
     'kept data: a removal forgets where the volumes are',
     inFile(
-      'machines/services/scheduling-rules.ts',
+      'machines/services/scheduling/scheduling-rules.ts',
       'level >= featureLevels.keptVolumes) keep',
       'level < 0) keep',
     ),

@@ -2,7 +2,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const space = 'storage/fs/disk-space.ts';
 const room = 'consensus/gossip/disk-room.ts';
-const remedies = 'machines/runtime/remedies.ts';
+const remedies = 'machines/runtime/quota/remedies.ts';
 const spare = 'gateway/http/guards/spare-capacity.ts';
 
 const limitMutant = (name: string, ...edit: Parameters<typeof inFile>): Mutant =>

@@ -1,7 +1,7 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const loop = 'host/core/apply-loop.ts';
-const pendingEntry = 'machines/runtime/pending-entry.ts';
+const pendingEntry = 'machines/runtime/apply/pending-entry.ts';
 
 const entryMutant = (name: string, ...edit: Parameters<typeof inFile>): Mutant =>
   mutant(`half-applied entry: ${name}`, inFile(...edit));

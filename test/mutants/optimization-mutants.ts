@@ -1,6 +1,6 @@
 import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
-const transactions = 'machines/runtime/apply-transactions.ts';
+const transactions = 'machines/runtime/apply/apply-transactions.ts';
 const gatewayMutant = withFocus('gateway');
 const machineMutant = withFocus('machines');
 

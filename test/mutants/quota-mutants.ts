@@ -1,6 +1,6 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const check = 'machines/runtime/quota-check.ts';
+const check = 'machines/runtime/quota/quota-check.ts';
 const state = 'machines/runtime/replicated-state.ts';
 const budgets = 'host/core/member-budgets.ts';
 const manager = 'host/core/quota-manager.ts';
@@ -25,7 +25,11 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: snapshots lose the quota',
-    inFile('machines/runtime/snapshot-records.ts', 'quota: state.quotaBytes', 'quota: undefined'),
+    inFile(
+      'machines/runtime/encoding/snapshot-records.ts',
+      'quota: state.quotaBytes',
+      'quota: undefined',
+    ),
   ),
   machineMutant(
     'quota: deleted keys still count',

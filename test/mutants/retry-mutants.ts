@@ -1,8 +1,8 @@
 import { inFile, type Mutant, machineMutant, withFocus } from './mutant.ts';
 
-const records = 'machines/runtime/call-records.ts';
-const deduplication = 'machines/runtime/deduplication.ts';
-const room = 'machines/runtime/idempotency-room.ts';
+const records = 'machines/runtime/retries/call-records.ts';
+const deduplication = 'machines/runtime/retries/deduplication.ts';
+const room = 'machines/runtime/retries/idempotency-room.ts';
 const runtime = 'machines/runtime/replicated-state.ts';
 const slots = 'sdk/session/call-slots.ts';
 const sdkMutant = withFocus('gateway');
@@ -27,7 +27,11 @@ export const retryMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'retries: a snapshot omits the floors',
-    inFile('machines/runtime/call-sections.ts', 'capture: floors => floors', 'capture: () => []'),
+    inFile(
+      'machines/runtime/apply/call-sections.ts',
+      'capture: floors => floors',
+      'capture: () => []',
+    ),
   ),
   machineMutant(
     'retries: a write from before the feature level was raised runs again once its key expires',

@@ -1,8 +1,8 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const transactions = 'machines/runtime/apply-transactions.ts';
-const sessions = 'machines/runtime/sessions.ts';
-const records = 'machines/runtime/snapshot-records.ts';
+const transactions = 'machines/runtime/apply/apply-transactions.ts';
+const sessions = 'machines/runtime/retries/sessions.ts';
+const records = 'machines/runtime/encoding/snapshot-records.ts';
 const restored = 'machines/runtime/restored-state.ts';
 
 /** Mutants of request deduplication, snapshots and restore in the state machine runtime. */
@@ -51,7 +51,7 @@ export const runtimeMutants: readonly Mutant[] = [
   machineMutant(
     'an aborted transaction is cached under its idempotency key',
     inFile(
-      'machines/runtime/deduplication.ts',
+      'machines/runtime/retries/deduplication.ts',
       " || (plan.type === 'key' && result.type === 'aborted')",
       '',
     ),

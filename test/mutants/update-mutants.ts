@@ -8,7 +8,7 @@ const halt = 'machines/services/updates/halt.ts';
 const monitor = 'machines/services/updates/monitor.ts';
 const pacing = 'machines/services/updates/pacing.ts';
 const target = 'machines/services/updates/rollback-target.ts';
-const recovery = 'machines/services/recovery.ts';
+const recovery = 'machines/services/scheduling/recovery.ts';
 
 /** Mutants of update policies, rollbacks and the replacement of unhealthy instances. */
 export const updateMutants: readonly Mutant[] = [

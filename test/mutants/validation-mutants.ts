@@ -2,7 +2,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const transaction = 'server/validation/transaction.ts';
 const jobs = 'server/validation/jobs.ts';
-const checks = 'server/rpc/validate-commands.ts';
+const checks = 'server/rpc/writes/validate-commands.ts';
 
 const mutant = (name: string, file: string, from: string, to: string): Mutant =>
   withFocus('gateway')(`validation: ${name}`, inFile(file, from, to));
@@ -27,7 +27,7 @@ export const validationMutants: readonly Mutant[] = [
   mutant('a decode error blames another caller', checks, 'itemsBefore + index', 'index'),
   mutant(
     'an encoding error escapes into the apply loop',
-    'server/rpc/ack-entries.ts',
+    'server/rpc/writes/ack-entries.ts',
     'encodeResultOrEmpty(context, result)',
     'encodeResult(result)',
   ),

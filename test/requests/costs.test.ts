@@ -3,18 +3,18 @@ import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { isSteps, type MaybeSteps, type Steps } from '../../src/common/steps.ts';
 import { followJobChanges } from '../../src/machines/bullmq/follow.ts';
 import { getState } from '../../src/machines/contract/draft.ts';
-import { authorizeTransaction } from '../../src/machines/runtime/authorize.ts';
+import { authorizeTransaction } from '../../src/machines/runtime/access/authorize.ts';
+import { createDraft } from '../../src/machines/runtime/apply/entry-draft.ts';
 import { encodeRequest } from '../../src/machines/runtime/command.ts';
-import { createDraft } from '../../src/machines/runtime/entry-draft.ts';
 import {
   executeQuery,
   queryCodec,
   queryCost,
   startQuery,
 } from '../../src/machines/runtime/query.ts';
+import { bytesToRows } from '../../src/machines/runtime/quota/write-cost.ts';
 import { machines, type QueryName } from '../../src/machines/runtime/registry.ts';
 import { transact, transactionCost } from '../../src/machines/runtime/transaction.ts';
-import { bytesToRows } from '../../src/machines/runtime/write-cost.ts';
 import { Fleet } from '../../src/machines/services/fleet.ts';
 import { servicesSlot } from '../../src/machines/services/state.ts';
 import { txn } from '../fixtures/commands.ts';

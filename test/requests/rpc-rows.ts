@@ -1,5 +1,5 @@
 import { encode } from '../../src/common/codec/codec.ts';
-import { claimRequestCodec } from '../../src/machines/jobs/worker-operations.ts';
+import { claimRequestCodec } from '../../src/machines/jobs/operations/worker-operations.ts';
 import {
   encodeFilter,
   encodeQuery,

@@ -4,7 +4,7 @@ import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { splitJsonArray } from '../../src/common/codec/split-json-array.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { endOfStoredKey } from '../../src/machines/kv/migrated-key.ts';
-import { parseCommandLine } from '../../src/machines/runtime/parse-command-text.ts';
+import { parseCommandLine } from '../../src/machines/runtime/encoding/parse-command-text.ts';
 import { encodeChange, encodeQuery, encodeQueryResult } from '../../src/machines/runtime/query.ts';
 import { formatOperation } from '../../src/machines/runtime/transaction.ts';
 import type { Case } from '../fixtures/cases.ts';

@@ -2,7 +2,10 @@ import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { encodeRequest, encodeTransact } from '../../src/machines/runtime/command.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
-import { InvalidTransactions, readTransactions } from '../../src/server/rpc/validate-commands.ts';
+import {
+  InvalidTransactions,
+  readTransactions,
+} from '../../src/server/rpc/writes/validate-commands.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { append, putKey, txn } from '../fixtures/commands.ts';
 import { createProcessUnit } from '../fixtures/service-cluster.ts';

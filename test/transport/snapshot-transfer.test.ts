@@ -8,12 +8,12 @@ import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/
 import { journalSlot } from '../../src/machines/journal/machine.ts';
 import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
+import { captureState } from '../../src/machines/runtime/encoding/snapshot-records.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
 } from '../../src/machines/runtime/replicated-state.ts';
-import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
 import { SnapshotFetcher } from '../../src/server/snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from '../../src/server/snapshot/snapshot-source.ts';
 import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';

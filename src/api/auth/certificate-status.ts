@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { listHeldCertificates } from '../../client/cluster/certificate-inventory.ts';
-import { type ClusterView } from '../../client/cluster/cluster-view.ts';
+import type { ClusterView } from '../../client/cluster/cluster-view.ts';
 import type { CertificateRecord } from '../../machines/auth/state.ts';
 import type { Json } from '../core/json-schema.ts';
 

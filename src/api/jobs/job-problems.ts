@@ -1,6 +1,9 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
+import {
+  type AdminAction,
+  isActionAllowed,
+} from '../../machines/jobs/operations/admin-operations.ts';
 import { RequestProblem } from '../core/problem.ts';
 
 export const jobNotFoundProblem = (id: string): RequestProblem =>

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { findAddressError } from '../../common/addresses.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
-import { type NodeId } from '../../common/types.ts';
+import type { NodeId } from '../../common/types.ts';
 import { diagnosticsSchema } from '../cluster/diagnostics-body.ts';
 import { endpointsSchema } from '../cluster/endpoints-body.ts';
 import { booleanParam } from '../core/fields.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { customIdMaxBytes, jobStates } from '../../machines/jobs/job.ts';
-import { type JobCursor } from '../../machines/jobs/queue-index.ts';
+import { isActionAllowed } from '../../machines/jobs/operations/admin-operations.ts';
+import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import { booleanParam, integerParam, pageLimitParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
 import { progressEventName } from '../jobs/job-events.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type ByteString } from '../../common/codec/byte-string.ts';
+import type { ByteString } from '../../common/codec/byte-string.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { customParam, integerParam, pageLimitParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
+import { queuesPerClaimMax } from '../../machines/jobs/operations/worker-operations.ts';
 import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
-import { queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
 import { booleanParam, integerParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
 import {

@@ -3,7 +3,10 @@ import { toSafeContentType } from '../../api/kv/content-type.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { joinJsonArray, readStoredBatch, wrapMalformed } from '../../common/codec/stored-json.ts';
 import { runToEnd } from '../../common/steps.ts';
-import { type RestoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
+import {
+  type RestoredCommand,
+  UnreadableLine,
+} from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import { validateBatch, validateTransaction } from '../../server/validation/transaction.ts';

@@ -4,8 +4,11 @@ import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
-import { hasCalls } from '../../machines/runtime/machine-calls.ts';
-import { parseCommandLine, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
+import { hasCalls } from '../../machines/runtime/apply/machine-calls.ts';
+import {
+  parseCommandLine,
+  UnreadableLine,
+} from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';

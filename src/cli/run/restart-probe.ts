@@ -6,7 +6,7 @@ import type { Workloads } from '../../config/cluster-configuration.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { countRecentFailures } from '../../machines/services/failures.ts';
 import type { Instance } from '../../machines/services/instance.ts';
-import { unitKey } from '../../machines/services/placement.ts';
+import { unitKey } from '../../machines/services/scheduling/placement.ts';
 import { getEnabledDrivers, hasWork } from '../../orchestrator/daemon/select-drivers.ts';
 
 /*

@@ -1,8 +1,5 @@
 import { getAvailability, toNodeBody } from '../../api/services/deployment-body.ts';
-import {
-  type DeploymentRequest,
-  type DesiredDeployment,
-} from '../../api/services/parse-deployment.ts';
+import type { DeploymentRequest, DesiredDeployment } from '../../api/services/parse-deployment.ts';
 import { listPlacedServices } from '../../api/services/placed-services.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';

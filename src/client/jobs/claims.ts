@@ -5,7 +5,10 @@ import { encode } from '../../common/codec/codec.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff } from '../../common/platform/backoff.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
-import { type ClaimRequest, claimRequestCodec } from '../../machines/jobs/worker-operations.ts';
+import {
+  type ClaimRequest,
+  claimRequestCodec,
+} from '../../machines/jobs/operations/worker-operations.ts';
 import { decodeQueryResult } from '../../machines/runtime/query.ts';
 import type { ClaimedJob, QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';

@@ -1,6 +1,6 @@
 import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { transactionsPerEntryMax } from '../../machines/runtime/command.ts';
-import { cheapWriteMaxBytes } from '../../machines/runtime/write-cost.ts';
+import { cheapWriteMaxBytes } from '../../machines/runtime/quota/write-cost.ts';
 
 /** Size limit for batching requests into a log entry. */
 const entryMaxBytes = 128 * 1024;

@@ -3,8 +3,12 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { systemTimers } from '../../common/platform/system-timers.ts';
 import { mebibyte } from '../../common/types.ts';
 import { encodeRequest, type TransactRequest } from '../../machines/runtime/command.ts';
-import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
-import { bytesToRows, getWriteKind, isExpensiveWrite } from '../../machines/runtime/write-cost.ts';
+import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
+import {
+  bytesToRows,
+  getWriteKind,
+  isExpensiveWrite,
+} from '../../machines/runtime/quota/write-cost.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import { closedError } from '../connection/no-leader-error.ts';
 import { CommandPipeline, type PipelineOptions } from './command-pipeline.ts';

@@ -2,7 +2,7 @@ import { Metadata } from '@grpc/grpc-js';
 import type { RequestCaller } from '../../host/core/describe-caller.ts';
 import type { States } from '../../machines/contract/draft.ts';
 import type { Permission } from '../../machines/contract/permission.ts';
-import { authorize } from '../../machines/runtime/authorize.ts';
+import { authorize } from '../../machines/runtime/access/authorize.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import type { AccessControl, AccessRule } from '../../server/access/access-control.ts';
 import { RpcCaller } from '../../server/access/rpc-caller.ts';

@@ -4,7 +4,7 @@ import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
 import { reportUsage, type Usage } from '../../common/resource-usage.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
-import { cheapWriteMaxBytes } from '../../machines/runtime/write-cost.ts';
+import { cheapWriteMaxBytes } from '../../machines/runtime/quota/write-cost.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import { type Call, type ResponseStream, throwIfEnded } from '../core/call.ts';
 import { EtcdCaller } from '../core/caller.ts';

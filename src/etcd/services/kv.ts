@@ -2,7 +2,7 @@ import { getKeysState } from '../../machines/etcd/state.ts';
 import { isWrite } from '../../machines/etcd/steps.ts';
 import { estimateStep, needsSteps, type TxnOutcome } from '../../machines/etcd/txn.ts';
 import { estimateRows } from '../../machines/kv/read-range.ts';
-import { bytesPerRow } from '../../machines/runtime/write-cost.ts';
+import { bytesPerRow } from '../../machines/runtime/quota/write-cost.ts';
 import { type Call, writeMaxBytes } from '../core/call.ts';
 import { dataRule } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';

@@ -6,7 +6,7 @@ import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
 import { rootBranch } from '../../machines/etcd/steps.ts';
 import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
-import { bytesToRows } from '../../machines/runtime/write-cost.ts';
+import { bytesToRows } from '../../machines/runtime/quota/write-cost.ts';
 import { type Call, throwIfEnded } from '../core/call.ts';
 import { requestTimeoutMs } from '../core/leader-link.ts';
 import type { EtcdMember } from '../core/member.ts';

@@ -4,7 +4,7 @@ import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
 import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
 import { toKeyRange } from '../../machines/kv/reserved.ts';
 import { countKeys, type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
-import { bytesToRows } from '../../machines/runtime/write-cost.ts';
+import { bytesToRows } from '../../machines/runtime/quota/write-cost.ts';
 import type { ResponseMeter } from '../core/response-meter.ts';
 import { toKeyValue } from '../wire/key-value.ts';
 import { type Encoded, embed, encode } from '../wire/messages.ts';

@@ -2,8 +2,8 @@ import { expectResult, type ResultFor } from '../../api/core/operation-result.ts
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
+import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
-import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import { sendToCluster } from '../../requests/send-transaction.ts';
 import type { RouteContext } from './context.ts';

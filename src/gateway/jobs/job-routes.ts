@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { serializeJob, serializeParents, toJobSummary } from '../../api/jobs/job-body.ts';
 import { formatJobCursor } from '../../api/jobs/job-fields.ts';
 import {
@@ -7,9 +7,9 @@ import {
   requireJobInQueue,
   wrongStateProblem,
 } from '../../api/jobs/job-problems.ts';
-import { bulkSchema, firstPageCursor, jobsGroup } from '../../api/routes/jobs.ts';
+import { type bulkSchema, firstPageCursor, jobsGroup } from '../../api/routes/jobs.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
-import { type AdminAction } from '../../machines/jobs/admin-operations.ts';
+import type { AdminAction } from '../../machines/jobs/operations/admin-operations.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';

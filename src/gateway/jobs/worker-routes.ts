@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { extractRawMember } from '../../api/core/raw-json.ts';
 import { serializeClaimedJob } from '../../api/jobs/job-body.ts';
 import { jobNotFoundProblem, staleTokenProblem } from '../../api/jobs/job-problems.ts';
@@ -7,7 +7,7 @@ import {
   toSettleInput,
   type WorkerAction,
 } from '../../api/jobs/settle-request.ts';
-import { nextClaimSchema, workersGroup } from '../../api/routes/workers.ts';
+import { type nextClaimSchema, workersGroup } from '../../api/routes/workers.ts';
 import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { splitJsonMember } from '../../common/codec/json-member.ts';
@@ -133,12 +133,8 @@ export const jobWorkRoutes: readonly Route[] = [
     'POST /v1/jobs/claim',
     async (ctx, { claims, client }, { body: { waitMs, leaseMs, ...request }, headers }) => {
       const signal = disconnectSignal(ctx, waitMs);
-      const options = {
-        waitMs,
-        signal,
-        client,
-        settleFollows: headers['X-Settle-Follows'] ?? false,
-      };
+      const settleFollows = headers['X-Settle-Follows'] ?? false;
+      const options = { waitMs, signal, client, settleFollows };
       const claim = await claims.claim({ ...request, leaseMs }, options);
       if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
       ctx.type = 'application/json';

@@ -1,6 +1,6 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { journalGroup, trimSchema } from '../../api/routes/journal.ts';
+import { journalGroup, type trimSchema } from '../../api/routes/journal.ts';
 import { prepareTrim, type TrimRequest, toTrimBody } from '../../requests/journal-trim.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';

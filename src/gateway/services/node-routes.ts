@@ -1,5 +1,5 @@
-import { z } from 'zod';
-import { decisionsQuery, servicesGroup } from '../../api/routes/services.ts';
+import type { z } from 'zod';
+import { type decisionsQuery, servicesGroup } from '../../api/routes/services.ts';
 import { getAvailability, toDecisionBody, toNodeBody } from '../../api/services/deployment-body.ts';
 import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';

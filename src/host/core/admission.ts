@@ -1,11 +1,14 @@
 import { getOwnerId } from '../../machines/auth/caller.ts';
+import type { CallOperation } from '../../machines/runtime/apply/machine-calls.ts';
 import type { Command } from '../../machines/runtime/command.ts';
-import { isRefusedAsFull } from '../../machines/runtime/deduplication.ts';
-import { dedupWindowMs, findIdempotencyRecord } from '../../machines/runtime/idempotency-keys.ts';
-import { scopeIdempotency } from '../../machines/runtime/idempotency-scope.ts';
-import type { CallOperation } from '../../machines/runtime/machine-calls.ts';
+import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
+import { isRefusedAsFull } from '../../machines/runtime/retries/deduplication.ts';
+import {
+  dedupWindowMs,
+  findIdempotencyRecord,
+} from '../../machines/runtime/retries/idempotency-keys.ts';
+import { scopeIdempotency } from '../../machines/runtime/retries/idempotency-scope.ts';
 import { requiredFeatureLevel, type Transaction } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 import { logTimeNow } from './log-time.ts';

@@ -1,5 +1,5 @@
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
-import { PendingEntry } from '../../machines/runtime/pending-entry.ts';
+import { PendingEntry } from '../../machines/runtime/apply/pending-entry.ts';
 import {
   type AppliedItem,
   type ReplicatedState,

@@ -1,4 +1,4 @@
-import { type LogClock, logTimeAt } from '../../machines/runtime/log-clock.ts';
+import { type LogClock, logTimeAt } from '../../machines/runtime/apply/log-clock.ts';
 import type { HostContext } from './host-context.ts';
 
 type Context = Pick<HostContext, 'host' | 'applyLoop'>;

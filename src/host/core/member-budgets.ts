@@ -6,7 +6,7 @@ import {
   type MeteredState,
   quotaShareBytes,
   usedBytes,
-} from '../../machines/runtime/memory-usage.ts';
+} from '../../machines/runtime/quota/memory-usage.ts';
 
 export type MemberBudget = {
   readonly id: string;

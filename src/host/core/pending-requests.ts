@@ -6,7 +6,7 @@ import type {
   Position,
   RequestResult,
 } from '../../consensus/state/types.ts';
-import { isStale } from '../../machines/runtime/machine-calls.ts';
+import { isStale } from '../../machines/runtime/apply/machine-calls.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 import type { Timers } from './environment.ts';

@@ -6,7 +6,7 @@ import type { View } from '../../consensus/index.ts';
 import type { SmallJoiner } from '../../consensus/membership/memory-admission.ts';
 import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import { type MeteredState, usedBytes } from '../../machines/runtime/memory-usage.ts';
+import { type MeteredState, usedBytes } from '../../machines/runtime/quota/memory-usage.ts';
 import type { HostContext } from './host-context.ts';
 import { isCurrentLeader } from './leadership.ts';
 import { chooseQuota, heldBytes, type MemberBudget } from './member-budgets.ts';

@@ -3,11 +3,14 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
 import { getOwnerId } from '../../machines/auth/caller.ts';
 import { getAuthState } from '../../machines/auth/state.ts';
-import { isIdempotencyTableFull } from '../../machines/runtime/idempotency-keys.ts';
-import { hasRoomForRecord } from '../../machines/runtime/idempotency-room.ts';
-import { findLargestCaller, measureShare } from '../../machines/runtime/idempotency-shares.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { findLargestOwner } from '../../machines/runtime/session-shares.ts';
+import { isIdempotencyTableFull } from '../../machines/runtime/retries/idempotency-keys.ts';
+import { hasRoomForRecord } from '../../machines/runtime/retries/idempotency-room.ts';
+import {
+  findLargestCaller,
+  measureShare,
+} from '../../machines/runtime/retries/idempotency-shares.ts';
+import { findLargestOwner } from '../../machines/runtime/retries/session-shares.ts';
 import type { HostContext } from './host-context.ts';
 import { logTimeNow } from './log-time.ts';
 

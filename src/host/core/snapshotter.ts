@@ -1,6 +1,6 @@
 import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
+import { captureState } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { captureState } from '../../machines/runtime/snapshot-records.ts';
 import type { Clock, SavedSnapshot, SnapshotStore } from './environment.ts';
 
 export type SnapshotterOptions = {

@@ -2,8 +2,12 @@ import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { CostScheduler } from '../../common/cost-scheduler.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { TransactCommand } from '../../machines/runtime/command.ts';
+import {
+  bytesToRows,
+  getWriteKind,
+  isExpensiveWrite,
+} from '../../machines/runtime/quota/write-cost.ts';
 import { transactionCost } from '../../machines/runtime/transaction.ts';
-import { bytesToRows, getWriteKind, isExpensiveWrite } from '../../machines/runtime/write-cost.ts';
 import { describeCaller } from './describe-caller.ts';
 import type { HostContext } from './host-context.ts';
 

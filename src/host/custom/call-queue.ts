@@ -1,11 +1,11 @@
 import { mebibyte } from '../../common/types.ts';
+import { findFirstCall } from '../../machines/runtime/apply/machine-calls.ts';
 import {
   type CommandItem,
   encodeRequest,
   type TransactCommand,
   transactionsPerEntryMax,
 } from '../../machines/runtime/command.ts';
-import { findFirstCall } from '../../machines/runtime/machine-calls.ts';
 
 /** A transaction that calls a custom state machine, with its sender. */
 export type SessionItem = Pick<TransactCommand, 'session' | 'owner'> & {

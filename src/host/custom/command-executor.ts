@@ -7,21 +7,21 @@ import type { TransactionEffects } from '../../machines/contract/call-effects.ts
 import type { MachineQueryContext } from '../../machines/contract/definition.ts';
 import { customState } from '../../machines/custom/state.ts';
 import {
+  callsMachine,
+  hasCalls,
+  isStale,
+  predictCalls,
+} from '../../machines/runtime/apply/machine-calls.ts';
+import {
   type Command,
   decodeCommand,
   encodeAttributed,
   type TransactCommand,
 } from '../../machines/runtime/command.ts';
-import { isRecorded } from '../../machines/runtime/deduplication.ts';
-import { addEffects } from '../../machines/runtime/effects-envelope.ts';
-import {
-  callsMachine,
-  hasCalls,
-  isStale,
-  predictCalls,
-} from '../../machines/runtime/machine-calls.ts';
+import { addEffects } from '../../machines/runtime/encoding/effects-envelope.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { findCachedResult } from '../../machines/runtime/sessions.ts';
+import { isRecorded } from '../../machines/runtime/retries/deduplication.ts';
+import { findCachedResult } from '../../machines/runtime/retries/sessions.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
 import { logClockNow } from '../core/log-time.ts';

@@ -10,8 +10,8 @@ import {
   isActive,
   listRecords,
 } from '../../machines/custom/state.ts';
+import type { CallOperation } from '../../machines/runtime/apply/machine-calls.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import type { CallOperation } from '../../machines/runtime/machine-calls.ts';
 import type { Operation, QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { findMissingCode } from '../../machines/runtime/required-code.ts';
 import type { CallRefusal } from '../core/admission.ts';

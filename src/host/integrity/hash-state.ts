@@ -1,6 +1,9 @@
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
+import {
+  type CapturedSection,
+  captureSections,
+} from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { type CapturedSection, captureSections } from '../../machines/runtime/snapshot-records.ts';
 import type { Hashing } from '../core/environment.ts';
 
 /**

@@ -2,7 +2,7 @@ import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { getVoters } from '../../consensus/state/quorum.ts';
 import type { Divergence, LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
-import { captureState } from '../../machines/runtime/snapshot-records.ts';
+import { captureState } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { SnapshotStore } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { rejectIfDiverged } from '../core/rejection.ts';

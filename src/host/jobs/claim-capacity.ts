@@ -5,7 +5,7 @@ import { getState } from '../../machines/contract/draft.ts';
 import { getClaimCapacity } from '../../machines/jobs/configure.ts';
 import { getClaimAllowance } from '../../machines/jobs/quota-rules.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
-import { measureQuota } from '../../machines/runtime/quota-check.ts';
+import { measureQuota } from '../../machines/runtime/quota/quota-check.ts';
 import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';

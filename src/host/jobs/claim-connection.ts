@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/state/types.ts';
-import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
 
 /** Receives the results of the claim requests of one connection, such as a gateway's stream. */
 export type ClaimListener = {

@@ -2,7 +2,7 @@ import { type DurationHistogram, HistogramRecorder } from '../../common/collecti
 import { jobDurationBoundsMs } from '../../common/types.ts';
 import { secondsPerMinute } from '../../common/units.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import type { JobEvent } from '../../machines/jobs/events.ts';
+import type { JobEvent } from '../../machines/jobs/events/events.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';

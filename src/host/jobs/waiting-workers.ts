@@ -1,5 +1,5 @@
 import { RadixMap } from '../../common/collections/radix-map.ts';
-import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
 
 /** A worker's claim request that is waiting for jobs. */
 export type WaitingClaim<Connection> = {

@@ -1,7 +1,7 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import type { ClockStep } from '../../machines/runtime/apply/log-clock.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import type { ClockStep } from '../../machines/runtime/log-clock.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';

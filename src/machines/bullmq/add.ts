@@ -7,7 +7,7 @@ import type { Draft } from '../contract/draft.ts';
 import { resultWeights, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { refused } from '../contract/when-full.ts';
 import { checkCapacity, checkJobLimit, jobsPerAddMax } from '../jobs/add.ts';
-import { bullIdCodec } from '../jobs/bull-fields.ts';
+import { bullIdCodec } from '../jobs/bull/bull-fields.ts';
 import type { JobRecord } from '../jobs/job.ts';
 import { needsQueues } from '../jobs/permissions.ts';
 import { getClaimQuotaFactor } from '../jobs/quota-rules.ts';

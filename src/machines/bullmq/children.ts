@@ -1,13 +1,13 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
-import { bullReasonMaxBytes } from '../jobs/bull-fields.ts';
+import { bullReasonMaxBytes } from '../jobs/bull/bull-fields.ts';
 import {
   type ChildStatus,
   childStatuses,
   countChildren,
   endOf,
   toLinkPrefix,
-} from '../jobs/bull-links.ts';
+} from '../jobs/bull/bull-links.ts';
 import type { JobRecord } from '../jobs/job.ts';
 import { replaceJob } from '../jobs/state.ts';
 import { getBullState, getJob, getResult, withBullFields } from './job-view.ts';

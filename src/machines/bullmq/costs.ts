@@ -1,7 +1,7 @@
 import { cheapMaxRows } from '../../common/cost-scheduler.ts';
 import { getState, type States } from '../contract/draft.ts';
-import type { BullRetention } from '../jobs/bull-fields.ts';
-import { promotionsPerClaimMax } from '../jobs/bull-lifecycle.ts';
+import type { BullRetention } from '../jobs/bull/bull-fields.ts';
+import { promotionsPerClaimMax } from '../jobs/bull/bull-lifecycle.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { countDelayedBefore } from './job-lists.ts';
 import { evictionsPerJobMax } from './removal.ts';

@@ -11,7 +11,7 @@ import {
   createQueueArchive,
   type EventLog,
   toArchived,
-} from '../jobs/event-archive.ts';
+} from '../jobs/events/event-archive.ts';
 import { nameMaxBytes } from '../jobs/job.ts';
 import { eventFieldsCodec } from './records.ts';
 

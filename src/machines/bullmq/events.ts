@@ -1,5 +1,5 @@
 import type { Draft } from '../contract/draft.ts';
-import type { JobChange } from '../jobs/events.ts';
+import type { JobChange } from '../jobs/events/events.ts';
 import { type JobRecord, progressMaxBytes } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { appendEvent } from './event-stream.ts';

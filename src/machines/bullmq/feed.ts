@@ -3,7 +3,7 @@ import { getState, type States } from '../contract/draft.ts';
 import { changeFeed } from '../contract/machine.ts';
 import { sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
-import { readEvents } from '../jobs/event-archive.ts';
+import { readEvents } from '../jobs/events/event-archive.ts';
 import { progressMaxBytes, queueNameCodec } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { hasJobValue, type StreamEvent, valueIndex } from './event-stream.ts';

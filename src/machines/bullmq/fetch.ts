@@ -11,8 +11,8 @@ import {
   bullNameCodec,
   bullOverheadBytes,
   estimateBullBytes,
-} from '../jobs/bull-fields.ts';
-import { promoteDueJobs, stallJob } from '../jobs/bull-lifecycle.ts';
+} from '../jobs/bull/bull-fields.ts';
+import { promoteDueJobs, stallJob } from '../jobs/bull/bull-lifecycle.ts';
 import { getClaimCapacity, getQueueSettings } from '../jobs/configure.ts';
 import {
   durationCodec,
@@ -23,10 +23,10 @@ import {
 } from '../jobs/job.ts';
 import { assignJob, claimDeadlineMs } from '../jobs/lifecycle.ts';
 import { jobsPerClaimMax } from '../jobs/limits.ts';
+import { findNextJob } from '../jobs/operations/worker-operations.ts';
 import { getDraftAllowance } from '../jobs/quota-rules.ts';
 import { shareText } from '../jobs/shared-values.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
-import { findNextJob } from '../jobs/worker-operations.ts';
 import { estimatePromotions } from './costs.ts';
 import { getCursor } from './events.ts';
 import { followedOperation, followJobChanges } from './follow.ts';

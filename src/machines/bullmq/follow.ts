@@ -2,7 +2,7 @@ import type { FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
 import { isSteps } from '../../common/steps.ts';
 import type { Draft } from '../contract/draft.ts';
 import { type OperationRule, stepwiseOperation } from '../contract/machine.ts';
-import type { JobChange } from '../jobs/events.ts';
+import type { JobChange } from '../jobs/events/events.ts';
 import { isTerminal, type JobRecord } from '../jobs/job.ts';
 import { findJobChanges, jobsSlot } from '../jobs/state.ts';
 import { reopenLink, reportToParent } from './children.ts';

@@ -11,8 +11,8 @@ import {
   bullOptionsCodec,
   bullReasonCodec,
   stacktraceCodec,
-} from '../jobs/bull-fields.ts';
-import { childStatusCodec } from '../jobs/bull-links.ts';
+} from '../jobs/bull/bull-fields.ts';
+import { childStatusCodec } from '../jobs/bull/bull-links.ts';
 import {
   type Attempt,
   initialRunState,

@@ -1,8 +1,8 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields } from '../../common/codec/codecs.ts';
 import { toSortable } from '../../common/collections/expiring-map.ts';
-import { toDelayKey } from '../jobs/bull-index.ts';
-import { firstPrioritizedRank, toFrontRank } from '../jobs/bull-job.ts';
+import { toDelayKey } from '../jobs/bull/bull-index.ts';
+import { firstPrioritizedRank, toFrontRank } from '../jobs/bull/bull-job.ts';
 import type { JobList } from '../jobs/fair-queue.ts';
 import type { JobRecord, JobState } from '../jobs/job.ts';
 import type { JobTable } from '../jobs/job-table.ts';

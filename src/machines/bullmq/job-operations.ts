@@ -10,7 +10,7 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { checkCapacity } from '../jobs/add.ts';
-import { bullJobRefFields, bullPriorityCodec } from '../jobs/bull-fields.ts';
+import { bullJobRefFields, bullPriorityCodec } from '../jobs/bull/bull-fields.ts';
 import { getOutputLevel, type JobRecord, progressMaxBytes, updateJob } from '../jobs/job.ts';
 import { appendLines, logLineMaxBytes } from '../jobs/job-log.ts';
 import { reopenDependencies, transition } from '../jobs/lifecycle.ts';

@@ -2,8 +2,8 @@ import { type ByteString, decodeUtf8, truncateUtf8 } from '../../common/codec/by
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, optional, text } from '../../common/codec/codecs.ts';
 import type { Draft } from '../contract/draft.ts';
-import { type BullFields, bullFieldsCodec } from '../jobs/bull-fields.ts';
-import { advanceBullFields } from '../jobs/bull-job.ts';
+import { type BullFields, bullFieldsCodec } from '../jobs/bull/bull-fields.ts';
+import { advanceBullFields } from '../jobs/bull/bull-job.ts';
 import {
   getJobId,
   type JobRecord,

@@ -14,8 +14,8 @@ import {
   bullReasonCodec,
   bullRetentionCodec,
   stacktraceCodec,
-} from '../jobs/bull-fields.ts';
-import { promoteDueJobs } from '../jobs/bull-lifecycle.ts';
+} from '../jobs/bull/bull-fields.ts';
+import { promoteDueJobs } from '../jobs/bull/bull-lifecycle.ts';
 import { getOutputLevel, type JobRecord } from '../jobs/job.ts';
 import {
   completeJob,

@@ -1,6 +1,6 @@
 import { encodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
-import { nextFrontKey } from '../jobs/bull-job.ts';
+import { nextFrontKey } from '../jobs/bull/bull-job.ts';
 import {
   defaultPriority,
   defaultRetryRules,

@@ -1,5 +1,5 @@
 import type { Draft } from '../contract/draft.ts';
-import type { BullRetention } from '../jobs/bull-fields.ts';
+import type { BullRetention } from '../jobs/bull/bull-fields.ts';
 import { type JobsState, jobsSlot } from '../jobs/state.ts';
 import { bullmqSlot } from './state.ts';
 

@@ -18,13 +18,13 @@ import {
   bullJobRefFields,
   bullNameCodec,
   bullPriorityCodec,
-} from '../jobs/bull-fields.ts';
+} from '../jobs/bull/bull-fields.ts';
 import {
   type ChildStatus,
   childStatusCodec,
   countChildren,
   listChildren,
-} from '../jobs/bull-links.ts';
+} from '../jobs/bull/bull-links.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
 import {
   estimateJobBytes,

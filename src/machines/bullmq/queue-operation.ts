@@ -6,7 +6,7 @@ import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { type Action, needs } from '../contract/permission.ts';
-import { bullIdCodec, bullNameCodec } from '../jobs/bull-fields.ts';
+import { bullIdCodec, bullNameCodec } from '../jobs/bull/bull-fields.ts';
 import { configureQueue, getQueueSettings } from '../jobs/configure.ts';
 import { durationCodec, durationMaxMs, queueNameCodec } from '../jobs/job.ts';
 import { getSettingsQuotaFactor } from '../jobs/quota-rules.ts';

@@ -16,7 +16,7 @@ import {
   bullOptionsCodec,
   bullPriorityCodec,
   bullSpecFields,
-} from '../jobs/bull-fields.ts';
+} from '../jobs/bull/bull-fields.ts';
 import {
   durationMaxMs,
   payloadMaxBytes,

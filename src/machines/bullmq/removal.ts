@@ -1,5 +1,5 @@
 import type { Draft } from '../contract/draft.ts';
-import type { BullRetention } from '../jobs/bull-fields.ts';
+import type { BullRetention } from '../jobs/bull/bull-fields.ts';
 import type { JobRecord } from '../jobs/job.ts';
 import { dropIdleGroup, removeJob } from '../jobs/lifecycle.ts';
 import { jobsSlot } from '../jobs/state.ts';

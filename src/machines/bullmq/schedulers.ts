@@ -8,7 +8,7 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedy, remedyIf } from '../contract/when-full.ts';
 import { checkCapacity, checkJobLimit } from '../jobs/add.ts';
-import { bullIdCodec, bullJobRefFields, bullOptionsCodec } from '../jobs/bull-fields.ts';
+import { bullIdCodec, bullJobRefFields, bullOptionsCodec } from '../jobs/bull/bull-fields.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
 import { isWaiting, type JobRecord } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';

@@ -9,7 +9,7 @@ import {
   sumBytes,
 } from '../contract/memory-estimate.ts';
 import { refused, remedyIf } from '../contract/when-full.ts';
-import { bullJobRefFields } from '../jobs/bull-fields.ts';
+import { bullJobRefFields } from '../jobs/bull/bull-fields.ts';
 import { needsQueues } from '../jobs/permissions.ts';
 import { addJobs, listQueues, outcomeFields } from './add.ts';
 import { followedOperation } from './follow.ts';

@@ -3,7 +3,7 @@ import { ExpiringMap, toSortable } from '../../common/collections/expiring-map.t
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { type Draft, getState, type Slot, type States } from '../contract/draft.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
-import { type ChildLink, toLinkPrefix } from '../jobs/bull-links.ts';
+import { type ChildLink, toLinkPrefix } from '../jobs/bull/bull-links.ts';
 import { toQueueKey } from '../jobs/job.ts';
 import { type EventStream, emptyStream } from './event-stream.ts';
 import type { DeduplicationKey, FlowPart, NewBullJob, QueueRecord, Scheduler } from './records.ts';

@@ -1,6 +1,6 @@
 import { type ByteString, encodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { States } from '../contract/draft.ts';
-import { type ChildLink, countChildren, getLinks, listChildren } from './bull-links.ts';
+import { type ChildLink, countChildren, getLinks, listChildren } from './bull/bull-links.ts';
 import { customIdMaxBytes, getJobId, type JobRecord, type JobState, parentsMax } from './job.ts';
 import type { JobTable } from './job-table.ts';
 

@@ -1,7 +1,7 @@
 import { IndexedHeap } from '../../common/collections/indexed-heap.ts';
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
-import { isBullDelayed } from './bull-job.ts';
+import { isBullDelayed } from './bull/bull-job.ts';
 import {
   estimateJobBytes,
   isTerminal,

@@ -10,7 +10,7 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { type BullFields, estimateBullBytes } from './bull-fields.ts';
+import { type BullFields, estimateBullBytes } from './bull/bull-fields.ts';
 import { estimateNotesBytes, type JobNotes } from './notes.ts';
 
 /**

@@ -1,8 +1,8 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
-import { advanceBullFields } from './bull-job.ts';
-import { awaitsChildren } from './bull-links.ts';
+import { advanceBullFields } from './bull/bull-job.ts';
+import { awaitsChildren } from './bull/bull-links.ts';
 import { recordRateUsage } from './configure.ts';
 import { getGroupRules, recordGroupUsage } from './groups.ts';
 import {

@@ -12,7 +12,6 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { maintenanceRemedy } from '../contract/when-full.ts';
 import { addJobsOperation } from './add.ts';
-import { countMatchingJobs, manageJobs, manageMatchingJobs } from './admin-operations.ts';
 import { configureQueue } from './configure.ts';
 import {
   addDeduplicated,
@@ -20,13 +19,25 @@ import {
   expireThrottleKeys,
   releaseDeduplication,
 } from './deduplication.ts';
-import { clean, deleteJob } from './delete-operations.ts';
-import { changes, details, newest } from './feeds.ts';
+import { changes, details, newest } from './events/feeds.ts';
 import { configureGroups, expireGroupWindows, groupRulesQuery } from './groups.ts';
 import { jobStates } from './job.ts';
 import { logWeigher } from './job-log.ts';
-import { appendLog, readLog } from './log-operations.ts';
 import { queueSettingsBytes } from './memory.ts';
+import {
+  countMatchingJobs,
+  manageJobs,
+  manageMatchingJobs,
+} from './operations/admin-operations.ts';
+import { clean, deleteJob } from './operations/delete-operations.ts';
+import { appendLog, readLog } from './operations/log-operations.ts';
+import {
+  checkClaims,
+  claimHeldCondition,
+  claimOperation,
+  finishOperation,
+  settleOperation,
+} from './operations/worker-operations.ts';
 import { activity, queuePage, workerPage } from './overview-queries.ts';
 import { claimedJobsQuery, getJobQuery, listJobs, parents, queues, workers } from './queries.ts';
 import {
@@ -40,13 +51,6 @@ import {
 } from './snapshot.ts';
 import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
 import { fireJobTimers } from './timers.ts';
-import {
-  checkClaims,
-  claimHeldCondition,
-  claimOperation,
-  finishOperation,
-  settleOperation,
-} from './worker-operations.ts';
 
 /** Sets the total size limit for jobs. The leader proposes the value from its configuration. */
 const setSizeLimit = operation({

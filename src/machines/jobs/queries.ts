@@ -4,7 +4,6 @@ import { mebibyte } from '../../common/types.ts';
 import type { States } from '../contract/draft.ts';
 import { type QueryContext, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { jobCursorCodec } from './admin-operations.ts';
 import { getQueueSettings } from './configure.ts';
 import { countDependencies, type Dependency, listDependencies } from './dependencies.ts';
 import {
@@ -20,6 +19,7 @@ import {
   runCodec,
   workerNameCodec,
 } from './job.ts';
+import { jobCursorCodec } from './operations/admin-operations.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields } from './settings.ts';

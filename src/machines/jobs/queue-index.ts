@@ -1,7 +1,7 @@
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
-import { BullIndex } from './bull-index.ts';
-import { getRank, isBullDelayed } from './bull-job.ts';
+import { BullIndex } from './bull/bull-index.ts';
+import { getRank, isBullDelayed } from './bull/bull-job.ts';
 import { FairQueue, type JobList } from './fair-queue.ts';
 import { isRetrying, type JobRecord, type JobState } from './job.ts';
 import { jobMemoryBytes, measureOutput } from './memory.ts';

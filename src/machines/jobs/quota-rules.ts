@@ -2,7 +2,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type Draft, getState, type QuotaUsage, type States } from '../contract/draft.ts';
 import { unlimitedQuota } from '../contract/when-full.ts';
-import { countChildren, getLinks, measureChildResults } from './bull-links.ts';
+import { countChildren, getLinks, measureChildResults } from './bull/bull-links.ts';
 import type { JobRecord } from './job.ts';
 import type { QueueIndex } from './queue-index.ts';
 import { jobsSlot } from './state.ts';

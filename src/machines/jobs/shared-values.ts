@@ -1,4 +1,4 @@
-import type { BullFields, BullRetention } from './bull-fields.ts';
+import type { BullFields, BullRetention } from './bull/bull-fields.ts';
 import type { JobRules } from './job.ts';
 
 /*

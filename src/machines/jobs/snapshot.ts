@@ -3,9 +3,9 @@ import { byteString, count, fields, oneOf, optional, text } from '../../common/c
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { persisted, persistedExpiringMap, persistedMap } from '../contract/machine.ts';
-import { type BullFields, bullFieldsCodec } from './bull-fields.ts';
+import { type BullFields, bullFieldsCodec } from './bull/bull-fields.ts';
 import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table.ts';
-import type { JobEvent } from './events.ts';
+import type { JobEvent } from './events/events.ts';
 import { groupRulesCodec, groupWindowCodec, noGroupWindows } from './group-rules.ts';
 import {
   type BasicJobRecord,

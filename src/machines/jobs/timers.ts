@@ -1,6 +1,6 @@
 import type { Draft } from '../contract/draft.ts';
-import { stallJob, stallsOnExpiry } from './bull-lifecycle.ts';
-import { awaitsChildren } from './bull-links.ts';
+import { stallJob, stallsOnExpiry } from './bull/bull-lifecycle.ts';
+import { awaitsChildren } from './bull/bull-links.ts';
 import { isTerminalRecord, isWaiting, type JobRecord, updateJob } from './job.ts';
 import { cancelJob, failAttempt, makeReady, moveToTerminal, transition } from './lifecycle.ts';
 import { enforceRetention } from './retention.ts';

@@ -5,11 +5,11 @@ import { count, fields, list, oneOf, optional, text } from '../../common/codec/c
 import type { Steps } from '../../common/steps.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
-import type { ClaimRequest } from '../jobs/worker-operations.ts';
-import { attributeCommand, isAttributed, readAttribution } from './attribution.ts';
-import { hasClaims, readClaims } from './claims-envelope.ts';
-import { hasEffects, readEffects } from './effects-envelope.ts';
-import type { ClockStep } from './log-clock.ts';
+import type { ClaimRequest } from '../jobs/operations/worker-operations.ts';
+import { attributeCommand, isAttributed, readAttribution } from './access/attribution.ts';
+import type { ClockStep } from './apply/log-clock.ts';
+import { hasClaims, readClaims } from './encoding/claims-envelope.ts';
+import { hasEffects, readEffects } from './encoding/effects-envelope.ts';
 import type { Operation } from './registry.ts';
 import {
   operationCodec,

@@ -1,4 +1,4 @@
-import { memoryMetrics } from './memory-usage.ts';
+import { memoryMetrics } from './quota/memory-usage.ts';
 import { machines } from './registry.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 

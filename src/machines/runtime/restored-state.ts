@@ -1,6 +1,6 @@
 import { machines } from './registry.ts';
 import { type ReplicatedState, upgradeIfLegacy } from './replicated-state.ts';
-import { createSessions } from './sessions.ts';
+import { createSessions } from './retries/sessions.ts';
 
 /*
  * A restored cluster must never reissue an ID from the original cluster, which may have run for

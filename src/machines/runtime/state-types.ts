@@ -1,11 +1,11 @@
 import type { MachineDefinition } from '../contract/definition.ts';
 import type { CallObserver, QuotaUsage, States } from '../contract/draft.ts';
-import type { CallLimits, CallRecords } from './call-records.ts';
-import type { IdempotencyKeys, IdempotencyLimits } from './idempotency-keys.ts';
+import type { LogClock } from './apply/log-clock.ts';
 import type { LegacyState } from './legacy/old-state.ts';
-import type { LogClock } from './log-clock.ts';
 import type { Result } from './result.ts';
-import type { SessionLimits, Sessions } from './sessions.ts';
+import type { CallLimits, CallRecords } from './retries/call-records.ts';
+import type { IdempotencyKeys, IdempotencyLimits } from './retries/idempotency-keys.ts';
+import type { SessionLimits, Sessions } from './retries/sessions.ts';
 import type { Transaction } from './transaction.ts';
 
 export type StateLimits = {

@@ -27,8 +27,8 @@ import {
 import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
 import { getPortsLevel, requirePortsAvailable } from './published-ports.ts';
-import { restartExited } from './restart-exited.ts';
-import { forgetDeployment } from './scheduling-rules.ts';
+import { restartExited } from './scheduling/restart-exited.ts';
+import { forgetDeployment } from './scheduling/scheduling-rules.ts';
 import { getSpecLevel } from './spec-level.ts';
 import { type Deployment, type Plan, servicesSlot, sourceMaxBytes } from './state.ts';
 import {

@@ -3,7 +3,7 @@ import type { ApplyPoint } from '../contract/draft.ts';
 import type { DeploymentImages } from './images/pin.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
-import type { PlacementResult } from './placement.ts';
+import type { PlacementResult } from './scheduling/placement.ts';
 import type { Decision, Deployment, DeploymentProgress } from './state.ts';
 import type { Unit } from './unit.ts';
 import { findReplicaSpec } from './updates/fallback.ts';

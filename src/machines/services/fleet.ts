@@ -14,8 +14,8 @@ import {
   scoreNodes,
   spreadsReplicas,
   unitKey,
-} from './placement.ts';
-import { getRestriction } from './scheduling-rules.ts';
+} from './scheduling/placement.ts';
+import { getRestriction } from './scheduling/scheduling-rules.ts';
 import {
   type Decision,
   type Deployment,

@@ -8,7 +8,7 @@ import { needs } from '../contract/permission.ts';
 import { deploymentsMax } from './deploy.ts';
 import { countRecentFailures } from './failures.ts';
 import type { Instance } from './instance.ts';
-import { unitKey } from './placement.ts';
+import { unitKey } from './scheduling/placement.ts';
 import type { ServicesState } from './state.ts';
 import { serviceNameCodec } from './unit.ts';
 import { findUnitUpdate, type UnitUpdate } from './updates/record.ts';

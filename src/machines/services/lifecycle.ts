@@ -3,8 +3,8 @@ import type { Fleet } from './fleet.ts';
 import { type DesiredUnit, getDesiredUnit } from './fleet-view.ts';
 import { encodeMessage, type Instance, isStable, isTerminating, mayBeRunning } from './instance.ts';
 import type { ServiceNode } from './node.ts';
-import { placeInstance } from './place-instance.ts';
-import { planRecovery } from './recovery.ts';
+import { placeInstance } from './scheduling/place-instance.ts';
+import { planRecovery } from './scheduling/recovery.ts';
 import { getDrainMs } from './unit.ts';
 import { getWording } from './wording.ts';
 

@@ -32,11 +32,11 @@ import {
   resetFailures,
 } from './lifecycle.ts';
 import { createNode, nodeStatusCodec, type ServiceNode } from './node.ts';
-import { explainRejection } from './placement.ts';
-import { rebalance } from './rebalance.ts';
-import { replaceInstance } from './reconcile.ts';
-import { observeReport } from './scheduling-rules.ts';
-import { recordDeliberateMove, spreadReplicas } from './spread.ts';
+import { explainRejection } from './scheduling/placement.ts';
+import { rebalance } from './scheduling/rebalance.ts';
+import { replaceInstance } from './scheduling/reconcile.ts';
+import { observeReport } from './scheduling/scheduling-rules.ts';
+import { recordDeliberateMove, spreadReplicas } from './scheduling/spread.ts';
 import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { changeFleet, estimateFleetChange } from './update.ts';

@@ -16,7 +16,7 @@ import type { PublishedAllowList } from './allow-lists.ts';
 import type { DeploymentImages } from './images/pin.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
-import { scores, weightCodec, weightsCodec } from './placement.ts';
+import { scores, weightCodec, weightsCodec } from './scheduling/placement.ts';
 import { nodeNameCodec, serviceNameCodec, unitCodec, unitsPerDeploymentMax } from './unit.ts';
 import type { Update } from './updates/record.ts';
 import { createVolumeState, type VolumeState } from './volumes/volume-table.ts';

@@ -4,7 +4,7 @@ import { type Draft, getState, type States } from '../contract/draft.ts';
 import { releaseFromLostNodes } from './fencing.ts';
 import { Fleet } from './fleet.ts';
 import { evictInstance } from './lifecycle.ts';
-import { reconcile } from './reconcile.ts';
+import { reconcile } from './scheduling/reconcile.ts';
 import { servicesSlot } from './state.ts';
 import { adoptExistingVolumes } from './volumes/adoption.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type BullOperation, type BullQuery } from '../../api/bullmq/requests.ts';
+import type { BullOperation, BullQuery } from '../../api/bullmq/requests.ts';
 import { validateWithJobs } from '../../api/core/validate.ts';
 import { fieldSchemas } from '../../client/arguments/codec-schema.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';

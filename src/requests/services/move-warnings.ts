@@ -1,7 +1,7 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
-import { heartbeatLagMaxMs } from '../../machines/services/placement.ts';
+import { heartbeatLagMaxMs } from '../../machines/services/scheduling/placement.ts';
 import { readVolumes } from './read-volumes.ts';
 
 const describeRisk = (server: string): string =>

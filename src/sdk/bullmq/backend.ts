@@ -37,7 +37,7 @@ import {
   unqualify,
 } from '../../machines/bullmq/names.ts';
 import type { NewBullJob } from '../../machines/bullmq/records.ts';
-import type { ChildStatus } from '../../machines/jobs/bull-links.ts';
+import type { ChildStatus } from '../../machines/jobs/bull/bull-links.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { isOutOfRoom } from '../session/patience.ts';
 import { sleep } from '../session/signals.ts';

@@ -3,7 +3,7 @@ import type { BullOperation } from '../../api/bullmq/requests.ts';
 import type { JobView } from '../../machines/bullmq/job-view.ts';
 import { qualify, toJobKey, unqualify } from '../../machines/bullmq/names.ts';
 import type { NewBullJob, Timing } from '../../machines/bullmq/records.ts';
-import type { BullParent, BullRetention } from '../../machines/jobs/bull-fields.ts';
+import type { BullParent, BullRetention } from '../../machines/jobs/bull/bull-fields.ts';
 import { shorten, shortenStacks } from './shorten.ts';
 
 /* Converts between BullMQ's jobs and those of the `bullmq` machine. */

@@ -1,5 +1,5 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
-import { stacktraceMaxBytes } from '../../machines/jobs/bull-fields.ts';
+import { stacktraceMaxBytes } from '../../machines/jobs/bull/bull-fields.ts';
 
 const stackMaxBytes = 6 * 1024;
 const cutMarker = ' [truncated]';

@@ -46,26 +46,26 @@ import type { Attempt } from '../session/attempt.ts';
 import { unlessAborted } from '../session/signals.ts';
 import type { Batches } from '../session/subscription.ts';
 import { readWatch } from './grpc-streams.ts';
-import {
-  type DeployBody,
-  type DeploymentBody,
-  type DeploymentChange,
-  type DeploymentPageBody,
-  type DeployRequest,
-  type EntryBody,
-  type EntryPageBody,
-  type EntryRange,
-  type HolderBody,
-  type KeyEventBody,
-  type KeyFilter,
-  type KeyPageBody,
-  type LeaseBody,
-  type LockEvent,
-  type MachineQuery,
-  type QueryParameters,
-  type StatusBody,
-  type TransactionResponseBody,
-  type Transport,
+import type {
+  DeployBody,
+  DeploymentBody,
+  DeploymentChange,
+  DeploymentPageBody,
+  DeployRequest,
+  EntryBody,
+  EntryPageBody,
+  EntryRange,
+  HolderBody,
+  KeyEventBody,
+  KeyFilter,
+  KeyPageBody,
+  LeaseBody,
+  LockEvent,
+  MachineQuery,
+  QueryParameters,
+  StatusBody,
+  TransactionResponseBody,
+  Transport,
 } from './transport.ts';
 
 const parameterFormat: ValidationErrorFormat = {

@@ -13,10 +13,14 @@ import type {
   Transport,
 } from './transport.ts';
 
+const bindCalls =
+  (pool: GatewayPool) =>
+  <Key extends RouteKey>(key: Key, inputs: RouteCall<Key>, attempt: Attempt) =>
+    pool.request(routeRequest(key, inputs), attempt);
+
 /** Creates the transport for the HTTP API. */
 export function createHttpTransport(pool: GatewayPool): Transport {
-  const call = <Key extends RouteKey>(key: Key, inputs: RouteCall<Key>, attempt: Attempt) =>
-    pool.request(routeRequest(key, inputs), attempt);
+  const call = bindCalls(pool);
   return {
     endpointCount: pool.endpointCount,
     concurrencyMax: pool.concurrencyMax,
@@ -48,6 +52,36 @@ export function createHttpTransport(pool: GatewayPool): Transport {
     },
     getStatus: attempt =>
       call('GET /v1/cluster', { expects: 'health' }, attempt) as Promise<StatusBody>,
+    ...createDeploymentCalls(pool),
+    watchKeys(filter, after, signal) {
+      const { path } = routeRequest('GET /v1/watch', {
+        query: { ...filter, after, progress: true },
+      });
+      return readBatches(pool.stream(path, signal), (event, body) => ({
+        change: { event, body: body as never },
+        position: body.revision,
+      }));
+    },
+    tailEntries(after, signal) {
+      const { path } = routeRequest('GET /v1/entries/tail', { query: { from: after + 1 } });
+      return readBatches(pool.stream(path, signal), (_, body) => ({
+        change: body as never,
+        position: body.seq,
+      }));
+    },
+    watchLock(name, signal, connectTimeoutMs) {
+      const { path } = routeRequest('GET /v1/locks/{name}/watch', { params: { name } });
+      return readLockEvents(pool.stream(path, signal, { connectTimeoutMs }));
+    },
+    close: () => pool.close(),
+  };
+}
+
+function createDeploymentCalls(
+  pool: GatewayPool,
+): Pick<Transport, 'deploy' | `${'change' | 'get'}Deployment` | 'listDeployments'> {
+  const call = bindCalls(pool);
+  return {
     deploy({ document: text, name }, attempt) {
       const request = routeRequest('POST /v1/deployments', {
         query: { name },
@@ -74,27 +108,6 @@ export function createHttpTransport(pool: GatewayPool): Transport {
     },
     listDeployments: (start, attempt) =>
       call('GET /v1/deployments', { query: { start }, expects: 'deployments' }, attempt),
-    watchKeys(filter, after, signal) {
-      const { path } = routeRequest('GET /v1/watch', {
-        query: { ...filter, after, progress: true },
-      });
-      return readBatches(pool.stream(path, signal), (event, body) => ({
-        change: { event, body: body as never },
-        position: body.revision,
-      }));
-    },
-    tailEntries(after, signal) {
-      const { path } = routeRequest('GET /v1/entries/tail', { query: { from: after + 1 } });
-      return readBatches(pool.stream(path, signal), (_, body) => ({
-        change: body as never,
-        position: body.seq,
-      }));
-    },
-    watchLock(name, signal, connectTimeoutMs) {
-      const { path } = routeRequest('GET /v1/locks/{name}/watch', { params: { name } });
-      return readLockEvents(pool.stream(path, signal, { connectTimeoutMs }));
-    },
-    close: () => pool.close(),
   };
 }
 

@@ -1,6 +1,6 @@
 import type { Entry } from '../../consensus/state/types.ts';
 import { decodeCommand } from '../../machines/runtime/command.ts';
-import { formatCommand } from '../../machines/runtime/command-text.ts';
+import { formatCommand } from '../../machines/runtime/encoding/command-text.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import { formatLegacyCommand } from '../../machines/runtime/legacy/old-text.ts';
 import type { Result } from '../../machines/runtime/result.ts';

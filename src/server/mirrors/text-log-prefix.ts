@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs';
-import { continuationMarker } from '../../machines/runtime/parse-command-text.ts';
+import { continuationMarker } from '../../machines/runtime/encoding/parse-command-text.ts';
 
 const chunkBytes = 64 * 1024;
 /** Bytes to read from the start of each line: enough for a `SNAPSHOT` marker and its log index. */

@@ -15,7 +15,10 @@ import { notAppliedRejection, rejectIfDiverged } from '../../host/core/rejection
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { waitForEntry } from '../../host/core/whole-state.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
-import { captureBackup, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
+import {
+  captureBackup,
+  countKeysInRecord,
+} from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { BackupRequest__Output as BackupRequest } from '../../transport/generated/gossipraft/BackupRequest.ts';

@@ -7,7 +7,6 @@ import type { TransferLeadershipRequest__Output as TransferRequest } from '../..
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { ackEntries } from './ack-entries.ts';
 import { RequestAuditor } from './audit.ts';
 import { createBackupHandler } from './backup.ts';
 import { changeMembers } from './change-members.ts';
@@ -20,11 +19,10 @@ import {
   wrapUnary,
 } from './handlers.ts';
 import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
-import { openSession } from './open-session.ts';
 import { rulesByPermissionName } from './permissions.ts';
-import { putEntries } from './put-entries.ts';
-import { createQueriesHandler } from './queries.ts';
-import { query } from './query.ts';
+import { createQueriesHandler } from './reads/queries.ts';
+import { query } from './reads/query.ts';
+import { watch } from './reads/watch.ts';
 import { recordBackup } from './record-backup.ts';
 import { recordTokenUse } from './record-token-use.ts';
 import {
@@ -34,9 +32,11 @@ import {
   refuseIfWrongCluster,
 } from './rejections.ts';
 import { prepareSnapshot, takeSnapshot } from './take-snapshot.ts';
-import { watch } from './watch.ts';
-import { createWorkHandler } from './work.ts';
-import { getWorkStreams } from './work-streams.ts';
+import { createWorkHandler } from './work/work.ts';
+import { getWorkStreams } from './work/work-streams.ts';
+import { ackEntries } from './writes/ack-entries.ts';
+import { openSession } from './writes/open-session.ts';
+import { putEntries } from './writes/put-entries.ts';
 
 /**
  * Creates the gRPC services for clients: the current API, and stubs that reject clients of release

@@ -16,7 +16,7 @@ import { writeCondition } from '../../transport/wire/conditions.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
-import { describeQueues } from './queue-activity.ts';
+import { describeQueues } from './reads/queue-activity.ts';
 
 const reportedCallersMax = 1000;
 /** Maximum time that one request waits for this server to become leader. */

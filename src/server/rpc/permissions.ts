@@ -1,5 +1,5 @@
 import { needs } from '../../machines/contract/permission.ts';
-import { authorize } from '../../machines/runtime/authorize.ts';
+import { authorize } from '../../machines/runtime/access/authorize.ts';
 import type { ClientToServerDefinition } from '../../transport/generated/gossipraft/ClientToServer.ts';
 import type { PermissionName } from '../../transport/wire/access.ts';
 import { type AccessRule, toAccessRule } from '../access/access-control.ts';

@@ -9,7 +9,7 @@ import { parseDenial } from '../../machines/auth/principal.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { isReservedKey } from '../../machines/kv/reserved.ts';
-import { authorizeTransaction } from '../../machines/runtime/authorize.ts';
+import { authorizeTransaction } from '../../machines/runtime/access/authorize.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ServeClientArgs__Output as Args } from '../../transport/generated/raft/ServeClientArgs.ts';
@@ -21,7 +21,7 @@ import { type AccessRule, denialToRefusal } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { CallBuffers } from './call-buffers.ts';
-import { runAuthorizedQuery } from './read-access.ts';
+import { runAuthorizedQuery } from './reads/read-access.ts';
 import { refuseIfUpgrading } from './rejections.ts';
 
 type CommandResult = { readonly data: string; readonly isDone: boolean };

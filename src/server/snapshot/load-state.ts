@@ -2,11 +2,11 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import type { LogIndex, Position, Term } from '../../consensus/state/types.ts';
+import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import {
   createReplicatedState,
   type ReplicatedState,
 } from '../../machines/runtime/replicated-state.ts';
-import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import {

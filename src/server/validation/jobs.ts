@@ -6,7 +6,7 @@ import {
   parseJobNumber,
   type RuleOverrides,
 } from '../../machines/jobs/job.ts';
-import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
 import {
   dateMaxMs,
   findNameProblem,

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BullmqState, JobRef } from '../../machines/bullmq/state.ts';
 import { isTerminal, type JobRecord } from '../../machines/jobs/job.ts';
 import type { JobsState } from '../../machines/jobs/state.ts';
-import { getBullmqData } from '../models/bullmq-data.ts';
+import { getBullmqData } from '../models/bullmq/data.ts';
 import { toCanonicalJson } from '../models/canonical.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 

@@ -1,7 +1,7 @@
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import { assertInvariant } from '../core/failure.ts';
-import { getRank } from '../models/jobs-bull.ts';
-import type { JobsData } from '../models/jobs-data.ts';
+import { getRank } from '../models/jobs/bull.ts';
+import type { JobsData } from '../models/jobs/data.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import type { ModelStep } from '../models/model-log.ts';
 

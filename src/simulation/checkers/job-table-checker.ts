@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isWaiting, type JobRecord } from '../../machines/jobs/job.ts';
 import type { JobTable } from '../../machines/jobs/job-table.ts';
 import type { JobsState } from '../../machines/jobs/state.ts';
-import { getJobsData, listJobs, readLog } from '../models/jobs-data.ts';
+import { getJobsData, listJobs, readLog } from '../models/jobs/data.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { assertInvariant } from '../core/failure.ts';
-import { getLeases, type LeaseData, readDeadlines } from '../models/leases-model.ts';
+import { getLeases, type LeaseData, readDeadlines } from '../models/keys/leases-model.ts';
 import type { ModelStep } from '../models/model-log.ts';
 
 /** Tolerance for durations rounded to milliseconds and for consecutive clock readings. */

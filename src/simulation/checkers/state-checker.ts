@@ -9,8 +9,8 @@ import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
 import { getJournalData } from '../models/journal-model.ts';
-import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys-data.ts';
-import { getLeases } from '../models/leases-model.ts';
+import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys/data.ts';
+import { getLeases } from '../models/keys/leases-model.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import {
   ModelLog,

@@ -13,13 +13,13 @@ import type {
   Position,
   Term,
 } from '../../consensus/state/types.ts';
+import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import {
   createReplicatedState,
   type ReplicatedState,
   type StateLimits,
   stateLimits,
 } from '../../machines/runtime/replicated-state.ts';
-import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
 import { emptyLog, type LogContent, toRecoveredLog } from '../../storage/log/memory-store.ts';
 import type { HardState, MetadataStore, RecoveredLog } from '../../storage/log-store.ts';
 import { isListedAsNonVoter, type SimulationOptions } from '../core/options.ts';

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../consensus/state/types.ts';
+import { captureState, StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { openSession } from '../../machines/runtime/sessions.ts';
-import { captureState, StateBuilder } from '../../machines/runtime/snapshot-records.ts';
+import { openSession } from '../../machines/runtime/retries/sessions.ts';
 import { assertInvariant } from '../core/failure.ts';
 import type { SimulatedDisk, SimulatedSnapshot } from './disk.ts';
 import type { Environment } from './environment.ts';

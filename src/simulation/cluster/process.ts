@@ -14,7 +14,7 @@ import type { QueryReply } from '../../host/queries.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { defaultJobsMaxBytes } from '../../machines/jobs/state.ts';
 import { defaultHistoryLimits } from '../../machines/kv/state.ts';
-import { isStale } from '../../machines/runtime/machine-calls.ts';
+import { isStale } from '../../machines/runtime/apply/machine-calls.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import { MemoryStore } from '../../storage/log/memory-store.ts';
 import type { SimulatedClock } from '../core/clock.ts';

@@ -15,7 +15,7 @@ import { SimulatedClock } from '../core/clock.ts';
 import type { NetworkNode } from '../core/network.ts';
 import { getInitialLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
-import { createLottery, ticketCount } from '../models/lottery-machine.ts';
+import { createLottery, ticketCount } from '../models/custom/lottery-machine.ts';
 import { SimulatedDisk } from './disk.ts';
 import { DiskHealth } from './disk-rollback.ts';
 import type { Environment, PeerData } from './environment.ts';

@@ -1,12 +1,12 @@
 import { type CallKey, formatCallExpiry } from '../../common/call-key.ts';
 import { encode } from '../../common/codec/codec.ts';
+import type { LogClock } from '../../machines/runtime/apply/log-clock.ts';
+import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
 import {
   type CallLimits,
   callRecordBytes,
   stampAheadMaxMs,
-} from '../../machines/runtime/call-records.ts';
-import type { LogClock } from '../../machines/runtime/log-clock.ts';
-import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
+} from '../../machines/runtime/retries/call-records.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
 import { assertInvariant } from '../core/failure.ts';
 

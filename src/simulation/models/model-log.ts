@@ -4,26 +4,31 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { QuotaUsage } from '../../machines/contract/draft.ts';
-import { hasClaims, readClaims } from '../../machines/runtime/claims-envelope.ts';
-import { measureClockStep } from '../../machines/runtime/clock-step.ts';
+import { measureClockStep } from '../../machines/runtime/apply/clock-step.ts';
+import {
+  advanceClock,
+  initialClock,
+  type LogClock,
+} from '../../machines/runtime/apply/log-clock.ts';
+import { isStale } from '../../machines/runtime/apply/machine-calls.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
-import { hasEffects, readEffects } from '../../machines/runtime/effects-envelope.ts';
-import { isJobReport, mayUseReserve } from '../../machines/runtime/idempotency-room.ts';
-import { bytesPerRecord } from '../../machines/runtime/idempotency-table.ts';
-import { advanceClock, initialClock, type LogClock } from '../../machines/runtime/log-clock.ts';
-import { isStale } from '../../machines/runtime/machine-calls.ts';
+import { hasClaims, readClaims } from '../../machines/runtime/encoding/claims-envelope.ts';
+import { hasEffects, readEffects } from '../../machines/runtime/encoding/effects-envelope.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { stateLimits } from '../../machines/runtime/replicated-state.ts';
 import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
+import { isJobReport, mayUseReserve } from '../../machines/runtime/retries/idempotency-room.ts';
+import { bytesPerRecord } from '../../machines/runtime/retries/idempotency-table.ts';
 import {
   singleOperation,
   type Transaction,
   type TransactionResult,
 } from '../../machines/runtime/transaction.ts';
-import { followJobs } from './bullmq-follow.ts';
+import { followJobs } from './bullmq/follow.ts';
 import { CallModel, type ModelCall } from './call-model.ts';
 import { toCanonicalJson } from './canonical.ts';
-import type { CustomData } from './custom-model.ts';
+import type { CustomData } from './custom/model.ts';
+import { shiftSchedules } from './jobs/schedules-model.ts';
 import type { ModelDraft, ModelStates } from './model-draft.ts';
 import {
   commitDraft,
@@ -32,7 +37,6 @@ import {
   runModelTransaction,
 } from './model-transaction.ts';
 import { models } from './models.ts';
-import { shiftSchedules } from './schedules-model.ts';
 
 /** The expected result of one request in a log entry. */
 export type ModelItem = {

@@ -1,6 +1,6 @@
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
-import { followJobs } from './bullmq-follow.ts';
+import { followJobs } from './bullmq/follow.ts';
 import { type EntryContext, ModelAborted, ModelDraft, type ModelStates } from './model-draft.ts';
 import { models } from './models.ts';
 

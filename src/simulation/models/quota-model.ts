@@ -2,8 +2,8 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import { jobMemoryBytes, measureOutput } from '../../machines/jobs/memory.ts';
 import type { ClaimAllowance } from '../../machines/jobs/quota-rules.ts';
-import { getBullmqData, listLinks } from './bullmq-data.ts';
-import { getJobsData, getQueueSettings, isFinished, listJobs } from './jobs-data.ts';
+import { getBullmqData, listLinks } from './bullmq/data.ts';
+import { getJobsData, getQueueSettings, isFinished, listJobs } from './jobs/data.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 const sum = (jobs: readonly JobRecord[], measure: (job: JobRecord) => number): number =>

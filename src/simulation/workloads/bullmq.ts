@@ -5,9 +5,9 @@ import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { mixSeed, Random } from '../core/random.ts';
-import { getBullmqData } from '../models/bullmq-data.ts';
-import { randomBullmqOperation } from '../models/bullmq-generators.ts';
-import { isFinished, listJobs } from '../models/jobs-data.ts';
+import { getBullmqData } from '../models/bullmq/data.ts';
+import { randomBullmqOperation } from '../models/bullmq/generators.ts';
+import { isFinished, listJobs } from '../models/jobs/data.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import { SimulatedClient, type Write } from './client.ts';
 

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../common/types.ts';
 import type { ClaimHints, DispatcherConnection } from '../../host/jobs/claim-connection.ts';
-import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { ClaimedJobs, ClaimListener } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';

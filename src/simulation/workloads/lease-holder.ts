@@ -1,7 +1,7 @@
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { mixSeed, Random } from '../core/random.ts';
-import { getLeases } from '../models/leases-model.ts';
+import { getLeases } from '../models/keys/leases-model.ts';
 
 /** The maximum number of leases in one keep-alive request. */
 const leasesPerRequestMax = 4;

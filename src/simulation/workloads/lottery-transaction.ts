@@ -1,7 +1,7 @@
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import type { Random } from '../core/random.ts';
-import { lotteryName } from '../models/lottery-machine.ts';
+import { lotteryName } from '../models/custom/lottery-machine.ts';
 
 /**
  * Returns a call of the lottery, or adds calls to both branches of a random transaction. Its

@@ -5,10 +5,10 @@ import { type Condition, machines, type Operation } from '../../machines/runtime
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { servicesSlot } from '../../machines/services/state.ts';
 import type { Random } from '../core/random.ts';
-import { getCustomData } from '../models/custom-model.ts';
+import { getCustomData } from '../models/custom/model.ts';
+import { sampleMachine } from '../models/custom/sample-machine.ts';
 import type { GeneratorContext } from '../models/model.ts';
 import { models } from '../models/models.ts';
-import { sampleMachine } from '../models/sample-machine.ts';
 
 /**
  * Picks the reference model of a random state machine available at this feature level. Excludes

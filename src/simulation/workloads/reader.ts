@@ -4,8 +4,8 @@ import type { KeyReadResult } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { getWorkloadLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
-import { randomBullmqQuery } from '../models/bullmq-generators.ts';
-import { getRevision } from '../models/keys-data.ts';
+import { randomBullmqQuery } from '../models/bullmq/generators.ts';
+import { getRevision } from '../models/keys/data.ts';
 import { randomKey } from './key-write.ts';
 import { randomQuery } from './random-transaction.ts';
 

@@ -8,7 +8,7 @@ import type {
 } from '../../orchestrator/spec/driver.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';
-import { ServicesDraft } from '../models/services-data.ts';
+import { ServicesDraft } from '../models/services/data.ts';
 import { SimulatedVolumes } from './service-volumes.ts';
 
 /** A service instance that is actually running, regardless of the replicated state. */

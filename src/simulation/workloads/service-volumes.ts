@@ -4,7 +4,7 @@ import type { InstanceSpec } from '../../orchestrator/spec/driver.ts';
 import { getCopyName, type VolumeStore } from '../../orchestrator/volumes/volume-store.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';
-import { isInactive, ServicesDraft } from '../models/services-data.ts';
+import { isInactive, ServicesDraft } from '../models/services/data.ts';
 
 const copyDurationMaxMs = 3000;
 

@@ -4,7 +4,7 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { ClaimedJobs } from '../cluster/replies.ts';
 import type { Random } from '../core/random.ts';
-import { queueNames } from '../models/jobs-generators.ts';
+import { queueNames } from '../models/jobs/generators.ts';
 import type { SimulatedJobGateway } from './job-gateway.ts';
 
 type SettleOperation = Extract<Operation, { readonly op: 'jobs.settle' }>;

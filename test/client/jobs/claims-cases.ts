@@ -5,8 +5,8 @@ import type { WorkListener, WorkMessage } from '../../../src/client/connection/w
 import { JobClaims } from '../../../src/client/jobs/claims.ts';
 import { decode } from '../../../src/common/codec/codec.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { claimRequestCodec } from '../../../src/machines/jobs/operations/worker-operations.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
-import { claimRequestCodec } from '../../../src/machines/jobs/worker-operations.ts';
 import { encodeQueryResult, executeQuery } from '../../../src/machines/runtime/query.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';

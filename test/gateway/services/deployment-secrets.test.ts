@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { formatTransaction } from '../../../src/machines/runtime/command-text.ts';
+import { formatTransaction } from '../../../src/machines/runtime/encoding/command-text.ts';
 import { serviceQueries } from '../../../src/machines/services/queries.ts';
 import type { ServicesState } from '../../../src/machines/services/state.ts';
 import { readFiles, writeProject } from '../../orchestrator/compose/projects.ts';

@@ -5,12 +5,12 @@ import { checkAdmission, getIdempotencyMetrics } from '../../../src/host/core/ad
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { jobs } from '../../../src/machines/jobs/machine.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
 import {
   applyEntry,
   createReplicatedState,
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
+import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
 import type { Case } from '../../fixtures/cases.ts';
 

@@ -13,12 +13,15 @@ import {
   UnreadableJournalError,
 } from '../../../src/host/core/journal-reader.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
+import {
+  captureState,
+  StateBuilder,
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   applyEntry,
   createReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { SeqRange } from '../../../src/storage/archive/archive-manifest.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';

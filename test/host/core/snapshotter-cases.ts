@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { MonotonicMs, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import { Snapshotter } from '../../../src/host/core/snapshotter.ts';
+import { captureState } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
-import { captureState } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 const readAll = (records: Iterable<Uint8Array>): Buffer =>

@@ -7,13 +7,13 @@ import { defaultJobsMaxBytes } from '../../../src/machines/jobs/state.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import { defaultHistoryLimits } from '../../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { StateBuilder } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
   upgradeIfLegacy,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { transactCommand, txn } from '../../fixtures/commands.ts';
 import { loadOldLogs, type OldLog } from '../../fixtures/old-logs.ts';

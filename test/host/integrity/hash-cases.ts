@@ -4,12 +4,12 @@ import { hashState, type OwnCheckpoint } from '../../../src/host/integrity/hash-
 import { customState, withRecord } from '../../../src/machines/custom/state.ts';
 import { defaultRetryRules } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
+import { captureSections } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import {
   createReplicatedState,
   type ReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { cacheResult } from '../../../src/machines/runtime/sessions.ts';
-import { captureSections } from '../../../src/machines/runtime/snapshot-records.ts';
+import { cacheResult } from '../../../src/machines/runtime/retries/sessions.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJobOperation, putKey } from '../../fixtures/commands.ts';
 import { append, type LogHarness } from '../../machines/runtime/log-harness.ts';

@@ -1,9 +1,9 @@
 import { ByteWriter } from '../../../src/common/codec/byte-writer.ts';
-import type { ReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import {
   type CapturedSection,
   captureSections,
-} from '../../../src/machines/runtime/snapshot-records.ts';
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
+import type { ReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { generateValue } from '../../common/codec/random-reader.ts';
 import { putKey } from '../../fixtures/commands.ts';
 import { restoreState } from '../../machines/runtime/log-harness.ts';

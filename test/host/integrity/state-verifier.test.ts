@@ -1,6 +1,6 @@
 import test from 'ava';
 import { hashScheme } from '../../../src/host/integrity/hash-state.ts';
-import { StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
+import { StateBuilder } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { readBackup } from '../../../src/storage/snapshot/backup-file.ts';
 import { computeHash, hashCases } from './hash-cases.ts';

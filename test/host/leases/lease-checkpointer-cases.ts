@@ -5,6 +5,10 @@ import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
 import { keepAliveMarginMs, type LeasesState } from '../../../src/machines/leases/lease-table.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import {
+  captureState,
+  StateBuilder,
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   applyEntry,
@@ -12,7 +16,6 @@ import {
   replaceState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
-import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 type Proposal = { payload: Uint8Array; wallMs: number; onApplied?: (isApplied: boolean) => void };

@@ -6,8 +6,8 @@ import {
   randomAuthOperation,
   randomAuthQuery,
   randomTokenId,
-} from '../../../src/simulation/models/auth-generators.ts';
-import { authModel, readTokenGrants } from '../../../src/simulation/models/auth-model.ts';
+} from '../../../src/simulation/models/auth/generators.ts';
+import { authModel, readTokenGrants } from '../../../src/simulation/models/auth/model.ts';
 import { toCanonicalJson } from '../../../src/simulation/models/canonical.ts';
 import type { ModelDraft } from '../../../src/simulation/models/model-draft.ts';
 import {

@@ -3,17 +3,17 @@ import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { getOwnerId } from '../../../src/machines/auth/caller.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
 import { needsJobs } from '../../../src/machines/jobs/permissions.ts';
-import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
+import { attributeCommand } from '../../../src/machines/runtime/access/attribution.ts';
 import {
   authorize,
   authorizeClaim,
   authorizeQuery,
   authorizeSession,
-} from '../../../src/machines/runtime/authorize.ts';
+} from '../../../src/machines/runtime/access/authorize.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { scopeIdempotency } from '../../../src/machines/runtime/idempotency-scope.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { readTransactions } from '../../../src/server/rpc/validate-commands.ts';
+import { scopeIdempotency } from '../../../src/machines/runtime/retries/idempotency-scope.ts';
+import { readTransactions } from '../../../src/server/rpc/writes/validate-commands.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { incrementKey, putKey, txn } from '../../fixtures/commands.ts';
 import { addJob, claimJobs } from '../../fixtures/state-fillers.ts';

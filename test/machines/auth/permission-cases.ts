@@ -8,7 +8,7 @@ import {
   authorizeQuery,
   authorizeTransaction,
   authorizeWatch,
-} from '../../../src/machines/runtime/authorize.ts';
+} from '../../../src/machines/runtime/access/authorize.ts';
 import { watchNames } from '../../../src/machines/runtime/query.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Case } from '../../fixtures/cases.ts';

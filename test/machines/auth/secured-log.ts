@@ -3,7 +3,7 @@ import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { AuthContext } from '../../../src/machines/auth/caller.ts';
 import { type Grant, parseGrant } from '../../../src/machines/auth/grant.ts';
 import type { Principal } from '../../../src/machines/auth/principal.ts';
-import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
+import { attributeCommand } from '../../../src/machines/runtime/access/attribution.ts';
 import { encodeCommand, type Idempotency } from '../../../src/machines/runtime/command.ts';
 import { executeQuery } from '../../../src/machines/runtime/query.ts';
 import type { Operation, QueryFields, QueryName } from '../../../src/machines/runtime/registry.ts';

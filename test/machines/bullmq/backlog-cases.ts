@@ -4,8 +4,8 @@ import { sweptJobsMax } from '../../../src/machines/bullmq/bulk-operation.ts';
 import type { NewBullJob } from '../../../src/machines/bullmq/records.ts';
 import { flowPartTtlMs } from '../../../src/machines/bullmq/staged-flows.ts';
 import { defaultJobsMaxBytes } from '../../../src/machines/jobs/state.ts';
-import { memoryMetrics } from '../../../src/machines/runtime/memory-usage.ts';
 import { changesAfter } from '../../../src/machines/runtime/query.ts';
+import { memoryMetrics } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   addBullJobs,

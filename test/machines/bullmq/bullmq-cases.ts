@@ -3,7 +3,7 @@ import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { codes } from '../../../src/machines/bullmq/job-view.ts';
 import type { NewBullJob } from '../../../src/machines/bullmq/records.ts';
-import { authorizeTransaction } from '../../../src/machines/runtime/authorize.ts';
+import { authorizeTransaction } from '../../../src/machines/runtime/access/authorize.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   addBullJobs,

@@ -2,8 +2,8 @@ import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { BullmqState } from '../../../src/machines/bullmq/state.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { memoryMetrics } from '../../../src/machines/runtime/memory-usage.ts';
 import { changesAfter, executeQuery } from '../../../src/machines/runtime/query.ts';
+import { memoryMetrics } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import {
@@ -13,15 +13,15 @@ import {
 } from '../../../src/simulation/checkers/bullmq-checker.ts';
 import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { getBullmqData } from '../../../src/simulation/models/bullmq-data.ts';
+import { getBullmqData } from '../../../src/simulation/models/bullmq/data.ts';
 import {
   randomBullmqOperation,
   randomBullmqQuery,
   randomTimedQuery,
-} from '../../../src/simulation/models/bullmq-generators.ts';
+} from '../../../src/simulation/models/bullmq/generators.ts';
 import { toCanonicalJson } from '../../../src/simulation/models/canonical.ts';
-import { randomExtension } from '../../../src/simulation/models/jobs-extensions.ts';
-import { jobsModel } from '../../../src/simulation/models/jobs-model.ts';
+import { randomExtension } from '../../../src/simulation/models/jobs/extensions.ts';
+import { jobsModel } from '../../../src/simulation/models/jobs/model.ts';
 import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
 import { runModelQuery } from '../../../src/simulation/models/model-transaction.ts';
 import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';

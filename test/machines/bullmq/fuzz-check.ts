@@ -4,8 +4,8 @@ import type { Entry } from '../../../src/consensus/state/types.ts';
 import type { BullmqState } from '../../../src/machines/bullmq/state.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { formatCommand } from '../../../src/machines/runtime/command-text.ts';
-import { memoryMetrics } from '../../../src/machines/runtime/memory-usage.ts';
+import { formatCommand } from '../../../src/machines/runtime/encoding/command-text.ts';
+import { memoryMetrics } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import { decodeResult, encodeResult } from '../../../src/machines/runtime/result.ts';
 import { operationCodec } from '../../../src/machines/runtime/transaction.ts';
 import { findBullmqViolation } from '../../../src/simulation/checkers/bullmq-checker.ts';
@@ -13,7 +13,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import {
   randomBullmqQuery,
   randomTimedQuery,
-} from '../../../src/simulation/models/bullmq-generators.ts';
+} from '../../../src/simulation/models/bullmq/generators.ts';
 import { ModelLog } from '../../../src/simulation/models/model-log.ts';
 import { transactCommand } from '../../fixtures/commands.ts';
 import { distortWithin, roundTrip } from '../distort.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mebibyte } from '../../../src/common/types.ts';
 import { listClaimConditions } from '../../../src/host/jobs/claim-capacity.ts';
 import { payloadMaxBytes } from '../../../src/machines/jobs/job.ts';
-import { usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
+import { usedBytes } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   requiredFeatureLevel,

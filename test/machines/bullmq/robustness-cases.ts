@@ -11,13 +11,13 @@ import {
   progressMaxBytes,
   resultMaxBytes,
 } from '../../../src/machines/jobs/job.ts';
+import { captureBackup } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import { changesAfter, getWatchCursor } from '../../../src/machines/runtime/query.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   createRestoredState,
   restoreBaseIndex,
 } from '../../../src/machines/runtime/restored-state.ts';
-import { captureBackup } from '../../../src/machines/runtime/snapshot-records.ts';
 import {
   addBullJobs,
   deduplicateBy,

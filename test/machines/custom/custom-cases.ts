@@ -9,12 +9,12 @@ import { storeState } from '../../../src/machines/custom/run.ts';
 import { recordsSection } from '../../../src/machines/custom/snapshot.ts';
 import { customState } from '../../../src/machines/custom/state.ts';
 import { stringifyValue } from '../../../src/machines/custom/stored-value.ts';
-import { formatTransaction } from '../../../src/machines/runtime/command-text.ts';
-import { usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
+import { formatTransaction } from '../../../src/machines/runtime/encoding/command-text.ts';
 import {
   parseCommandLine,
   UnreadableLine,
-} from '../../../src/machines/runtime/parse-command-text.ts';
+} from '../../../src/machines/runtime/encoding/parse-command-text.ts';
+import { usedBytes } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import { MissingMachineCode } from '../../../src/machines/runtime/replicated-state.ts';
 import {
   requiredFeatureLevel,

@@ -4,12 +4,12 @@ import { getLeasesState, resolveLease } from '../../../src/machines/etcd/leases.
 import { branchOf, type Step } from '../../../src/machines/etcd/steps.ts';
 import { newestRevision } from '../../../src/machines/kv/state.ts';
 import { noLeaseId, toEtcdLeaseId } from '../../../src/machines/leases/aliases.ts';
-import { formatTransaction } from '../../../src/machines/runtime/command-text.ts';
-import { parseCommandLine } from '../../../src/machines/runtime/parse-command-text.ts';
+import { formatTransaction } from '../../../src/machines/runtime/encoding/command-text.ts';
+import { parseCommandLine } from '../../../src/machines/runtime/encoding/parse-command-text.ts';
+import { captureBackup } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
-import { captureBackup } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { putKey, txn } from '../../fixtures/commands.ts';
 import { admin, outcome, SecuredLog } from '../auth/secured-log.ts';

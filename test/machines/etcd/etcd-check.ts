@@ -9,11 +9,11 @@ import type { LeasesState } from '../../../src/machines/leases/lease-table.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { randomImport } from '../../../src/simulation/models/etcd-generators.ts';
-import { etcdModel, runModelSteps } from '../../../src/simulation/models/etcd-model.ts';
-import { getKeysData, type KeyData, listRows } from '../../../src/simulation/models/keys-data.ts';
-import { keysModel } from '../../../src/simulation/models/keys-model.ts';
-import { getEtcdId, leasesModel } from '../../../src/simulation/models/leases-model.ts';
+import { randomImport } from '../../../src/simulation/models/etcd/generators.ts';
+import { etcdModel, runModelSteps } from '../../../src/simulation/models/etcd/model.ts';
+import { getKeysData, type KeyData, listRows } from '../../../src/simulation/models/keys/data.ts';
+import { getEtcdId, leasesModel } from '../../../src/simulation/models/keys/leases-model.ts';
+import { keysModel } from '../../../src/simulation/models/keys/model.ts';
 import type { ModelDraft } from '../../../src/simulation/models/model-draft.ts';
 import { DifferentialLog } from '../differential-log.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { noLeaseId, toEtcdLeaseId } from '../../../src/machines/leases/aliases.ts';
+import { captureBackup } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
-import { captureBackup } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { LogHarness, restoreState, serializeState } from '../runtime/log-harness.ts';
 

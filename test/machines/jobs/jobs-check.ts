@@ -5,10 +5,10 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { randomExtension } from '../../../src/simulation/models/jobs-extensions.ts';
-import { jobsModel } from '../../../src/simulation/models/jobs-model.ts';
+import { randomExtension } from '../../../src/simulation/models/jobs/extensions.ts';
+import { jobsModel } from '../../../src/simulation/models/jobs/model.ts';
+import { schedulesModel } from '../../../src/simulation/models/jobs/schedules-model.ts';
 import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
-import { schedulesModel } from '../../../src/simulation/models/schedules-model.ts';
 import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 
 const entriesMax = 60;

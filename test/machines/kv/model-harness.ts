@@ -2,7 +2,7 @@ import {
   getKeysData,
   type KeyData,
   type KeysData,
-} from '../../../src/simulation/models/keys-data.ts';
+} from '../../../src/simulation/models/keys/data.ts';
 import { ModelAborted, type ModelDraft } from '../../../src/simulation/models/model-draft.ts';
 import {
   commitDraft,

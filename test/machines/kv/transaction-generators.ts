@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { type ByteString, endOfKey, endOfPrefix } from '../../../src/common/codec/byte-string.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { getKeysData } from '../../../src/simulation/models/keys-data.ts';
-import { getLeases } from '../../../src/simulation/models/leases-model.ts';
+import { getKeysData } from '../../../src/simulation/models/keys/data.ts';
+import { getLeases } from '../../../src/simulation/models/keys/leases-model.ts';
 import type { ModelDraft } from '../../../src/simulation/models/model-draft.ts';
 import { runModelOperation } from '../../../src/simulation/models/model-transaction.ts';
 import type { ModelHarness } from './model-harness.ts';

@@ -6,6 +6,10 @@ import {
   encodeCommand,
   type Idempotency,
 } from '../../../src/machines/runtime/command.ts';
+import {
+  captureState,
+  StateBuilder,
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation, OperationResult } from '../../../src/machines/runtime/registry.ts';
 import {
   type AppliedItem,
@@ -14,7 +18,6 @@ import {
   type ReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
-import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 
 export type Item = {

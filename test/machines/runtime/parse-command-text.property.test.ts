@@ -2,11 +2,14 @@ import test from 'ava';
 import fc from 'fast-check';
 import { encodeUtf8, toByteString } from '../../../src/common/codec/byte-string.ts';
 import { quoteToken } from '../../../src/common/tokenize.ts';
-import { formatCommand, formatTransaction } from '../../../src/machines/runtime/command-text.ts';
+import {
+  formatCommand,
+  formatTransaction,
+} from '../../../src/machines/runtime/encoding/command-text.ts';
 import {
   parseCommandLine,
   UnreadableLine,
-} from '../../../src/machines/runtime/parse-command-text.ts';
+} from '../../../src/machines/runtime/encoding/parse-command-text.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { putKey } from '../../fixtures/commands.ts';

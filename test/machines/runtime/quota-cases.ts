@@ -3,7 +3,7 @@ import { parseQuotaError } from '../../../src/common/errors/quota-error.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { memoryMetrics, usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
+import { memoryMetrics, usedBytes } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
 import { Random } from '../../../src/simulation/core/random.ts';

@@ -4,10 +4,8 @@ import { encodeUtf8, endOfKey } from '../../../src/common/codec/byte-string.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
-import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
-import { callRecordBytes } from '../../../src/machines/runtime/call-records.ts';
+import { attributeCommand } from '../../../src/machines/runtime/access/attribution.ts';
 import { encodeCommand, type Idempotency } from '../../../src/machines/runtime/command.ts';
-import { isRefusedAsFull } from '../../../src/machines/runtime/deduplication.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   createReplicatedState,
@@ -15,6 +13,8 @@ import {
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
+import { callRecordBytes } from '../../../src/machines/runtime/retries/call-records.ts';
+import { isRefusedAsFull } from '../../../src/machines/runtime/retries/deduplication.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { deleteKey, incrementKey, putKey, txn } from '../../fixtures/commands.ts';

@@ -3,7 +3,10 @@ import fc from 'fast-check';
 import { encode } from '../../../src/common/codec/codec.ts';
 import type { JournalState } from '../../../src/machines/journal/machine.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
+import {
+  captureState,
+  StateBuilder,
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   type AppliedItem,
@@ -17,7 +20,7 @@ import {
   restoreBaseIndex,
 } from '../../../src/machines/runtime/restored-state.ts';
 import { type Result, transactionResultCodec } from '../../../src/machines/runtime/result.ts';
-import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
+import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { incrementKey } from '../../fixtures/commands.ts';
 import { append } from './log-harness.ts';
 import { RuntimeModel } from './runtime-model.ts';

@@ -5,7 +5,11 @@ import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { UnknownVariant } from '../../../src/common/codec/codecs.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
+import {
+  captureState,
+  countKeysInRecord,
+  StateBuilder,
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import { machines, type Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   applyEntry,
@@ -15,11 +19,7 @@ import {
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
-import {
-  captureState,
-  countKeysInRecord,
-  StateBuilder,
-} from '../../../src/machines/runtime/snapshot-records.ts';
+import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import {
   acquire,

@@ -2,7 +2,7 @@ import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { servicesModel } from '../../../src/simulation/models/services-model.ts';
+import { servicesModel } from '../../../src/simulation/models/services/model.ts';
 import { findPlacementViolation } from '../../simulation/checkers/placement-checker.ts';
 import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 

@@ -3,8 +3,11 @@ import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { hourMs } from '../../../src/common/units.ts';
 import { listBackupConditions, listBackupFigures } from '../../../src/host/time/backup-age.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
+import {
+  captureBackup,
+  captureState,
+} from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { captureBackup, captureState } from '../../../src/machines/runtime/snapshot-records.ts';
 import {
   requiredFeatureLevel,
   singleOperation,

@@ -7,7 +7,7 @@ import {
   ClientCredentials,
 } from '../../../src/client/connection/client-credentials.ts';
 import { encode } from '../../../src/common/codec/codec.ts';
-import { claimRequestCodec } from '../../../src/machines/jobs/worker-operations.ts';
+import { claimRequestCodec } from '../../../src/machines/jobs/operations/worker-operations.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { encodeFilter, encodeQuery } from '../../../src/machines/runtime/query.ts';

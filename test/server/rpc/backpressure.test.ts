@@ -10,9 +10,9 @@ import {
   createReplicatedState,
   type ReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { AckStream } from '../../../src/server/rpc/ack-stream.ts';
-import { createQueriesHandler } from '../../../src/server/rpc/queries.ts';
-import { watch } from '../../../src/server/rpc/watch.ts';
+import { createQueriesHandler } from '../../../src/server/rpc/reads/queries.ts';
+import { watch } from '../../../src/server/rpc/reads/watch.ts';
+import { AckStream } from '../../../src/server/rpc/writes/ack-stream.ts';
 import { writeWithBackpressure } from '../../../src/transport/grpc/backpressure.ts';
 import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
 import { at, fact, makeEntries, makeMessage } from '../../consensus/fixtures.ts';

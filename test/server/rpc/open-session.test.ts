@@ -4,7 +4,7 @@ import {
   applyEntry,
   createReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { openSession } from '../../../src/server/rpc/open-session.ts';
+import { openSession } from '../../../src/server/rpc/writes/open-session.ts';
 import type { OpenSessionReply } from '../../../src/transport/generated/gossipraft/OpenSessionReply.ts';
 import { loadOldLogs } from '../../fixtures/old-logs.ts';
 import { createOpenAccess } from '../../fixtures/open-access.ts';

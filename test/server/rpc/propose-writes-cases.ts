@@ -15,7 +15,7 @@ import {
 } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
-import { proposeInTurn } from '../../../src/server/rpc/propose-writes.ts';
+import { proposeInTurn } from '../../../src/server/rpc/writes/propose-writes.ts';
 import type { PutEntriesReply } from '../../../src/transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { putKey, transactCommand, txn } from '../../fixtures/commands.ts';

@@ -4,8 +4,8 @@ import { parseConfiguration } from '../../../src/config/cluster-configuration.ts
 import { listRestartSettings } from '../../../src/config/restart-settings.ts';
 import { workloadsSchema } from '../../../src/config/workloads-settings.ts';
 import type { TransactCommand } from '../../../src/machines/runtime/command.ts';
+import { captureState } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { captureState } from '../../../src/machines/runtime/snapshot-records.ts';
 import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
 import { LiveAllowList } from '../../../src/orchestrator/daemon/live-allow-list.ts';
 import { findDisallowed, refuseDisallowed } from '../../../src/server/rpc/allow-lists.ts';

@@ -1,11 +1,11 @@
 import test from 'ava';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { Comparison } from '../../../src/host/integrity/compare-hashes.ts';
+import { captureSections } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import {
   createReplicatedState,
   replaceState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { captureSections } from '../../../src/machines/runtime/snapshot-records.ts';
 import { hasVerified } from '../../../src/simulation/checkers/hash-checker.ts';
 import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
 import { plantDifference, toSectionName } from '../../host/integrity/plant-difference.ts';

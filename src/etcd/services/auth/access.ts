@@ -2,7 +2,7 @@ import { findUser } from '../../../machines/auth/caller.ts';
 import { needsAdmin } from '../../../machines/auth/permissions.ts';
 import { type AuthState, getAuthState, type User } from '../../../machines/auth/state.ts';
 import { needs } from '../../../machines/contract/permission.ts';
-import { authorize } from '../../../machines/runtime/authorize.ts';
+import { authorize } from '../../../machines/runtime/access/authorize.ts';
 import type { Operation } from '../../../machines/runtime/registry.ts';
 import { type AccessRule, toAccessRule } from '../../../server/access/access-control.ts';
 import type { Call } from '../../core/call.ts';

@@ -1,4 +1,4 @@
-import { cheapWriteMaxBytes } from '../../../machines/runtime/write-cost.ts';
+import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
 
 /** With fewer waiting bodies, none is refused for its deadline, so that the estimate can recover. */
 const backlogMinWrites = 16;

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { OverloadDetector } from '../../../common/resource-usage.ts';
-import { cheapWriteMaxBytes } from '../../../machines/runtime/write-cost.ts';
+import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
 import { BulkBacklog } from './bulk-backlog.ts';

@@ -1,6 +1,6 @@
 import { processSlices } from '../../../common/platform/slice-queue.ts';
 import { runToEnd, type Steps } from '../../../common/steps.ts';
-import { cheapWriteMaxBytes } from '../../../machines/runtime/write-cost.ts';
+import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
 

@@ -2,7 +2,7 @@ import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import { type ByteString, decodeUtf8Bytes } from '../../../common/codec/byte-string.ts';
 import { murmur3 } from '../../../common/codec/murmur3.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
-import type { LogClock } from '../log-clock.ts';
+import type { LogClock } from '../apply/log-clock.ts';
 import { addLegacyRecord, addPage, type LegacyIdempotencyPage } from './old-idempotency.ts';
 import type { LegacyCheckpoint } from './old-journal.ts';
 import { type LegacyLock, type LegacyRecord, restoreContents } from './old-key-values.ts';

@@ -1,5 +1,5 @@
 import { murmur3 } from '../../../common/codec/murmur3.ts';
-import { advanceClock, initialClock, type LogClock } from '../log-clock.ts';
+import { advanceClock, initialClock, type LogClock } from '../apply/log-clock.ts';
 import { applyTransaction } from './old-apply-transaction.ts';
 import {
   decodeLegacyCommand,

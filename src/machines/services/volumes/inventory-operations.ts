@@ -7,7 +7,7 @@ import { needs } from '../../contract/permission.ts';
 import { remedy, remedyWithReserve } from '../../contract/when-full.ts';
 import { requester } from '../deploy.ts';
 import { Fleet } from '../fleet.ts';
-import { forgetDeployment } from '../scheduling-rules.ts';
+import { forgetDeployment } from '../scheduling/scheduling-rules.ts';
 import type { ServicesState } from '../state.ts';
 import { nodeNameCodec, serviceNameCodec } from '../unit.ts';
 import { changeFleet, estimateFleetChange } from '../update.ts';

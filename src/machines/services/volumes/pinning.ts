@@ -1,7 +1,7 @@
 import { featureLevels } from '../../../common/feature-levels.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts';
 import { type Instance, mayBeRunning } from '../instance.ts';
-import type { PlacementRestriction } from '../placement.ts';
+import type { PlacementRestriction } from '../scheduling/placement.ts';
 import { getGroup, listGroupVolumes, listOwnVolumes, mayHaveMounted } from './groups.ts';
 import { getVolumeKey, type Volume, type VolumeMove } from './volume.ts';
 

@@ -2,7 +2,7 @@ import { encodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
 import { Aborted } from '../../contract/draft.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts';
 import type { Instance } from '../instance.ts';
-import { explainRejection } from '../placement.ts';
+import { explainRejection } from '../scheduling/placement.ts';
 import type { Unit } from '../unit.ts';
 import { getWording } from '../wording.ts';
 import { getGroup, isInGroup, listGroupVolumes, listUsers } from './groups.ts';

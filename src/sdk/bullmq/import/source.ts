@@ -3,7 +3,7 @@ import { StartupError } from '../../../common/errors/startup-error.ts';
 import type { Imported } from '../../../machines/bullmq/import-records.ts';
 import { qualify, unqualify } from '../../../machines/bullmq/names.ts';
 import type { JobRef } from '../../../machines/bullmq/state.ts';
-import type { ChildStatus } from '../../../machines/jobs/bull-links.ts';
+import type { ChildStatus } from '../../../machines/jobs/bull/bull-links.ts';
 import { type RedisConnection, toPairs } from './redis-connection.ts';
 import { SourceQueue } from './source-queue.ts';
 

@@ -7,7 +7,7 @@ import { StartupError } from '../../../common/errors/startup-error.ts';
 import { importedRecordsMax } from '../../../machines/bullmq/import.ts';
 import { type ImportRecord, importRecordCodec } from '../../../machines/bullmq/import-records.ts';
 import type { QueueChange } from '../../../machines/bullmq/queue-operation.ts';
-import { jobsPerActionMax } from '../../../machines/jobs/admin-operations.ts';
+import { jobsPerActionMax } from '../../../machines/jobs/operations/admin-operations.ts';
 import type { QueryFields, QueryResult } from '../../../machines/runtime/registry.ts';
 import { describeQueue } from './findings.ts';
 

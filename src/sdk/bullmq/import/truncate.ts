@@ -1,5 +1,5 @@
 import type { Imported } from '../../../machines/bullmq/import-records.ts';
-import { bullReasonMaxBytes, stacktraceMaxBytes } from '../../../machines/jobs/bull-fields.ts';
+import { bullReasonMaxBytes, stacktraceMaxBytes } from '../../../machines/jobs/bull/bull-fields.ts';
 import { logLineMaxBytes, logMaxBytes, logMaxLines } from '../../../machines/jobs/job-log.ts';
 import { shorten, shortenStacks } from '../shorten.ts';
 

@@ -4,8 +4,8 @@ import type { QueueSettingsInput, toQueueBody } from '../../../api/jobs/queue-se
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import type { ClusterClientOptions } from '../../../client/cluster-client.ts';
 import type { ClusterError } from '../../../common/errors/cluster-error.ts';
-import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type { Attempt, JobState } from '../../../machines/jobs/job.ts';
+import type { AdminAction } from '../../../machines/jobs/operations/admin-operations.ts';
 import type { ClientSession } from '../../client/transport.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import type { AdminBackend } from './admin-backend.ts';

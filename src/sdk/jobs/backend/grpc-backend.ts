@@ -34,7 +34,7 @@ import { Backoff } from '../../../common/platform/backoff.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
 import { runToEnd } from '../../../common/steps.ts';
 import { timerMaxMs } from '../../../common/types.ts';
-import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
+import type { AdminAction } from '../../../machines/jobs/operations/admin-operations.ts';
 import type {
   ClaimedJob,
   Operation,

@@ -9,7 +9,7 @@ import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
-import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
+import type { AdminAction } from '../../../machines/jobs/operations/admin-operations.ts';
 import type { ClientSession } from '../../client/transport.ts';
 import type { GatewayRequest } from '../../session/gateway-pool.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';

@@ -9,6 +9,10 @@ import {
 } from '../../../../src/machines/leases/lease-table.ts';
 import { encodeCommand } from '../../../../src/machines/runtime/command.ts';
 import {
+  captureState,
+  StateBuilder,
+} from '../../../../src/machines/runtime/encoding/snapshot-records.ts';
+import {
   decodeLegacyAppend,
   LegacyPositionScanner,
   type UnarchivedRange,
@@ -20,7 +24,6 @@ import {
   UnreadableEntry,
 } from '../../../../src/machines/runtime/replicated-state.ts';
 import { createRestoredState } from '../../../../src/machines/runtime/restored-state.ts';
-import { captureState, StateBuilder } from '../../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../../fixtures/cases.ts';
 import { loadOldLogs, type OldLog } from '../../../fixtures/old-logs.ts';
 

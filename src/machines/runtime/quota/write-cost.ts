@@ -1,0 +1,21 @@
+import { cheapMaxRows } from '../../../common/cost-scheduler.ts';
+import type { Transaction } from '../transaction.ts';
+import { isRemedyTransaction } from './remedies.ts';
+
+/* Which writes are expensive. Clients, gateways and the leader must agree on it. */
+
+/** Replicating and storing this many bytes takes about as long as writing one key. */
+export const bytesPerRow = 512;
+/** A larger write is expensive whatever it does, unless it is a remedy. */
+export const cheapWriteMaxBytes = cheapMaxRows * bytesPerRow;
+/** Job results and lock renewals have deadlines of their own, so they may cost more. */
+const cheapRemedyMaxRows = 512;
+
+export const bytesToRows = (sizeBytes: number): number => Math.floor(sizeBytes / bytesPerRow);
+
+export const isExpensiveWrite = (transaction: Transaction, rows: number): boolean =>
+  rows > cheapMaxRows && (rows > cheapRemedyMaxRows || !isRemedyTransaction(transaction));
+
+/** Names the kind of a write, for its turns and for the operator. */
+export const getWriteKind = ({ success, failure }: Transaction): string =>
+  (success[0] ?? failure[0])?.op ?? 'comparisons';

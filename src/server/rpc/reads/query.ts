@@ -1,0 +1,203 @@
+import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
+import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
+import { processSlices } from '../../../common/platform/slice-queue.ts';
+import type { Steps } from '../../../common/steps.ts';
+import { decodeQuery, encodeQueryResult, formatQuery } from '../../../machines/runtime/query.ts';
+import type { QueryFields, QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
+import type { QueryReply } from '../../../transport/generated/gossipraft/QueryReply.ts';
+import type { QueryRequest__Output as QueryRequest } from '../../../transport/generated/gossipraft/QueryRequest.ts';
+import { messageMaxBytes } from '../../../transport/grpc/channel-options.ts';
+import { readConsistency, writeConsistency } from '../../../transport/wire/consistency.ts';
+import { asWireMessage } from '../../../transport/wire/validate.ts';
+import type { RpcCaller } from '../../access/rpc-caller.ts';
+import type { ServerContext } from '../../core/server-context.ts';
+import { findDisallowed } from '../allow-lists.ts';
+import { CallBuffers } from '../call-buffers.ts';
+import type { UnaryHandler } from '../handlers.ts';
+import { createRefusal, hostRejectionToRefusal } from '../rejections.ts';
+import { reportFailure } from '../request-failure.ts';
+import { describeJobNotes } from './job-notes.ts';
+import {
+  estimateBytes,
+  type PreparedReply,
+  prepareReply,
+  runWithinBudget,
+} from './query-result.ts';
+import { runAuthorizedQuery } from './read-access.ts';
+
+type WireQueryResult = NonNullable<QueryReply['answer']>;
+type WireServerView = NonNullable<WireQueryResult['view']>;
+
+/**
+ * Fraction of the client's timeout that a query may spend waiting, so that a rejection still
+ * reaches the client in time.
+ */
+const timeoutWaitFraction = 0.9;
+/**
+ * Maximum size of a query response. Exceeding the gRPC message limit would end the stream that
+ * other queries share.
+ */
+const responseMaxBytes = messageMaxBytes - 1024;
+const inlineFieldsMaxBytes = 16 * 1024;
+/** The only query that needs no credentials. */
+const publicQueryName = 'auth.invitation';
+
+/** Handles Query: reads from one state machine and reports the consistency achieved. */
+export const query =
+  (context: ServerContext): UnaryHandler<QueryRequest, QueryReply> =>
+  (request, reply, remainingMs, caller, call) =>
+    runWithinBudget(
+      {
+        deadlineMs: performance.now() + remainingMs,
+        execute: timeoutMs => executeQuery(context, request, timeoutMs, caller),
+        openHolder: () => new CallBuffers(call, 'Query').open('result', caller, request.name),
+        onReply: ({ encode }, holder) => {
+          if (holder === undefined) return reply(encode());
+          void processSlices.run(holder.bytes, sendInSteps(encode, holder, reply));
+        },
+      },
+      remainingMs,
+    );
+
+function* sendInSteps(
+  encode: () => QueryReply,
+  holder: BufferHolder,
+  reply: (reply: QueryReply) => void,
+): Steps<void> {
+  // The end of the call closes its holder.
+  if (holder.isClosed) return;
+  const message = encode();
+  yield;
+  holder.close();
+  reply(message);
+}
+
+/**
+ * Runs a query within the client's remaining time. The encoding of its result may take megabytes,
+ * so the caller encodes the reply only when it can be sent.
+ */
+export async function executeQuery(
+  context: ServerContext,
+  request: QueryRequest,
+  remainingMs: number,
+  caller: RpcCaller,
+): Promise<PreparedReply> {
+  try {
+    const reply = await runQuery(context, request, remainingMs, caller);
+    const encode = (): QueryReply => {
+      try {
+        return reply.encode();
+      } catch (error) {
+        return { refused: reportFailure(context, error) };
+      }
+    };
+    return { sizeBytes: reply.sizeBytes, encode };
+  } catch (error) {
+    return prepareReply({ refused: reportFailure(context, error) });
+  }
+}
+
+async function runQuery(
+  context: ServerContext,
+  request: QueryRequest,
+  remainingMs: number,
+  caller: RpcCaller,
+): Promise<PreparedReply> {
+  const waitedMs = request.fields.length > inlineFieldsMaxBytes ? await waitToParse(request) : 0;
+  const waitMaxMs = timeoutWaitFraction * Math.max(0, remainingMs - waitedMs);
+  const parsedRequest = parseRequest(request, waitMaxMs);
+  if ('refused' in parsedRequest) return prepareReply(parsedRequest);
+  const { name, fields } = parsedRequest;
+  const { requestTimes } = context;
+  const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
+  const result = await runAuthorizedQuery(context, caller, parsedRequest, () =>
+    mirrorRequest(context, name, fields),
+  );
+  if ('denial' in result) return prepareReply({ refused: result.denial });
+  const { answer } = result;
+  if (answer === undefined)
+    return prepareReply({ refused: hostRejectionToRefusal(result.refused) });
+  const violation = name === 'services.plan' ? checkPlan(context, fields) : undefined;
+  if (violation !== undefined)
+    return prepareReply({ refused: createRefusal('REFUSAL_TOO_LARGE', `notAllowed ${violation}`) });
+  if (name === 'services.duties') {
+    requestTimes?.onAgentPolled(answer as QueryResult<'services.duties'>, receivedAtMs);
+  }
+  const { leaseRemainingMs, staleMs } = result.guarantee;
+  const consistency = writeConsistency(result.guarantee.consistency);
+  const view = describeServerView(context, result.index);
+  const jobNotes = describeJobNotes(context.applyLoop.state, name, answer);
+  const encode = (): QueryReply => {
+    const bytes = encodeQueryResult(name, answer);
+    if (bytes.length > responseMaxBytes) {
+      const detail = `the response has ${bytes.length} bytes, the limit is ${responseMaxBytes}`;
+      return { refused: createRefusal('REFUSAL_TOO_LARGE', `${detail}; request a smaller page`) };
+    }
+    return {
+      answer: asWireMessage<WireQueryResult>({
+        fields: bytes,
+        view,
+        consistency,
+        leaseRemainingMs,
+        staleMs,
+        jobNotes,
+      }),
+    };
+  };
+  return { sizeBytes: estimateBytes(answer), encode };
+}
+
+/** A dry run refuses what the deployment would refuse, in the form of its other abort reasons. */
+const checkPlan = ({ applyLoop }: ServerContext, fields: QueryFields<QueryName>) =>
+  findDisallowed(applyLoop.state.states, (fields as QueryFields<'services.plan'>).units);
+
+/** Describes how current this server is, for a result read at `appliedIndex`. */
+function describeServerView({ host, nodeId }: ServerContext, appliedIndex: number): WireServerView {
+  const { term, leader, knownCommitIndex } = host.view();
+  return asWireMessage<WireServerView>({
+    server: nodeId,
+    term,
+    appliedIndex,
+    knownCommitIndex,
+    leader,
+  });
+}
+
+/** Resolves to the time that it has waited. */
+async function waitToParse({ fields }: QueryRequest): Promise<number> {
+  const startedAtMs = performance.now();
+  await processSlices.waitForTurn(fields.length);
+  return performance.now() - startedAtMs;
+}
+
+function parseRequest(
+  { name, fields, consistency, maxStalenessMs, minIndex }: QueryRequest,
+  waitMaxMs: number,
+) {
+  const consistencyLevel = readConsistency(consistency);
+  try {
+    if (consistencyLevel === undefined) throw new MalformedBytes('unknown consistency level');
+    if (!Number.isSafeInteger(minIndex))
+      throw new MalformedBytes('minIndex must be a safe integer');
+    // Callers without credentials could otherwise fill the wait list that all reads share.
+    if (name === publicQueryName && minIndex !== 0)
+      throw new MalformedBytes(`${publicQueryName} takes no minIndex`);
+    const query = decodeQuery(name as QueryName, fields);
+    const options = { consistency: consistencyLevel, maxStalenessMs, minIndex, waitMaxMs };
+    return { name: name as QueryName, fields: query, options };
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    return { refused: createRefusal('REFUSAL_INVALID', error.message) };
+  }
+}
+
+function mirrorRequest(
+  { textMirror, host }: ServerContext,
+  name: QueryName,
+  fields: QueryFields<QueryName>,
+): void {
+  if (textMirror === undefined || host.view().role !== 'leader') return;
+  // Callers without credentials must not be able to write to the disk.
+  if (name === publicQueryName) return;
+  textMirror.emit({ type: 'requestReceived', operation: formatQuery(name, fields) });
+}

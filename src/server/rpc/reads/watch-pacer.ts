@@ -1,0 +1,160 @@
+import { BufferGate } from '../../../common/memory/buffer-gate.ts';
+import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
+import { isBacklogFull } from '../../../common/memory/outbox.ts';
+import { watchScheduler } from '../../../common/platform/watch-scheduler.ts';
+import { defaultWatchLimits, type Watcher } from '../../../host/core/machine-watch.ts';
+import type { WatchReply } from '../../../transport/generated/gossipraft/WatchReply.ts';
+import { CountedWriter, type MessageStream } from '../../../transport/grpc/counted-writer.ts';
+import type { CallBuffers } from '../call-buffers.ts';
+
+type Source = { ping(): void; advance(): void };
+export type SourceWatcher<Change> = Watcher<Change> & { continueLater(): void };
+
+type PacerOptions<Change> = {
+  readonly stream: MessageStream<WatchReply>;
+  readonly buffers: CallBuffers;
+  readonly after: number | undefined;
+  /** Creates the watch that reads the changes after a cursor. */
+  createSource(watcher: SourceWatcher<Change>, after: number | undefined): Source;
+  /** For a source that reads asynchronously: whether its next page may be large. */
+  readonly isFarBehind: ((cursor: number) => boolean) | undefined;
+  /** Returns undefined if the caller may no longer receive changes. */
+  encode(changes: readonly Change[]): Uint8Array[] | undefined;
+  readonly end: Watcher<Change>['end'];
+  onFailure(error: unknown): void;
+};
+
+const messageOverheadBytes = 64;
+
+/**
+ * Runs the source of one Watch call within the budgets for memory and time. A page that cannot be
+ * sent now is dropped with its source, and a new source reads it again from the history.
+ */
+export class WatchPacer<Change> {
+  readonly #options: PacerOptions<Change>;
+  readonly #backlog: BufferHolder;
+  readonly #writer: CountedWriter<WatchReply>;
+  readonly #gate: BufferGate;
+  #source: Source;
+  /** The cursor of the last message. */
+  #cursor: number | undefined;
+  /** Whether the watch has the turn for a large read, or waits for it. */
+  #needsTurn = false;
+  #hasPartialPage = false;
+  #isStarting = true;
+  #isStopped = false;
+
+  constructor(options: PacerOptions<Change>) {
+    this.#options = options;
+    this.#backlog = options.buffers.open('response');
+    this.#writer = new CountedWriter(options.stream, this.#backlog);
+    this.#gate = new BufferGate(options.buffers.open('response'), this.advance);
+    this.#cursor = options.after;
+    this.#source = this.#createSource();
+  }
+
+  ping(): void {
+    this.#source.ping();
+  }
+
+  /** Sends pending changes. Call it when the state advances. */
+  readonly advance = (): void => watchScheduler.run(this.#run);
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#gate.close();
+    this.#endTurn();
+  }
+
+  get #isBlocked(): boolean {
+    return this.#gate.isWaiting || isBacklogFull(this.#backlog, defaultWatchLimits.backlogMaxBytes);
+  }
+
+  readonly #run = (): void => {
+    if (this.#isStopped || !this.#writer.isOpen) {
+      this.stop();
+      return;
+    }
+    if (this.#isBlocked) {
+      this.#gate.release();
+      if (this.#hasPartialPage) this.#dropPage();
+      this.#endTurn();
+      return;
+    }
+    if (this.#needsTurn && !watchScheduler.startLargeRead(this.#run)) return;
+    const source = this.#source;
+    this.#hasPartialPage = false;
+    try {
+      source.advance();
+    } catch (error) {
+      this.#options.onFailure(error);
+    }
+    // Report at once that the watch has caught up, even if no change matched its filter.
+    if (this.#isStarting) this.ping();
+    this.#isStarting = false;
+    const isReading = this.#hasPartialPage || this.#options.isFarBehind !== undefined;
+    if (!isReading && source === this.#source) this.#endTurn();
+  };
+
+  #createSource(): Source {
+    const pacer = this;
+    const watcher: SourceWatcher<Change> = {
+      get isClosed() {
+        return !pacer.#writer.isOpen || pacer.#source !== source;
+      },
+      // The source reads a page only while this is below its limit.
+      get waitingBytes() {
+        return pacer.#mayRead() ? 0 : Number.POSITIVE_INFINITY;
+      },
+      send: (changes, through) => this.#send(changes, through),
+      end: refusal => {
+        this.stop();
+        this.#options.end(refusal);
+      },
+      continueLater: () => {
+        this.#hasPartialPage = true;
+        if (this.#takeTurn()) watchScheduler.defer(this.#run);
+        else this.#dropPage();
+      },
+    };
+    const source = this.#options.createSource(watcher, this.#cursor);
+    return source;
+  }
+
+  #mayRead(): boolean {
+    if (this.#isBlocked || this.#isStopped) return false;
+    if (!watchScheduler.isOver)
+      return this.#options.isFarBehind?.(this.#cursor ?? 0) !== true || this.#takeTurn();
+    watchScheduler.defer(this.#run);
+    return false;
+  }
+
+  #send(changes: readonly Change[], through: number): void {
+    const encodedChanges = this.#options.encode(changes);
+    if (encodedChanges === undefined) return;
+    const bytes = encodedChanges.reduce((sum, { length }) => sum + length, messageOverheadBytes);
+    if (changes.length > 0) this.#endTurn();
+    if (!this.#gate.pass(bytes)) {
+      this.#dropPage();
+      return;
+    }
+    if (changes.length > 0) this.#gate.release();
+    this.#cursor = through;
+    this.#writer.write({ changes: encodedChanges, through }, bytes, this.advance);
+  }
+
+  #dropPage(): void {
+    this.#hasPartialPage = false;
+    this.#source = this.#createSource();
+  }
+
+  #takeTurn(): boolean {
+    this.#needsTurn = true;
+    return watchScheduler.startLargeRead(this.#run);
+  }
+
+  #endTurn(): void {
+    if (this.#needsTurn) watchScheduler.endLargeRead(this.#run);
+    this.#needsTurn = false;
+  }
+}

@@ -1,0 +1,147 @@
+import type { ServerWritableStream } from '@grpc/grpc-js';
+import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
+import { getJournal, type JournalEntry } from '../../../host/core/journal-reader.ts';
+import { JournalWatch } from '../../../host/core/journal-watch.ts';
+import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
+import { rejectIfDiverged } from '../../../host/core/rejection.ts';
+import { rejectIfUpgrading } from '../../../host/core/upgrading.ts';
+import { authorizeWatch } from '../../../machines/runtime/access/authorize.ts';
+import { decodeFilter, encodeChange } from '../../../machines/runtime/query.ts';
+import type { WatchChange, WatchFilter, WatchName } from '../../../machines/runtime/registry.ts';
+import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
+import type { WatchReply } from '../../../transport/generated/gossipraft/WatchReply.ts';
+import type { WatchRequest__Output as WatchRequest } from '../../../transport/generated/gossipraft/WatchRequest.ts';
+import type { AccessRule } from '../../access/access-control.ts';
+import { RpcCaller } from '../../access/rpc-caller.ts';
+import type { ServerContext } from '../../core/server-context.ts';
+import { CallBuffers } from '../call-buffers.ts';
+import { denyStream, endStreamWith } from '../end-stream.ts';
+import { createRefusal, hostRejectionToRefusal } from '../rejections.ts';
+import { reportFailure } from '../request-failure.ts';
+import { WatchPacer } from './watch-pacer.ts';
+
+type Call = ServerWritableStream<WatchRequest, WatchReply>;
+
+const pingIntervalMs = 1000;
+/** Journal watches that lack more entries than this read their pages one at a time. */
+const farBehindEntries = 1000;
+
+/** Handles Watch: streams the changes of a state machine that match a filter, after a cursor. */
+export const watch = (context: ServerContext) => (call: Call) => {
+  const end = (reason: Refused): void => {
+    if (call.writableEnded) return;
+    endStreamWith(call, { ended: reason });
+  };
+  const refusal = rejectIfUpgrading(context) ?? rejectIfDiverged(context);
+  if (refusal !== undefined) {
+    end(hostRejectionToRefusal(refusal));
+    return;
+  }
+  const name = call.request.machine as WatchName;
+  try {
+    const filter = decodeFilter(name, call.request.filter);
+    const caller = new RpcCaller(call).forward(call.request.token);
+    const rule: AccessRule = {
+      authorize: (at, principal) => authorizeWatch(at, principal, name, filter),
+      servesData: true,
+    };
+    context.access.admit(caller, rule, denial => {
+      if (denial !== undefined) denyStream(call, denial);
+      else if (!call.cancelled) streamChanges(context, call, { name, filter, end, caller, rule });
+    });
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    end(createRefusal('REFUSAL_INVALID', error.message));
+  }
+};
+
+function streamChanges<Name extends WatchName>(
+  context: ServerContext,
+  call: Call,
+  watch: {
+    readonly name: Name;
+    readonly filter: WatchFilter<Name>;
+    readonly caller: RpcCaller;
+    readonly rule: AccessRule;
+    end(reason: Refused): void;
+  },
+): void {
+  const { requests, host, access } = context;
+  const { name, filter, end, caller, rule } = watch;
+  const endIfDiverged = (): void => {
+    const rejection = rejectIfDiverged(context);
+    if (rejection !== undefined) end(hostRejectionToRefusal(rejection));
+  };
+  const onFailure = (error: unknown): void => end(reportFailure(context, error));
+  const isFarBehind = (cursor: number): boolean =>
+    getJournal(context.applyLoop.state).lastSeq - cursor > farBehindEntries;
+  const pacer = new WatchPacer<WatchChange<Name> | Uint8Array>({
+    stream: call,
+    buffers: new CallBuffers(call, 'Watch'),
+    after: call.request.after,
+    createSource: (watcher, after) => {
+      const { continueLater } = watcher;
+      return createWatch(context, watcher, { name, filter, after, onFailure, continueLater });
+    },
+    isFarBehind: name === 'journal' ? isFarBehind : undefined,
+    encode: changes => {
+      // The token may have expired since the last periodic check.
+      const denial = access.isEnabled ? access.check(caller, rule) : undefined;
+      if (denial !== undefined) return void denyStream(call, denial);
+      return changes.map(change =>
+        change instanceof Uint8Array ? change : encodeChange(name, change),
+      );
+    },
+    end: refusal => end(hostRejectionToRefusal(refusal)),
+    onFailure,
+  });
+  const unsubscribe = requests.onAdvance(pacer.advance);
+  const stopAwaiting = requests.awaitCommits();
+  // A server without a leader sends no pings, so that its clients time out and fail over.
+  const pingTimer = setInterval(() => {
+    if (host.view().leader !== undefined) pacer.ping();
+  }, pingIntervalMs);
+  const stopMonitoring = access.monitor(caller, rule, denial => denyStream(call, denial));
+  const stopRepairListener = context.repair.onDiverged(endIfDiverged);
+  const stop = (): void => {
+    pacer.stop();
+    stopRepairListener();
+    stopMonitoring();
+    clearInterval(pingTimer);
+    stopAwaiting();
+    unsubscribe();
+  };
+  call.on('cancelled', stop);
+  call.on('error', stop);
+  call.on('close', stop);
+  endIfDiverged();
+  // The initial empty message gives the client its starting cursor.
+  pacer.ping();
+  pacer.advance();
+}
+
+function createWatch<Name extends WatchName>(
+  { applyLoop: { state }, queries, log, archive, timers, retention }: ServerContext,
+  watcher: Watcher<WatchChange<Name> | Uint8Array>,
+  watch: {
+    readonly name: Name;
+    readonly filter: WatchFilter<Name>;
+    readonly after: number | undefined;
+    readonly onFailure: (error: unknown) => void;
+    readonly continueLater: () => void;
+  },
+): Pick<MachineWatch<Name, unknown>, 'ping' | 'advance'> {
+  const { name, continueLater } = watch;
+  const encode = (change: WatchChange<Name>): Uint8Array => encodeChange(name, change);
+  return watch.name === 'journal'
+    ? new JournalWatch(
+        watcher as Watcher<JournalEntry>,
+        { state, log, archive, timers, retention },
+        watch,
+      )
+    : new MachineWatch(
+        watcher,
+        { state, view: () => queries.view(), encode, continueLater },
+        watch,
+      );
+}

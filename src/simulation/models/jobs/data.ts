@@ -1,0 +1,291 @@
+import { featureLevels } from '../../../common/feature-levels.ts';
+import type { DeduplicationKey } from '../../../machines/jobs/deduplication-table.ts';
+import type { JobChange } from '../../../machines/jobs/events/events.ts';
+import type { GroupRules, GroupWindow } from '../../../machines/jobs/group-rules.ts';
+import type { Attempt, JobRecord, JobRun, JobState } from '../../../machines/jobs/job.ts';
+import type { LogLine } from '../../../machines/jobs/job-log.ts';
+import type { QueueConfig, QueueSettings } from '../../../machines/jobs/settings.ts';
+import { type ModelDraft, withKey } from '../model-draft.ts';
+import { awaitsClaim, getRank, terminalStates, updateBullFields } from './bull.ts';
+
+/** The state of the jobs model. It has no indexes; every lookup scans all jobs. */
+export type JobsData = {
+  readonly jobs: ReadonlyMap<number, JobRecord>;
+  readonly bytesMax: number;
+  readonly queues: ReadonlyMap<string, QueueConfig>;
+  /**
+   * The fencing token of each job group's latest claim, keyed by `queue/group`. Tokens increase, so
+   * they show which group was served least recently.
+   */
+  readonly lastServed: ReadonlyMap<string, number>;
+  readonly keys: readonly DeduplicationKey[];
+  readonly groupRules: ReadonlyMap<string, GroupRules>;
+  /** Keyed by `queue/group`. It includes windows that have ended. */
+  readonly groupWindows: ReadonlyMap<string, GroupWindow>;
+  /** Every line ever logged, by job number. Reads apply the limits. */
+  readonly logs: ReadonlyMap<number, readonly LogLine[]>;
+  /** By job number, the index of the oldest log line that BullMQ has not trimmed. */
+  readonly firstLines: ReadonlyMap<number, number>;
+  /** The changes that the BullMQ model has not followed yet, oldest first. */
+  readonly changes: readonly JobChange[];
+};
+
+export const getJobsData = (draft: ModelDraft): JobsData => draft.get('jobs');
+export const hasMixedApis = ({ at }: ModelDraft): boolean =>
+  (at.level ?? 0) >= featureLevels.mixedJobApis;
+
+export const getQueueSettings = (draft: ModelDraft, queue: string): Partial<QueueSettings> =>
+  getJobsData(draft).queues.get(queue)?.settings ?? {};
+
+/** Returns the names of the queues that have non-default settings. */
+export const listConfiguredQueues = (draft: ModelDraft): readonly string[] => [
+  ...getJobsData(draft).queues.keys(),
+];
+
+export const listJobs = (draft: ModelDraft): readonly JobRecord[] => [
+  ...draft.get<JobsData>('jobs').jobs.values(),
+];
+
+/** Returns the jobs of a queue that BullMQ has delayed, earliest first. */
+export const listDelayedJobs = (draft: ModelDraft, queue: string): readonly JobRecord[] =>
+  listJobs(draft)
+    .filter(job => job.queue === queue && awaitsClaim(job))
+    .sort((a, b) => a.startsAtMs - b.startsAtMs || a.sortKey - b.sortKey);
+
+export const findJob = (draft: ModelDraft, id: string): JobRecord | undefined =>
+  listJobs(draft).find(({ name, number }) => (name ?? `j-${number}`) === id);
+
+export function putJob(draft: ModelDraft, job: JobRecord, progress?: JobChange['progress']): void {
+  const { jobs, keys, changes } = getJobsData(draft);
+  const isHeld = {
+    throttle: true,
+    unfinished: !isFinished(job),
+    debounce: job.state === 'scheduled',
+  };
+  draft.change<JobsData>('jobs', {
+    jobs: withKey(jobs, job.number, job),
+    keys: keys.filter(key => key.job !== job.number || isHeld[key.mode]),
+    changes: [...changes, { before: jobs.get(job.number), after: job, progress }],
+  });
+}
+
+export function dropJob(draft: ModelDraft, { number }: JobRecord): void {
+  const { jobs, keys, logs, changes } = getJobsData(draft);
+  draft.change<JobsData>('jobs', {
+    jobs: withKey(jobs, number, undefined),
+    keys: keys.filter(key => key.job !== number || key.mode === 'throttle'),
+    logs: withKey(logs, number, undefined),
+    changes: [...changes, { before: jobs.get(number), after: undefined, progress: undefined }],
+  });
+}
+
+/** Returns the newest lines of a job's log that fit into 1,000 lines and 64 KiB. */
+export function readLog(draft: ModelDraft, number: number) {
+  const all = getJobsData(draft).logs.get(number) ?? [];
+  let lines = all.slice(getJobsData(draft).firstLines.get(number) ?? 0).slice(-1000);
+  while (lines.reduce((sum, { text }) => sum + text.length, 0) > 65_536) lines = lines.slice(1);
+  return { lines, dropped: all.length - lines.length };
+}
+
+/** Sorts jobs of one state into queue order: by priority if ready, then by position. */
+export const sortInQueueOrder = (jobs: readonly JobRecord[]): readonly JobRecord[] =>
+  jobs.toSorted((a, b) => {
+    const isReady = a.state === 'ready' && b.state === 'ready';
+    return (isReady ? getRank(a) - getRank(b) : 0) || a.sortKey - b.sortKey;
+  });
+
+const dayMs = 86_400_000;
+export const isFinished = ({ state }: JobRecord): boolean => terminalStates.includes(state);
+export const isWaiting = ({ state }: JobRecord): boolean =>
+  ['blocked', 'scheduled', 'ready', 'failed'].includes(state);
+
+/** Returns the unfinished jobs that depend on this job. */
+export const listDependents = (draft: ModelDraft, { number }: JobRecord): readonly JobRecord[] =>
+  listJobs(draft).filter(job => !isFinished(job) && job.flow?.parents.includes(number));
+
+/**
+ * Moves a job to a new state, at the back of that state's queue unless `changes` gives a position.
+ */
+export function transitionJob(
+  draft: ModelDraft,
+  job: JobRecord,
+  changes: Partial<JobRecord> & { readonly state: JobState },
+): void {
+  const { nowMs, wallMs } = draft.at;
+  const position = changes.sortKey ?? findKeptPosition(draft, job, changes) ?? draft.nextToken();
+  const isTerminal = isFinished(changes as JobRecord);
+  const isRetained = isTerminal && !isKeptUntilRemoved(draft, job);
+  const retainedUntilMs = isRetained ? getRetentionEndMs(draft, job) : 0;
+  // A finished job stays readable for ten seconds even when the retention count is exceeded.
+  const exceedsRetentionCount =
+    isRetained &&
+    countRetained(draft, job.queue, changes.state) + 1 >
+      getRetentionLimit(draft, job, changes.state);
+  const dueAtMs = exceedsRetentionCount
+    ? Math.min(retainedUntilMs || Number.POSITIVE_INFINITY, nowMs + 10_000)
+    : retainedUntilMs;
+  const expiresAtMs = isTerminal ? retainedUntilMs : job.expiresAtMs;
+  const nextDependent = isTerminal && listDependents(draft, job).length > 0 ? 1 : 0;
+  const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextDependent };
+  const bull = updateBullFields(job, { run: job.run, ...changes }, wallMs);
+  putJob(draft, { ...job, ...defaults, ...changes, bull, sortKey: position, changedAtMs: wallMs });
+  forgetIdleGroup(draft, job);
+}
+
+/** Our own retention covers a job that BullMQ added only if the queue's settings ask for it. */
+function isKeptUntilRemoved(draft: ModelDraft, { bull, queue }: JobRecord): boolean {
+  const { keep, keepMs } = getQueueSettings(draft, queue);
+  return bull?.spec.isAdopted === false && (keep ?? keepMs) === undefined;
+}
+
+/** Returns the job's dependencies as they are if it is retried. */
+export function reopenFlow(draft: ModelDraft, { flow }: JobRecord): JobRecord['flow'] {
+  const isOpen = (number: number): boolean => {
+    const prerequisite = getJobsData(draft).jobs.get(number);
+    if (prerequisite === undefined || prerequisite.state === 'done') return false;
+    return !isFinished(prerequisite) || flow?.ifDead !== 'run';
+  };
+  return flow && { ...flow, open: flow.parents.filter(isOpen) };
+}
+
+/** Whether the job has run and waits to run again. */
+export const awaitsRetry = ({ state, run }: JobRecord): boolean =>
+  run.token > 0 && (state === 'failed' || state === 'scheduled');
+
+/** A job of an ordered group keeps its position from its first claim until it ends. */
+function findKeptPosition(draft: ModelDraft, job: JobRecord, { state }: Pick<JobRecord, 'state'>) {
+  if (!getJobsData(draft).groupRules.get(job.queue)?.isOrdered) return undefined;
+  if (terminalStates.includes(state)) return undefined;
+  return awaitsRetry(job) ? job.sortKey : job.run.claim?.place;
+}
+
+export function forgetIdleGroup(draft: ModelDraft, job: JobRecord): void {
+  const { lastServed } = getJobsData(draft);
+  const isGroupIdle = !listJobs(draft).some(
+    other => isSameGroup(other, job) && isReadyOrClaimed(other),
+  );
+  if (isGroupIdle)
+    draft.change<JobsData>('jobs', { lastServed: withKey(lastServed, groupKey(job), undefined) });
+}
+
+const isSameGroup = (other: JobRecord, { queue, group }: JobRecord): boolean =>
+  other.queue === queue && other.group === group;
+export const isReadyOrClaimed = ({ state }: JobRecord): boolean =>
+  state === 'ready' || state === 'claimed';
+export const groupKey = ({ queue, group }: JobRecord): string => `${queue}/${group}`;
+
+const listByState = (draft: ModelDraft, queue: string, state: JobState): readonly JobRecord[] =>
+  sortInQueueOrder(listJobs(draft).filter(job => job.queue === queue && job.state === state));
+const countRetained = (draft: ModelDraft, queue: string, state: JobState): number =>
+  listByState(draft, queue, state).length;
+/** Only the limits that are set on its queue apply to a job that BullMQ added. */
+const hasDefaultLimits = (draft: ModelDraft, { bull }: JobRecord): boolean =>
+  bull?.spec.isAdopted !== false || !hasMixedApis(draft);
+
+const getRetentionLimit = (draft: ModelDraft, job: JobRecord, state: JobState): number =>
+  (getQueueSettings(draft, job.queue).keep as Record<string, number> | undefined)?.[state] ??
+  (hasDefaultLimits(draft, job) ? 1000 : Number.POSITIVE_INFINITY);
+
+/** Returns 0 if the job has no age limit. */
+function getRetentionEndMs(draft: ModelDraft, job: JobRecord): number {
+  const { keepMs } = getQueueSettings(draft, job.queue);
+  if (keepMs === undefined && !hasDefaultLimits(draft, job)) return 0;
+  return draft.at.nowMs + (keepMs ?? 7 * dayMs);
+}
+
+/**
+ * Applies retention to a finished job: deletes it if expired, or the oldest job if over the limit.
+ */
+export function applyRetention(draft: ModelDraft, job: JobRecord): void {
+  if (job.expiresAtMs > 0 && job.expiresAtMs <= draft.at.nowMs) {
+    deleteIfUnreferenced(draft, job);
+    return;
+  }
+  const { queue, state } = job;
+  const retainedJobs = listByState(draft, queue, state);
+  const [oldestJob] = retainedJobs;
+  if (oldestJob !== undefined && retainedJobs.length > getRetentionLimit(draft, job, state))
+    deleteIfUnreferenced(draft, isKeptUntilRemoved(draft, oldestJob) ? job : oldestJob);
+  const remainingJob = getJobsData(draft).jobs.get(job.number);
+  if (remainingJob?.dueAtMs === job.dueAtMs)
+    putJob(draft, { ...remainingJob, dueAtMs: remainingJob.expiresAtMs });
+}
+
+export function deleteIfUnreferenced(draft: ModelDraft, job: JobRecord): void {
+  if (listDependents(draft, job).length === 0) dropJob(draft, job);
+  else {
+    const retainedUntilMs = getRetentionEndMs(draft, job);
+    putJob(draft, {
+      ...job,
+      sortKey: draft.nextToken(),
+      dueAtMs: retainedUntilMs,
+      expiresAtMs: retainedUntilMs,
+    });
+  }
+}
+
+/** Returns the job's run record with the current claim moved into the attempt history. */
+export function endAttempt(
+  draft: ModelDraft,
+  { run }: JobRecord,
+  end: Attempt['end'],
+  error?: Attempt['error'],
+): JobRun {
+  const { claim, token } = run;
+  if (claim === undefined) return run;
+  const { worker, startedAtMs } = claim;
+  const attempt = { token, worker, startedAtMs, endedAtMs: draft.at.wallMs, end, error };
+  return { ...run, claim: undefined, attempts: [...run.attempts, attempt].slice(-20) };
+}
+
+/** Returns the job's run record as if its current attempt had not started. */
+export const undoAttempt = ({ run }: JobRecord): JobRun => ({
+  ...run,
+  attempt: run.attempt - 1,
+  claim: undefined,
+});
+
+/** Returns the job with the error details of its current attempt. */
+export function withDetails(job: JobRecord, details: Attempt['error']): JobRecord {
+  if (!details) return job;
+  const { trace, errors = [] } = job.notes ?? {};
+  const error = { token: job.run.token, details };
+  return { ...job, notes: { trace, errors: [...errors, error].slice(-5) } };
+}
+
+/** Fails an attempt. The job is retried with backoff, or becomes dead after its last attempt. */
+export function failJob(
+  draft: ModelDraft,
+  held: JobRecord,
+  end: 'failed' | 'leaseExpired' | 'timedOut',
+  { error, details, isFinal = false, delayMs }: Partial<FailureOptions> = {},
+): void {
+  const job = withDetails(held, details);
+  const run = endAttempt(draft, job, end, error);
+  if (isFinal || run.attempt >= job.rules.maxAttempts)
+    transitionJob(draft, job, { state: 'dead', run });
+  else {
+    const retryDelayMs = delayMs ?? computeBackoffMs(job);
+    const dueAtMs = draft.at.nowMs + retryDelayMs;
+    transitionJob(
+      draft,
+      job,
+      retryDelayMs === 0 ? { state: 'ready', run } : { state: 'failed', run, dueAtMs },
+    );
+  }
+}
+type FailureOptions = {
+  readonly error: Attempt['error'];
+  readonly details: Attempt['error'];
+  readonly isFinal: boolean;
+  readonly delayMs: number | undefined;
+};
+
+function computeBackoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
+  if (backoff.kind === 'fixed') return backoff.ms;
+  let ms = backoff.ms;
+  for (let attemptNumber = 1; attemptNumber < attempt && ms < backoff.maxMs; attemptNumber += 1)
+    ms *= 2;
+  const jitter = Number((BigInt(token % 1_048_576) * 2_654_435_761n) % 4_294_967_296n) / 2 ** 32;
+  return Math.floor(Math.min(ms, backoff.maxMs) * (1 + jitter / 4));
+}
