@@ -1,4 +1,7 @@
+import type { JobState } from '../machines/jobs/job.ts';
+import type { AdminAction } from '../machines/jobs/operations/admin-operations.ts';
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
+import { formatAllowedStates } from './jobs/job-problems.ts';
 
 type ProblemText = readonly [
   code: RequestProblemCode,
@@ -47,6 +50,16 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'staleToken',
     'the token does not hold the job: the attempt has ended or its lease has expired',
     'Nothing was changed. Stop working on this job and claim another.',
+  ],
+  stepNotRunning: [
+    'wrongState',
+    'the step has ended, or was not started under this token',
+    'Nothing was changed. A step commits only once, while its function runs.',
+  ],
+  tooManyMessages: [
+    'queueFull',
+    'the job has reached the limit of 1,000 unread messages or 16 MiB',
+    'Retry after its handler has received some. Check that both use the same message name.',
   ],
   idAndDeduplication: [
     'wrongShape',
@@ -250,6 +263,25 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     `port ${port} is privileged and cannot be published`,
     'Choose a port of 1024 or higher, or finish upgrading the servers.',
   ],
+  jobNotFound: id => [
+    'jobNotFound',
+    `there is no job ${JSON.stringify(id)}: it never existed, has been removed or is in another queue`,
+    'GET /v1/jobs lists the jobs.',
+  ],
+  jobEnded: state => [
+    'wrongState',
+    `the job is ${state}, so it can receive no message`,
+    'Retry the job first if it should run again.',
+  ],
+  wrongJobState: (argument): ProblemText => {
+    const [state, action] = argument.split(' ') as [JobState, AdminAction];
+    const detail = `the job is ${state}; "${action}" requires one of these states: ${formatAllowedStates(action)}`;
+    return [
+      'wrongState',
+      detail,
+      'Nothing was changed. To wake a job that may be running, send it a message.',
+    ];
+  },
   idConflict: index => [
     'idConflict',
     `${index === '' ? 'the job' : formatJobIndex(index)} has the ID of an existing job with a ` +

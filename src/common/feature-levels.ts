@@ -100,6 +100,8 @@ export const featureLevels = {
   agentStandBy: 14,
   /** A stable instance's failure count is cleared, so that health does not take it for a crash loop. */
   serviceHealth: 14,
+  /** Steps and messages of jobs, and cancelling and promoting in transactions. */
+  durableSteps: 14,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -37,6 +37,7 @@ import { repairMutants } from './repair-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
+import { stepMutants } from './step-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { textFileMutants } from './text-file-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
@@ -62,6 +63,7 @@ export const mutants: readonly Mutant[] = [
   ...midEntryMutants,
   ...identityMutants,
   ...jobMutants,
+  ...stepMutants,
   ...bullmqMutants,
   ...keyMutants,
   ...etcdMutants,

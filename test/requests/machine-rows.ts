@@ -225,6 +225,15 @@ export const operationRows: OperationRows = {
     consumes,
   ),
   'jobs.finish': load('claimedJobs', firstClaim, like('jobs.settle')),
+  'jobs.reportSteps': load('claimedJobs', ({ claims }) => ({
+    reports: claims.map(claim => ({ type: 'receive', ...claim, name: 'other' })),
+  })),
+  'jobs.finishStep': load('claimedJobs', facts => ({ ...firstClaim(facts), name: 'none' }), {
+    ...like('jobs.finish'),
+    refusal: 'stepNotRunning',
+  }),
+  'jobs.send': load('jobSteps', { id: 'stepped', name: 'vote', data: '1' }, { copies: 4 }),
+  'jobs.change': load('dependentJobs', { action: 'cancel', id: 'parent-0' }, like('jobs.steer')),
   'jobs.log': load('claimedJobs', facts => ({
     ...firstClaim(facts),
     lines: times(1000, () => jsonText(4096)),

@@ -62,6 +62,7 @@ export const queryRows: QueryRows = {
   'jobs.list': load('readyJobs', { type: 'none', ...page }),
   'jobs.claimed': load('claimedBatch', { claim: 'batch' }),
   'jobs.countMany': load('readyJobs', { action: 'cancel', ...readyJobs }),
+  'jobs.steps': load('jobSteps', { id: 'stepped', limit: 1000 }),
   'jobs.logs': load('claimedJobs', { id: 'claimed-0' }),
   'jobs.newest': load('readyJobs', {}, constant),
   'jobs.queues': load('queues', {}),

@@ -145,6 +145,12 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     '/v1/jobs/claimed-0/logs',
     { token: claims[0]?.token, lines: times(1000, () => 'x'.repeat(4096)) },
   ]),
+  'POST /v1/steps': load('claimedJobs', ({ claims }) => [
+    '/v1/steps',
+    { steps: claims.map(claim => ({ action: 'receive', ...claim, name: 'other', index: 0 })) },
+  ]),
+  'GET /v1/jobs/:id/steps': load('jobSteps', ['/v1/jobs/stepped/steps?limit=1000']),
+  'POST /v1/jobs/:id/messages': load('jobSteps', ['/v1/jobs/stepped/messages', { name: 'vote' }]),
   'GET /v1/queues': load('queues', ['/v1/queues']),
   'GET /v1/workers': load('claimedJobs', ['/v1/workers?idle=true&limit=1000']),
   'GET /v1/schedules': load('schedules', ['/v1/schedules?limit=1000']),

@@ -214,6 +214,26 @@ export const scenes = {
     await store.run({ op: 'jobs.log', ...facts.claims[0], lines: times(1000, () => 'line') });
   },
 
+  /** The job `stepped`, with the most steps that a job can have. Each waits for the same message. */
+  async jobSteps(store, { scaled }) {
+    await clearQueue(store, 'stepped');
+    await store.run({ op: 'jobs.add', jobs: [job('stepped', 'stepped')] });
+    const [result] = await store.run({
+      op: 'jobs.claim',
+      takers: [{ id: 'stepped', queues: ['stepped'], max: 1, leaseMs: dayMs }],
+    });
+    const [token = 0] = result?.op === 'jobs.claim' ? result.tokens : [];
+    const reports = times(scaled(10_000), index => ({
+      type: 'receive' as const,
+      id: 'stepped',
+      token,
+      name: 'vote',
+      index,
+    }));
+    for (let from = 0; from < reports.length; from += 1000)
+      await store.run({ op: 'jobs.reportSteps', reports: reports.slice(from, from + 1000) });
+  },
+
   /** The queue `batch`, whose jobs are all held by the claim `batch`. */
   async claimedBatch(store) {
     await store.run({ op: 'jobs.add', jobs: times(1000, () => job('batch')) });

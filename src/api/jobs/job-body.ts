@@ -1,4 +1,4 @@
-import type { NotedJob } from '../../client/read/job-notes.ts';
+import type { NotedJob, StepSummary } from '../../client/read/job-notes.ts';
 import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
@@ -53,7 +53,24 @@ const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
   })),
   ...toTraceBody(job.notes?.trace),
   ...(job.notes?.bullmq && { bullmq: job.notes.bullmq }),
+  ...(job.notes?.steps && {
+    step_count: job.notes.steps.count,
+    steps: job.notes.steps.recent.map(toStepSummary),
+    waiting_for: job.notes.steps.waiting.map(toStepSummary),
+    unread_messages: job.notes.steps.unreadMessages,
+  }),
 });
+
+export const toStepFields = (step: StepSummary) => ({
+  kind: step.kind,
+  name: step.name,
+  state: step.state,
+  attempt: step.attempt,
+  changed_at: formatDate(step.changedAtMs),
+  waits_until: step.waitsUntilMs === 0 ? null : formatDate(step.waitsUntilMs),
+});
+
+const toStepSummary = (step: StepSummary) => ({ ...toStepFields(step), error: step.error ?? null });
 
 /** Serializes all details of a job to JSON. */
 export const serializeJob = (job: JobDetails): string =>
@@ -108,6 +125,7 @@ export const toClaimedJob = (job: ClaimedJob & NotedJob) => ({
   timeout_ms: job.rules.timeoutMs ?? null,
   added_at: formatDate(job.addedAtMs),
   ...toTraceBody(job.notes?.trace),
+  ...(job.notes?.steps && { step_count: job.notes.steps.count }),
 });
 
 export const serializeClaimedJob = (job: ClaimedJob): string =>

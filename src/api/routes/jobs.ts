@@ -17,6 +17,7 @@ import {
 } from '../jobs/job-fields.ts';
 import { formatAllowedStates } from '../jobs/job-problems.ts';
 import { jobsBody } from '../jobs/parse-jobs.ts';
+import { messageSchema, stepKeySchema } from '../jobs/steps.ts';
 import { readQuery } from '../kv/key-parameters.ts';
 import {
   anyJson,
@@ -26,6 +27,7 @@ import {
   integer,
   json,
   leader,
+  nextName,
   text,
   time,
 } from '../schemas/fields.ts';
@@ -149,6 +151,46 @@ export const jobsGroup = {
         }),
       }),
       errors: ['jobNotFound'],
+    },
+    'GET /v1/jobs/{id}/steps': {
+      id: 'listJobSteps',
+      summary: "List a job's steps by key, with their results",
+      description: 'Requires feature level 14.',
+      permission: 'queues:read',
+      params: jobParamsSchema,
+      query: readQuery({ start: stepKeySchema.optional(), limit: pageLimitParam() }),
+      responses: ({ stepFields }) => ({
+        200: z.object({
+          steps: z.array(
+            z.object({
+              key: text,
+              ...stepFields,
+              order: integer.describe('Orders the outcomes as the handler got them. 0 until then.'),
+              result: anyJson.optional(),
+              error: anyJson.optional(),
+            }),
+          ),
+          next: nextName,
+        }),
+      }),
+      errors: ['jobNotFound'],
+    },
+    'POST /v1/jobs/{id}/messages': {
+      id: 'sendJobMessage',
+      summary: 'Send a message to an unfinished job',
+      description: 'It is kept until the handler receives it. Requires feature level 14.',
+      permission: 'queues:submit',
+      params: jobParamsSchema,
+      body: jsonBody(messageSchema, '{"name":"approval","data":{"by":"ada"}}', { isLarge: true }),
+      isWrite: true,
+      retryHint: 'Without an Idempotency-Key, a retry can send the message twice.',
+      inputs: {
+        name: 'The name that the handler passes to `receive`.',
+        data: 'Any JSON value. Defaults to null.',
+        queue: 'Fail with `jobNotFound` unless the job is in this queue.',
+      },
+      responses: () => ({ 200: z.object({ id: text, name: text, leader }) }),
+      errors: ['jobNotFound', 'wrongState', 'queueFull'],
     },
     'GET /v1/jobs/{id}/after': {
       id: 'listJobParents',

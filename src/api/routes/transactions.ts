@@ -50,6 +50,7 @@ export const transactionsGroup = {
       errors: [
         ...(['aborted', 'notANumber', 'rangeTooLarge', 'lockHeld', 'staleToken'] as const),
         ...(['leaseNotFound', 'leaseIsPrivate', 'idConflict', 'parentNotFound'] as const),
+        ...(['jobNotFound', 'wrongState'] as const),
         ...(['reservedId', 'queueFull', 'machineNotFound', 'machineFailed'] as const),
       ],
     },

@@ -2,6 +2,8 @@ import { z } from 'zod';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { queuesPerClaimMax } from '../../machines/jobs/operations/worker-operations.ts';
 import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
+import { reportsPerOperationMax } from '../../machines/jobs/steps/step.ts';
+import { stepOutcomeTypes } from '../../machines/jobs/steps/step-reports.ts';
 import { booleanParam, integerParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
 import {
@@ -14,6 +16,7 @@ import {
 } from '../jobs/job-fields.ts';
 import { appendLogSchema } from '../jobs/job-log.ts';
 import { settleRequestSchema, settleSchemas, type WorkerAction } from '../jobs/settle-request.ts';
+import { stepRequestSchema } from '../jobs/steps.ts';
 import { readQuery } from '../kv/key-parameters.ts';
 import { flag, integer, leader, nextName, text } from '../schemas/fields.ts';
 import { readHeaders } from '../schemas/headers.ts';
@@ -187,6 +190,50 @@ export const workersGroup = {
         200: z.object({ id: text, total: integer.describe('Lines ever written.'), leader }),
       }),
       errors,
+    },
+    'POST /v1/steps': {
+      id: 'reportSteps',
+      summary: 'Start and end the steps of claimed jobs, or suspend those jobs',
+      description: 'Requires feature level 14.',
+      permission: 'queues:work',
+      body: jsonBody(
+        z.strictObject({ steps: z.array(stepRequestSchema).min(1).max(reportsPerOperationMax) }),
+        '{"steps":[{"action":"start","id":"j-17","token":18,"name":"charge","maxAttempts":3}]}',
+        { isLarge: true },
+      ),
+      isWrite: true,
+      retryHint: 'The request is safe to retry: each report takes effect only once.',
+      inputs: {
+        steps: 'The reports, which are applied in order.',
+        action: 'What to do with the step.',
+        name: 'The name of the step, message or error.',
+        maxAttempts: 'The step fails if the last of this many attempts ends with its worker.',
+        attempt: 'The `attempt` that `start` returned.',
+        error: 'The error that later runs of the handler get.',
+        delayMs:
+          'The length of a sleep, or the delay before a retry. A failure without it is final.',
+        index: 'The number of earlier `receive` calls with this name in the handler.',
+        timeoutMs: 'How long to wait for the message. By default, there is no limit.',
+        keys: 'The waiting steps. The job is ready as soon as one of them can go on.',
+      },
+      responses: ({ stepState }) => ({
+        200: z.object({
+          steps: z.array(
+            z.object({
+              outcome: z
+                .enum(stepOutcomeTypes)
+                .describe(
+                  '`full`: repeat the report later. `limit`: the job can have no further step.',
+                ),
+              state: stepState.nullable(),
+              attempt: integer,
+              order: integer,
+              due_in_ms: integer.nullable(),
+            }),
+          ),
+          leader,
+        }),
+      }),
     },
     'POST /v1/jobs/held': {
       id: 'checkClaims',

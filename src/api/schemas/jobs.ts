@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { attemptOutcomes, jobStates } from '../../machines/jobs/job.ts';
+import { stepKinds, stepStates } from '../../machines/jobs/steps/step.ts';
 import { anyJson, flag, integer, leader, logIndex, named, text, texts, time } from './fields.ts';
 
 export const jobState = named('JobState', z.enum(jobStates));
@@ -71,6 +72,21 @@ const attempt = named(
     causes: z.array(text).optional(),
   }),
 );
+export const stepState = named('StepState', z.enum(stepStates));
+export const stepFields = {
+  kind: z.enum(stepKinds),
+  name: text,
+  state: stepState,
+  attempt: integer,
+  changed_at: time,
+  waits_until: time.nullable().describe('An outage of the cluster moves the deadline back.'),
+};
+const stepSummary = named(
+  'StepSummary',
+  z.object({ ...stepFields, error: text.nullable().describe('Its first 256 bytes.') }),
+);
+const stepCount = integer.optional().describe('Absent if the job has no steps.');
+
 export const job = named(
   'Job',
   z.object({
@@ -87,6 +103,10 @@ export const job = named(
       })
       .optional()
       .describe('Set if BullMQ has added or changed the job.'),
+    step_count: stepCount,
+    steps: z.array(stepSummary).optional().describe('The 100 that started last, oldest first.'),
+    waiting_for: z.array(stepSummary).optional().describe('The first 100 steps that wait.'),
+    unread_messages: integer.optional(),
     trace,
     token: integer.nullable().describe('The token of the current claim.'),
     attempts: z.array(attempt).describe('The most recent attempts that have ended.'),
@@ -141,6 +161,7 @@ export const claimedJob = named(
     payload: anyJson,
     progress: anyJson.optional(),
     trace,
+    step_count: stepCount,
   }),
 );
 

@@ -25,6 +25,10 @@ const resultFields: Readonly<Record<string, z.ZodRawShape>> = {
   guard: {},
   add_jobs: { jobs: z.array(addedJob) },
   complete_job: {},
+  complete_step: {},
+  send: {},
+  cancel_job: {},
+  promote_job: {},
   call: { result: anyJson.optional() },
 };
 export const operationResult = named(

@@ -16,6 +16,7 @@ import { extractRawMember, type JsonSizeLimit } from '../core/raw-json.ts';
 import { toInputText } from '../custom/call-fields.ts';
 import { toAddOperation } from '../jobs/add-operation.ts';
 import { toNewJob } from '../jobs/new-jobs.ts';
+import { toSendOperation, toValueLimit } from '../jobs/steps.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
 import { secondsToMs } from '../kv/lease-fields.ts';
@@ -36,15 +37,17 @@ export function* parseTransaction(body: TransactionBody, bytes: Uint8Array): Ste
 }
 
 /** Operations that embed user JSON. */
-type RawJsonOperation = Extract<
-  OperationBody,
-  { op: 'put_all' | 'add_jobs' | 'complete_job' | 'call' }
->;
+const rawJsonOperations = [
+  'put_all',
+  'add_jobs',
+  'complete_job',
+  'complete_step',
+  'send',
+  'call',
+] as const;
+type RawJsonOperation = Extract<OperationBody, { op: (typeof rawJsonOperations)[number] }>;
 const hasRawJson = (body: OperationBody): body is RawJsonOperation =>
-  body.op === 'put_all' ||
-  body.op === 'add_jobs' ||
-  body.op === 'complete_job' ||
-  body.op === 'call';
+  (rawJsonOperations as readonly string[]).includes(body.op);
 
 function* parseBranch(
   body: TransactionBody,
@@ -91,6 +94,16 @@ function* parseRawOperation(
       const result = extractRawMember(text, 'result', limit);
       return { op: 'jobs.finish', id: body.job, token: body.token, result };
     }
+    case 'complete_step': {
+      const value = extractRawMember(text, 'result', toValueLimit(`${path}.result`));
+      return { op: 'jobs.finishStep', id: body.job, token: body.token, name: body.name, value };
+    }
+    case 'send':
+      return toSendOperation(
+        body.job,
+        body,
+        extractRawMember(text, 'data', toValueLimit(`${path}.data`)),
+      );
     case 'call': {
       const { machine, command, min_version: minVersion } = body;
       const input = toInputText(findJsonMember(text, 'input'), `"${path}.input"`);
@@ -198,6 +211,10 @@ function parseOperation(body: Exclude<OperationBody, RawJsonOperation>): Operati
       return { op: 'leases.grant', ttlMs: body.ttlMs };
     case 'revoke':
       return { op: 'leases.revoke', leases: body.leases };
+    case 'cancel_job':
+      return { op: 'jobs.change', action: 'cancel', id: body.job };
+    case 'promote_job':
+      return { op: 'jobs.change', action: 'promote', id: body.job };
     default:
       return parseLockOperation(body);
   }

@@ -81,6 +81,10 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
     case 'call':
       return toResultField(expectResult('custom.call', result).result);
     case 'complete_job':
+    case 'complete_step':
+    case 'send':
+    case 'cancel_job':
+    case 'promote_job':
     case 'release':
     case 'guard':
       return {};

@@ -9,6 +9,7 @@ import { validateElements, validateInput } from '../core/validate.ts';
 import { machineName } from '../custom/call-fields.ts';
 import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-fields.ts';
 import { newJobsSchema } from '../jobs/new-jobs.ts';
+import { messageSchema, stepNameSchema } from '../jobs/steps.ts';
 import { contentType } from '../kv/content-type.ts';
 import { lockName as lock } from '../kv/key-parameters.ts';
 import { holder, lease, lockTtl, token, ttlMs, validateTtlOrLease } from '../kv/lease-fields.ts';
@@ -169,6 +170,16 @@ const operationSchema = z.discriminatedUnion('op', [
     token: jobTokenSchema,
     result: anyJsonSchema.optional(),
   }),
+  z.strictObject({
+    op: z.literal('complete_step'),
+    job: existingJobIdSchema,
+    token: jobTokenSchema,
+    name: stepNameSchema,
+    result: anyJsonSchema.optional(),
+  }),
+  z.strictObject({ op: z.literal('send'), job: existingJobIdSchema, ...messageSchema.shape }),
+  z.strictObject({ op: z.literal('cancel_job'), job: existingJobIdSchema }),
+  z.strictObject({ op: z.literal('promote_job'), job: existingJobIdSchema }),
   z.strictObject({
     op: z.literal('call'),
     machine: machineName,

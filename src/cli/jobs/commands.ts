@@ -76,6 +76,17 @@ function addJobSubcommands(job: Command): void {
       await showJob(id, options);
     });
   job
+    .command('send')
+    .description('send a message to a job, which keeps it until its handler receives it')
+    .argument('<id>', 'job ID')
+    .argument('<name>', 'message name')
+    .argument('[data]', 'JSON data, or - to read it from stdin', 'null')
+    .addOption(configOption())
+    .action(async (id: string, name: string, data: string, options) => {
+      const { sendMessage } = await import('./jobs.ts');
+      await sendMessage(id, name, data, options);
+    });
+  job
     .command('list')
     .description('list jobs with their ID, queue, type, state and attempts')
     .option('-q, --queue <queue>', 'filter by queue')

@@ -111,6 +111,23 @@ function toJobOptions({
 export const showJob = (id: string, options: ClientOptions): Promise<void> =>
   withJobs(options, async api => printJob(await fetchJob(api, id, false), options));
 
+/** `gossip-raft job send ID NAME [DATA]`. */
+export const sendMessage = (
+  id: string,
+  name: string,
+  dataArg: string,
+  options: ClientOptions,
+): Promise<void> =>
+  withJobs(options, async api => {
+    assertJobId('job send', id);
+    const data = dataArg === '-' ? decodeUtf8(await buffer(process.stdin), 'the data') : dataArg;
+    parseJsonArgument(data, 'the data');
+    // Use the original JSON text so that large numbers keep their precision.
+    const text = `{"name":${JSON.stringify(name)},"data":${data}}`;
+    await api.call('POST /v1/jobs/{id}/messages', { params: { id }, text, expects: 'name' });
+    printResult(options, { id, name });
+  });
+
 type ListJobsOptions = ClientOptions & {
   readonly queue?: string;
   readonly state?: string;

@@ -1,5 +1,11 @@
 import type { Attempt } from '../../machines/jobs/job.ts';
+import type { Step } from '../../machines/jobs/steps/step.ts';
 import type { JobNotes__Output as WireNotes } from '../../transport/generated/gossipraft/JobNotes.ts';
+
+export type StepSummary = Pick<
+  Step,
+  'kind' | 'name' | 'state' | 'attempt' | 'changedAtMs' | 'waitsUntilMs'
+> & { readonly error?: string | undefined };
 
 /** Diagnostic data that a reply carries beside a job. Releases up to 0.4.0 send none. */
 export type NotedJob = {
@@ -20,6 +26,13 @@ export type NotedJob = {
       readonly children: number;
       readonly scheduler: string | null;
     };
+    /** Set if the job has steps or messages. Only a single job has the lists. */
+    readonly steps?: {
+      readonly count: number;
+      readonly unreadMessages: number;
+      readonly recent: readonly StepSummary[];
+      readonly waiting: readonly StepSummary[];
+    };
   };
 };
 
@@ -33,7 +46,7 @@ export function attachJobNotes<Result>(
   if (wireNotes.length === 0) return result;
   const { found, jobs = found ? [found] : [] } = result as { found?: Numbered; jobs?: Numbered[] };
   const jobsByNumber = new Map(jobs.map(job => [job.number, job]));
-  for (const { job, trace, errors, lastFailure: failure, bullmq: bull } of wireNotes) {
+  for (const { job, trace, errors, lastFailure: failure, bullmq: bull, steps } of wireNotes) {
     const lastFailure = failure
       ? { end: failure.end as Attempt['end'], error: failure.error ?? null }
       : undefined;
@@ -44,7 +57,8 @@ export function attachJobNotes<Result>(
       children: bull.children,
       scheduler: bull.scheduler ?? null,
     };
-    const noted: NotedJob = { notes: { trace, errors, lastFailure, ...(bullmq && { bullmq }) } };
+    const optionalNotes = { ...(bullmq && { bullmq }), ...(steps && { steps }) };
+    const noted = { notes: { trace, errors, lastFailure, ...optionalNotes } } as NotedJob;
     Object.assign(jobsByNumber.get(job) ?? {}, noted);
   }
   return result;

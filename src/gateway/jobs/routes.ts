@@ -4,5 +4,6 @@ export { jobOverviewRoutes } from './overview-routes.ts';
 export { jobQueueRoutes } from './queue-routes.ts';
 export { jobRemovalRoutes } from './removal-routes.ts';
 export { scheduleRoutes } from './schedule-routes.ts';
+export { jobStepRoutes } from './step-routes.ts';
 export { submitRoutes } from './submit-routes.ts';
 export { jobWorkRoutes } from './worker-routes.ts';

@@ -85,7 +85,7 @@ export class Draft {
   readonly preparedDeletions: Map<number, object> | undefined;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
-  /** Whether the operations that run complete a job, and so are all part of its outcome. */
+  /** Whether the operations that run complete a job or a step, and so are all part of its outcome. */
   completesJob = false;
   /** Undefined if no quota applies. */
   readonly quota: QuotaMeter | undefined;

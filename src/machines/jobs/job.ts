@@ -292,6 +292,8 @@ export const isTerminal = (job: Pick<JobRecord, 'state'>): boolean =>
 /** Whether the job has been started, and waits out a backoff or a postponement. */
 export const isRetrying = ({ state, run }: JobRecord): boolean =>
   state === 'failed' || (state === 'scheduled' && run.token > 0);
+export const isHeldUnder = (job: JobRecord | undefined, token: number): boolean =>
+  job?.run.claim !== undefined && job.run.token === token;
 export const isTerminalRecord = (
   job: JobRecord,
 ): job is JobRecord & { readonly state: TerminalState } => isTerminal(job);

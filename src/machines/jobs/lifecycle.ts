@@ -18,6 +18,7 @@ import {
 } from './job.ts';
 import { addErrorDetails } from './notes.ts';
 import { startRetention } from './retention.ts';
+import { computeRetryDelayMs } from './retry-delay.ts';
 import { shareText } from './shared-values.ts';
 import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
 
@@ -171,9 +172,18 @@ export function releaseJob(draft: Draft, job: JobRecord): void {
   transition(draft, job, { state: 'ready', sortKey, run: undoAttempt(job) });
 }
 
-/** Delays a claimed job. The attempt does not count towards `maxAttempts`. */
-export function postponeJob(draft: Draft, job: JobRecord, delayMs: number): void {
-  const dueAtMs = draft.at.nowMs + delayMs;
+/** Requeues a job whose claim has expired. The attempt is recorded, but does not count. */
+export function resumeJob(draft: Draft, job: JobRecord, end: Failure['end']): void {
+  const run = { ...endAttempt(draft, job, end), attempt: job.run.attempt - 1 };
+  transition(draft, job, { state: 'ready', sortKey: job.run.claim?.place ?? job.sortKey, run });
+}
+
+/**
+ * Delays a claimed job, without a limit if `delayMs` is undefined. The attempt does not count towards
+ * `maxAttempts`.
+ */
+export function postponeJob(draft: Draft, job: JobRecord, delayMs: number | undefined): void {
+  const dueAtMs = delayMs === undefined ? 0 : draft.at.nowMs + delayMs;
   const position = getRetryPosition(draft, job);
   transition(draft, job, { state: 'scheduled', dueAtMs, run: undoAttempt(job), ...position });
 }
@@ -228,7 +238,8 @@ export type Failure = {
 /** Ends a failed attempt and schedules the job retry. The job is dead after its last attempt. */
 export function failAttempt(draft: Draft, held: JobRecord, failure: Failure): void {
   const job = withErrorDetails(held, failure.details);
-  const { end: outcome, error, isFinal = false, delayMs = backoffMs(job) } = failure;
+  const { end: outcome, error, isFinal = false } = failure;
+  const delayMs = failure.delayMs ?? computeRetryDelayMs(job.rules.backoff, job.run);
   const run = endAttempt(draft, job, outcome, error);
   const position = getRetryPosition(draft, job);
   const dueAtMs = draft.at.nowMs + delayMs;
@@ -242,17 +253,6 @@ export const withErrorDetails = (job: JobRecord, details: ByteString | undefined
   details === undefined
     ? job
     : updateJob(job, { notes: addErrorDetails(job.notes, job.run.token, details) });
-
-/** Returns the retry delay. Exponential backoff adds up to 25% jitter, derived from the token. */
-function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
-  const { kind, ms, maxMs } = backoff;
-  if (kind === 'fixed') return ms;
-  const baseMs = Math.min(maxMs, ms * 2 ** Math.min(attempt - 1, 50));
-  return Math.floor(baseMs * (1 + jitter(token) / 4));
-}
-
-/** Maps a token deterministically and evenly to [0, 1), by Knuth's multiplicative hashing. */
-const jitter = (token: number): number => (((token % 2 ** 20) * 2_654_435_761) % 2 ** 32) / 2 ** 32;
 
 /** Moves the job to a terminal state and starts its retention period. */
 export function moveToTerminal(

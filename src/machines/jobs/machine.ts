@@ -25,6 +25,7 @@ import { jobStates } from './job.ts';
 import { logWeigher } from './job-log.ts';
 import { queueSettingsBytes } from './memory.ts';
 import {
+  changeJob,
   countMatchingJobs,
   manageJobs,
   manageMatchingJobs,
@@ -47,9 +48,12 @@ import {
   groupRules,
   groupWindows,
   logs,
+  stepParts,
   table,
 } from './snapshot.ts';
 import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
+import { finishStep, listSteps, reportSteps, sendMessage } from './steps/step-operations.ts';
+import { estimateStepMemory } from './steps/step-store.ts';
 import { fireJobTimers } from './timers.ts';
 
 /** Sets the total size limit for jobs. The leader proposes the value from its configuration. */
@@ -91,6 +95,10 @@ export const jobs = machine(jobsSlot, {
     clean,
     addTraced,
     configureGroups,
+    reportSteps,
+    finishStep,
+    send: sendMessage,
+    change: changeJob,
   },
   conditions: { holds: claimHeldCondition },
   queries: {
@@ -108,6 +116,7 @@ export const jobs = machine(jobsSlot, {
     workerPage,
     activity,
     groupRules: groupRulesQuery,
+    steps: listSteps,
   },
   timerRule: {
     nextMs: (
@@ -142,6 +151,7 @@ export const jobs = machine(jobsSlot, {
     logs,
     groupRules,
     groupWindows,
+    ...stepParts,
   },
   changes,
   feeds: { details },
@@ -152,6 +162,7 @@ export const jobs = machine(jobsSlot, {
     (state.configured.size + state.groupRules.size) * queueSettingsBytes +
     state.groupWindows.memoryBytes +
     state.deduplication.memoryBytes +
+    estimateStepMemory(state) +
     (state.logs.size === 0 ? 0 : state.logs.weigh(logWeigher)),
   metrics: ({ table }) => ({
     jobs: table.size,

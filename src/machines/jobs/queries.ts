@@ -24,6 +24,7 @@ import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields } from './settings.ts';
 import { countQueues, type JobsState } from './state.ts';
+import { estimateStepScan } from './steps/step-operations.ts';
 
 /** A job summary for listings, without the payload and execution state. */
 const summaryFields = {
@@ -101,7 +102,8 @@ export const getJobQuery = query({
   input: { id: jobIdCodec },
   output: { found: optional(detailsCodec) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
-  cost: estimateDependencies,
+  cost: (state: JobsState, input, states) =>
+    estimateDependencies(state, input, states) + estimateStepScan(state, input.id),
   execute: ({ table }: JobsState, { id }, queryContext, states) => {
     const job = table.find(id);
     return { found: job && toDetails(job, listDependencies(table, job, states), queryContext) };

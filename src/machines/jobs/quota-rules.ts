@@ -47,6 +47,15 @@ export const getOutputQuotaFactor = (outputBytes: number, draft: Draft): number 
     ? Math.max(jobChangeQuotaFactor, getOutcomeQuotaFactor(draft))
     : unlimitedQuota;
 
+/**
+ * Whether a claimed job may start a step. Steps stop above claims, so that a job that cleans up can
+ * have steps, and below outcomes, so that the result of a started step can be recorded.
+ */
+export function hasRoomForStep(draft: Draft): boolean {
+  const { usedBytes = 0, quotaBytes = 0 } = draft.quota?.measure(draft) ?? {};
+  return 2 * usedBytes <= getClaimLimitBytes(quotaBytes) + getOutcomeLimitBytes(quotaBytes);
+}
+
 /** An operator must be able to pause a queue that has jobs, or shorten its retention. */
 export const getSettingsQuotaFactor = (
   { queue }: { readonly queue: string },

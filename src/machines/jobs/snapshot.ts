@@ -28,6 +28,8 @@ import { type GroupTurn, JobTable } from './job-table.ts';
 import { jobNotesCodec } from './notes.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
 import { areRulesEqual, shareRules, shareSpecValues, shareText } from './shared-values.ts';
+import { messageCodec, stepCodec, stepTotalsCodec } from './steps/step.ts';
+import { toMessageKey, toStepKey } from './steps/step-store.ts';
 
 const optionalIdCodec = optional(jobIdCodec);
 const groupNameCodec = text({ max: nameMaxBytes });
@@ -189,3 +191,11 @@ export const logs = persistedMap(jobLogCodec, ({ job }) => String(job));
 
 export const groupRules = persistedMap(groupRulesCodec, ({ queue }) => queue);
 export const groupWindows = persistedExpiringMap(groupWindowCodec, noGroupWindows);
+
+/* These sections are empty below feature level 14. */
+
+export const stepParts = {
+  steps: persistedMap(stepCodec, toStepKey),
+  messages: persistedMap(messageCodec, toMessageKey),
+  stepTotals: persistedMap(stepTotalsCodec, ({ job }) => String(job)),
+};

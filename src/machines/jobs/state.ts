@@ -13,8 +13,9 @@ import { isTerminal, type JobRecord } from './job.ts';
 import type { JobLog } from './job-log.ts';
 import { JobTable } from './job-table.ts';
 import type { QueueConfig } from './settings.ts';
+import { emptyStepStore, followJob, type StepStore } from './steps/step-store.ts';
 
-export type JobsState = {
+export type JobsState = StepStore & {
   /** All jobs. The table is mutated in place. */
   readonly table: JobTable;
   /** Recent events for watchers. Snapshots store only the cursor. */
@@ -47,6 +48,7 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
     logs: PersistentMap.empty(),
     groupRules: PersistentMap.empty(),
     groupWindows: noGroupWindows,
+    ...emptyStepStore,
   }),
 };
 
@@ -84,7 +86,10 @@ export function replaceJob(
     table.hasSavings = true;
     draft.onAbort(() => Object.assign(table, { hasSavings: false }));
   }
-  if (before !== undefined) releaseAttachments(draft, before.number, after);
+  if (before === undefined) return;
+  releaseAttachments(draft, before.number, after);
+  const state = draft.get(jobsSlot);
+  if (state.stepTotals.size > 0) draft.set(jobsSlot, followJob(state, before, after));
 }
 
 /** Returns the transaction's changes to jobs so far, oldest first. Later changes are appended. */

@@ -2,9 +2,18 @@ import type { Draft } from '../contract/draft.ts';
 import { stallJob, stallsOnExpiry } from './bull/bull-lifecycle.ts';
 import { awaitsChildren } from './bull/bull-links.ts';
 import { isTerminalRecord, isWaiting, type JobRecord, updateJob } from './job.ts';
-import { cancelJob, failAttempt, makeReady, moveToTerminal, transition } from './lifecycle.ts';
+import {
+  cancelJob,
+  type Failure,
+  failAttempt,
+  makeReady,
+  moveToTerminal,
+  resumeJob,
+  transition,
+} from './lifecycle.ts';
 import { enforceRetention } from './retention.ts';
 import { jobsSlot, replaceJob } from './state.ts';
+import { hasStartedStep } from './steps/step-store.ts';
 
 /* The transitions that no request causes: those of timers, and of the jobs that a job depends on. */
 
@@ -49,8 +58,14 @@ function fireJobTimer(draft: Draft, job: JobRecord): void {
   else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
     moveToTerminal(draft, job, 'expired', job.run);
   } else if (isWaiting(job)) makeReady(draft, job);
-  else if (timesOutAtMs > nowMs && stallsOnExpiry(job)) stallJob(draft, job);
-  else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
+  else expireClaim(draft, job, timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired');
+}
+
+function expireClaim(draft: Draft, job: JobRecord, end: Failure['end']): void {
+  // Steps count their own attempts, so the handler gets to undo its work after a step's last one.
+  if (hasStartedStep(draft.get(jobsSlot), job)) resumeJob(draft, job, end);
+  else if (end === 'leaseExpired' && stallsOnExpiry(job)) stallJob(draft, job);
+  else failAttempt(draft, job, { end });
 }
 
 /** Processes notifications and due timers, up to `limit`. Returns how many it processed. */

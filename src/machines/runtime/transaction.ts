@@ -214,7 +214,9 @@ export function* transact(
     draft.succeeded = compare.length === 0 || conditionsHold(draft, compare);
     const branch = draft.succeeded ? success : failure;
     if (branch.length > 1 && draft.level >= featureLevels.outcomeRoom)
-      draft.completesJob = branch.some(({ op }) => op === 'jobs.finish');
+      draft.completesJob = branch.some(
+        ({ op }) => op === 'jobs.finish' || op === 'jobs.finishStep',
+      );
     // Sessions keep the results, and `push` would allocate spare room.
     const results = new Array<OperationResult>(branch.length);
     for (let index = 0; index < branch.length; index += 1) {

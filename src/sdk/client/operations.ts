@@ -72,6 +72,16 @@ type OperationTypes = {
     result: { readonly id: string; readonly state: JobState; readonly duplicate?: true }[];
   };
   completeJob: { input: { id: string; token: number; result?: unknown }; result: undefined };
+  /** Stores the result of a running step. A step's `commit` adds this operation. */
+  completeStep: {
+    input: { id: string; token: number; name: string; result?: unknown };
+    result: undefined;
+  };
+  /** Sends a message to an unfinished job. */
+  send: { input: { id: string; name: string; data?: unknown }; result: undefined };
+  /** These abort the transaction if the job is missing, or its state does not allow the change. */
+  cancelJob: { input: { id: string }; result: undefined };
+  promoteJob: { input: { id: string }; result: undefined };
   /** Runs a command of a custom state machine. `client.machine` builds these with their types. */
   call: {
     input: { machine: string; command: string; input?: unknown; minVersion?: number | undefined };
@@ -188,6 +198,37 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
   completeJob: {
     check: fields({ id: nonEmptyText, token: integer(0), result: optional(json) }),
     encode: ({ id, token, result }) => ({ op: 'complete_job', job: id, token, result }),
+    decode: () => undefined,
+  },
+  completeStep: {
+    check: fields({
+      id: nonEmptyText,
+      token: integer(0),
+      name: nonEmptyText,
+      result: optional(json),
+    }),
+    encode: ({ id, token, name, result }) => ({
+      op: 'complete_step',
+      job: id,
+      token,
+      name,
+      result,
+    }),
+    decode: () => undefined,
+  },
+  send: {
+    check: fields({ id: nonEmptyText, name: nonEmptyText, data: optional(json) }),
+    encode: ({ id, name, data }) => ({ op: 'send', job: id, name, data }),
+    decode: () => undefined,
+  },
+  cancelJob: {
+    check: fields({ id: nonEmptyText }),
+    encode: ({ id }) => ({ op: 'cancel_job', job: id }),
+    decode: () => undefined,
+  },
+  promoteJob: {
+    check: fields({ id: nonEmptyText }),
+    encode: ({ id }) => ({ op: 'promote_job', job: id }),
     decode: () => undefined,
   },
   call: {

@@ -124,6 +124,14 @@ const backoffOptionsSchema = optionsSchema(
   allowFieldNames(retryPolicyFields.backoff.unwrap().shape),
   backoffAdvice,
 ).optional();
+export const stepOptionNamesSchema = optionsSchema(
+  { maxAttempts: deferredCheckSchema, backoff: backoffOptionsSchema },
+  {
+    attempts: spellingAdvice.attempts,
+    retries: 'use "maxAttempts", which includes the first attempt',
+  },
+);
+export const receiveOptionsSchema = optionsSchema({ timeoutMs: millisecondsSchema(0).optional() });
 const { queue: _queue, type: _type, payload: _payload, ...jobFields } = newJobsSchema.element.shape;
 const jobOptionFields = {
   ...allowFieldNames(jobFields),

@@ -7,6 +7,8 @@ import {
   type RuleOverrides,
 } from '../../machines/jobs/job.ts';
 import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
+import { stepNameMaxBytes } from '../../machines/jobs/steps/step.ts';
+import type { StepReport } from '../../machines/jobs/steps/step-reports.ts';
 import {
   dateMaxMs,
   findNameProblem,
@@ -39,6 +41,16 @@ export function validateSettlement(
   if (request.type === 'complete') return validateJson('result', request.result);
   if (request.type === 'failWithDetails') return validateJson('details', request.details);
   return request.type === 'heartbeat' ? validateJson('progress', request.progress) : undefined;
+}
+
+export function validateStepName(name: string): Violation {
+  const ruleMessage = findStringProblem(name, stepNameMaxBytes);
+  return ruleMessage && invalidValue('name', name, ruleMessage);
+}
+
+export function validateStepReport(report: StepReport): Violation {
+  if (report.type === 'suspend') return undefined;
+  return 'value' in report ? validateJson('value', report.value) : validateStepName(report.name);
 }
 
 export function validateQueueSettings({

@@ -27,6 +27,8 @@ import {
   validateQueueSettings,
   validateSchedule,
   validateSettlement,
+  validateStepName,
+  validateStepReport,
 } from './jobs.ts';
 
 const branchNames = ['success', 'failure'] as const;
@@ -95,6 +97,12 @@ function validateOperation(operation: Operation): MaybeSteps<Violation> {
       return validateEachInSteps('words', operation.words, validateSettlement);
     case 'jobs.finish':
       return validateJson('result', operation.result);
+    case 'jobs.reportSteps':
+      return validateEachInSteps('reports', operation.reports, validateStepReport);
+    case 'jobs.finishStep':
+      return validateJson('value', operation.value);
+    case 'jobs.send':
+      return validateStepName(operation.name) ?? validateJson('data', operation.data);
     case 'jobs.configure':
       return validateQueueSettings(operation);
     case 'jobs.configureGroups':

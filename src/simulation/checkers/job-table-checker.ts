@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { sumBytes } from '../../machines/contract/memory-estimate.ts';
 import { isWaiting, type JobRecord } from '../../machines/jobs/job.ts';
 import type { JobTable } from '../../machines/jobs/job-table.ts';
 import type { JobsState } from '../../machines/jobs/state.ts';
@@ -30,7 +31,34 @@ export function findJobTableMismatch(actual: JobsState, draft: ModelDraft): stri
         return `wrong index of ${state} jobs in queue ${queue}: ${indexedJobNumbers.join()}`;
     }
   }
-  return findTimerMismatch(jobs, table) ?? findAttachmentMismatch(actual, draft);
+  return (
+    findTimerMismatch(jobs, table) ??
+    findAttachmentMismatch(actual, draft) ??
+    findStepMismatch(actual, draft)
+  );
+}
+
+/** Compares the steps and messages, and checks their totals. */
+function findStepMismatch(state: JobsState, draft: ModelDraft): string | undefined {
+  const { steps, messages } = getJobsData(draft);
+  const totals = state.stepTotals.values();
+  const actual = [
+    state.steps.values().toSorted((a, b) => a.startOrder - b.startOrder),
+    state.messages.values().toSorted((a, b) => a.order - b.order),
+    sumBytes(totals, ({ stepBytes }) => stepBytes),
+    sumBytes(totals, ({ messageBytes }) => messageBytes),
+    totals.filter(({ job }) => state.table.get(job) === undefined),
+  ];
+  const expected = [
+    steps,
+    messages,
+    sumBytes(steps, ({ value }) => value?.length ?? 0),
+    sumBytes(messages, ({ data }) => data.length),
+    [],
+  ];
+  return isDeepStrictEqual(actual, expected)
+    ? undefined
+    : `actual steps and messages: ${JSON.stringify(actual)}\nexpected: ${JSON.stringify(expected)}`;
 }
 
 /** Compares the deduplication keys and the logs. */

@@ -25,6 +25,8 @@ const outcomeOperations: ReadonlySet<Operation['op']> = new Set([
   'jobs.settle',
   'jobs.finish',
   'jobs.log',
+  'jobs.reportSteps',
+  'jobs.finishStep',
   'bullmq.move',
   'bullmq.extend',
   'bullmq.advance',

@@ -1,3 +1,4 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import {
   defaultRetryRules,
   getJobId,
@@ -18,6 +19,7 @@ import { getJobsData, listConfiguredQueues, listJobs } from '../models/jobs/data
 import { randomExtension } from '../models/jobs/extensions.ts';
 import { randomNewJob, randomRules, resetQueue } from '../models/jobs/generators.ts';
 import { listSchedules } from '../models/jobs/schedules-model.ts';
+import { randomStepOperation } from '../models/jobs/step-generators.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import { SimulatedClient, type Write } from './client.ts';
 import { SimulatedJobGateway } from './job-gateway.ts';
@@ -66,6 +68,7 @@ export class JobWorkload {
   readonly #settleClient: SimulatedClient;
   /** Adds jobs, or cleans up at the end of the run. */
   readonly #producer: SimulatedClient;
+  readonly #usesSteps: boolean;
   #isProducerClosed = false;
 
   /**
@@ -80,6 +83,8 @@ export class JobWorkload {
     this.#servers = servers;
     this.#name = `shop ${index}`;
     this.#random = createRandom(0);
+    this.#usesSteps =
+      env.options.workload.hasJobExtensions === true && createRandom(30).chance(0.4);
     this.#gateway = new SimulatedJobGateway(servers, env, {
       random: createRandom(1),
       disconnectRate: isFaulty ? 0.1 : 0,
@@ -188,9 +193,13 @@ export class JobWorkload {
 
   /**
    * Returns whether a job may not finish within the run. Its start time may be days away on a new
-   * leader's clock, another workload may hold a 30 s lease on it, or its parent may have failed.
+   * leader's clock, another workload may hold a 30 s lease on it, its parent may have failed, or it
+   * may wait for a message.
    */
-  #isStuck(draft: ModelDraft, { startsAtMs, run: { claim }, state, flow }: JobRecord): boolean {
+  #isStuck(
+    draft: ModelDraft,
+    { startsAtMs, dueAtMs, run: { claim }, state, flow }: JobRecord,
+  ): boolean {
     const hasLongLease = claim !== undefined && claim.leaseMs >= defaultRetryRules.leaseMs;
     const { jobs } = getJobsData(draft);
     const areParentsFinished = flow?.open.every(parent =>
@@ -198,6 +207,7 @@ export class JobWorkload {
     );
     return (
       startsAtMs > 0 ||
+      (state === 'scheduled' && dueAtMs === 0) ||
       (hasLongLease && !claim.id.startsWith(this.#name)) ||
       (state === 'blocked' && areParentsFinished !== false)
     );
@@ -210,6 +220,17 @@ export class JobWorkload {
     const unfinishedCount = allJobs.filter(job => !isTerminal(job)).length;
     if (allJobs.length >= jobsMax || unfinishedCount >= unfinishedJobsMax) return undefined;
     const { ttlMs, hasJobExtensions } = options.workload;
+    if (
+      this.#usesSteps &&
+      checker.stateChecker.level >= featureLevels.durableSteps &&
+      this.#random.chance(0.6)
+    ) {
+      const context = { holder: 'producer', value: name, ttlMs, draft };
+      return {
+        transaction: singleOperation(randomStepOperation(this.#random, context)),
+        done: () => this.#env.coverage.increment('steps reported or messages sent'),
+      };
+    }
     if (hasJobExtensions && this.#random.chance(0.5)) {
       const context = { holder: 'producer', value: name, ttlMs, draft };
       return {

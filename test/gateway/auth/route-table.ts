@@ -83,6 +83,13 @@ export const routeTable: readonly Row[] = [
   [writers, 'POST /v1/jobs/:id/remove'],
   [writers, 'POST /v1/jobs/:id/logs', { token: 1, lines: ['a'] }],
   [readers, 'GET /v1/jobs/:id/logs'],
+  [readers, 'GET /v1/jobs/:id/steps'],
+  [writers, 'POST /v1/jobs/:id/messages', { name: 'a' }],
+  [
+    writers,
+    'POST /v1/steps',
+    { steps: [{ action: 'sleep', id: 'x', token: 1, name: 'a', delayMs: 1 }] },
+  ],
   [writers, 'POST /v1/queues/:queue/clean', { state: 'done' }],
   [writers, 'DELETE /v1/queues/:queue/deduplication/:id'],
   [writers, 'POST /v1/jobs/:id/promote'],

@@ -114,12 +114,19 @@ export async function tourMachinesAndTransactions(api: CheckedGateway): Promise<
   ]);
   const lock = { lock: 't', token: results[0]?.token };
   const { id: job, token } = await claim(api, 't');
+  const start = { action: 'start', id: job, token, name: 'a', maxAttempts: 1 };
+  await api.call('POST /v1/steps', { body: { steps: [start] } });
   await runOperations(api, [
     { op: 'guard', ...lock },
     { op: 'renew', ...lock, ttl: 600 },
     { op: 'release', ...lock },
     { op: 'revoke', leases: [results[1]?.lease] },
+    { op: 'send', job, name: 'a' },
+    { op: 'complete_step', job, token, name: 'a' },
     { op: 'complete_job', job, token },
+    { op: 'add_jobs', jobs: [{ id: 'later', queue: 'later', payload: 1, delayMs: 600_000 }] },
+    { op: 'promote_job', job: 'later' },
+    { op: 'cancel_job', job: 'later' },
   ]);
   await api.call('DELETE /v1/machines/{machine}', { path: ['counter'] });
 }
@@ -137,6 +144,17 @@ export async function tourJobs(api: CheckedGateway): Promise<void> {
     const { token } = await claim(api, 'q');
     await api.call('POST /v1/jobs/{id}/heartbeat', { path, body: { token, progress: 1 } });
     await api.call('POST /v1/jobs/{id}/logs', { path, body: { token, lines: ['a'] } });
+    const step = { id: 'job', token, name: action };
+    const steps = [
+      { action: 'start', ...step, maxAttempts: 1 },
+      { action: 'fail', ...step, attempt: 1, error: { message: 'a' } },
+      { action: 'sleep', ...step, delayMs: 600_000 },
+      { action: 'receive', ...step, index: 0 },
+      { action: 'receive', ...step, index: 1 },
+    ];
+    await api.call('POST /v1/jobs/{id}/messages', { path, body: { name: action, data: 1 } });
+    await api.call('POST /v1/steps', { body: { steps } });
+    await api.call('GET /v1/jobs/{id}/steps', { path });
     await api.call('POST /v1/jobs/held', { body: { jobs: [{ id: 'job', token }] } });
     const jobs = ['job', 'missing'].map(id => ({ id, token, action: 'heartbeat' }));
     await api.call('POST /v1/jobs/settle', {

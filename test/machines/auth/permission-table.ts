@@ -86,6 +86,9 @@ export const permissionTable = {
     row('jobs.claim jobs.settle jobs.finish jobs.log', writers, ['queues:work:app/']),
     row('jobs.addDeduplicated jobs.addTraced', writers, ['queues:submit:app/']),
     row('jobs.delete jobs.clean jobs.releaseDeduplication', writers, ['queues:manage:app/']),
+    row('jobs.reportSteps jobs.finishStep', writers, ['queues:work:app/']),
+    row('jobs.send', writers, ['queues:submit:app/']),
+    row('jobs.change', writers, ['queues:manage:app/']),
     row('jobs.configureGroups', writers, ['queues:manage:app/']),
     row('jobs.claim', writers, ['queues:work:app/', 'queues:work:b/'], {
       takers: [{ id: 'x', queues: ['b/q'] }],
@@ -191,7 +194,7 @@ export const permissionTable = {
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
     row('schedules.get', readers, ['queues:read:app/']),
     row('jobs.list schedules.list', readers, ['queues:read'], allQueues),
-    row('jobs.logs schedules.inQueue', readers, ['queues:read:app/']),
+    row('jobs.logs jobs.steps schedules.inQueue', readers, ['queues:read:app/']),
     row('jobs.claimed', writers, ['queues:work:app/']),
     row('jobs.queues', monitors, ['queues:read:app/']),
     row('jobs.queues jobs.workers', monitors, ['queues:read'], allQueues),

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { mebibyte } from '../../../src/common/types.ts';
 import { listClaimConditions } from '../../../src/host/jobs/claim-capacity.ts';
+import { getState } from '../../../src/machines/contract/draft.ts';
 import { payloadMaxBytes } from '../../../src/machines/jobs/job.ts';
+import { jobs as jobsMachine } from '../../../src/machines/jobs/machine.ts';
+import { jobsSlot } from '../../../src/machines/jobs/state.ts';
 import { usedBytes } from '../../../src/machines/runtime/quota/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
@@ -73,6 +76,13 @@ const update = (change: object): Operation =>
 const settle = (log: FullLog, word: object): Operation =>
   ({ op: 'jobs.settle', words: [{ ...claimOf(log), ...word }] }) as never;
 const claimOf = (log: FullLog) => ({ id: 'own', token: log.table.find('own')?.run.token ?? 0 });
+const startStep = (log: FullLog, name: string) =>
+  ({ type: 'start', ...claimOf(log), name, maxAttempts: 1 }) as const;
+const runStep = (log: FullLog, value: string): Operation =>
+  ({
+    op: 'jobs.reportSteps',
+    reports: [startStep(log, 'a'), { type: 'complete', ...claimOf(log), name: 'a', value }],
+  }) as Operation;
 const parent = { ...bull, onFailure: 'wait' } as const;
 
 /** Every way in which a worker of either API reports on a job. `except` lists limits that still apply. */
@@ -124,6 +134,14 @@ const reports: Readonly<
     make: log => [settle(log, { type: 'heartbeat', progress: text(payloadMaxBytes) })],
   },
   'our log': { make: log => [{ op: 'jobs.log', ...claimOf(log), lines: [jsonOfSize(4000)] }] },
+  'a step with its result': { make: log => [runStep(log, text(payloadMaxBytes))] },
+  'a transaction that completes a step': {
+    make: log => [
+      { op: 'jobs.reportSteps', reports: [startStep(log, 'a')] },
+      addJob('next', { queue: 'other' }),
+      { op: 'jobs.finishStep', ...claimOf(log), name: 'a', value: jsonOfSize(5000) },
+    ],
+  },
   'a transaction that completes our job': {
     make: log => [
       putKey('total', 'x'.repeat(5000)),
@@ -150,10 +168,11 @@ const matrixCases: readonly Case[] = Object.entries(limits).map(([limit, reach])
       const log = startJobs();
       reach(log);
       assert.ok(log.refuses(addJob('new')) && log.refuses(addBullJobs(newBullJob('new'))));
-      const before = log.table.memoryBytes;
+      const measure = (): number => jobsMachine.memoryBytes(getState(log.state.states, jobsSlot));
+      const before = measure();
       const result = log.transact({ success: make(log) });
       assert.equal(result.type, except.includes(limit) ? 'aborted' : 'done', name);
-      const hasEffect = log.table.memoryBytes !== before || name.endsWith('log');
+      const hasEffect = measure() !== before;
       assert.equal(hasEffect, result.type === 'done', name);
     }
   },
@@ -178,6 +197,20 @@ const backlog = (count: number): Operation =>
 
 export const outcomeCases: readonly Case[] = [
   ...matrixCases,
+  {
+    title: 'new steps stop before the result of a started step is refused',
+    run: () => {
+      const log = startJobs();
+      const start = (name: string) => {
+        const answer = log.answer({ op: 'jobs.reportSteps', reports: [startStep(log, name)] });
+        return answer.op === 'jobs.reportSteps' && answer.outcomes[0]?.type;
+      };
+      assert.equal(start('a'), 'accepted');
+      log.fill(2.6);
+      assert.equal(start('b'), 'full');
+      assert.ok(!log.refuses(runStep(log, text(payloadMaxBytes))));
+    },
+  },
   ...[20_000, payloadMaxBytes].map(bytes => ({
     title: `claims stop before results of ${bytes} bytes are refused, health says so, and other queues go on`,
     run: () => {

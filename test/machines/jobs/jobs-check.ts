@@ -8,22 +8,23 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import { randomExtension } from '../../../src/simulation/models/jobs/extensions.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs/model.ts';
 import { schedulesModel } from '../../../src/simulation/models/jobs/schedules-model.ts';
+import { randomStepOperation } from '../../../src/simulation/models/jobs/step-generators.ts';
 import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
 import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 
 const entriesMax = 60;
 const ttlMs = 100;
 
+/** The operations that a log has besides the basic ones. */
+type Mix = 'basic operations' | 'extensions' | 'steps';
+
 /** Generates a random transaction of job and schedule operations. Some of them abort. */
-function randomTransaction(
-  random: Random,
-  context: GeneratorContext,
-  hasExtensions: boolean,
-): Transaction {
+function randomTransaction(random: Random, context: GeneratorContext, mix: Mix): Transaction {
   const operations = (count: number): Operation[] =>
     Array.from({ length: count }, (_, index) => {
       const own = { ...context, value: `${context.value}.${index}` };
-      if (hasExtensions && random.chance(0.45)) return randomExtension(random, own);
+      if (mix === 'steps' && random.chance(0.6)) return randomStepOperation(random, own);
+      if (mix === 'extensions' && random.chance(0.45)) return randomExtension(random, own);
       return (random.chance(0.1) ? schedulesModel : jobsModel).operation(random, own);
     });
   const compare = random.chance(0.2) ? [jobsModel.condition(random, context)] : [];
@@ -40,14 +41,25 @@ function randomTransaction(
 /** Checks `count` random logs against the reference model and returns the first mismatch. */
 export function checkJobs(count: number): string | undefined {
   for (let seed = 1; seed <= count; seed += 1) {
-    const failure = checkSeed(seed, false) ?? (seed % 3 === 0 ? checkSeed(seed, true) : undefined);
+    const failure =
+      checkSeed(seed, 'basic operations') ??
+      (seed % 3 === 0 ? checkSeed(seed, 'extensions') : undefined);
+    if (failure !== undefined) return failure;
+  }
+  return undefined;
+}
+
+/** Like `checkJobs`, with steps and messages. */
+export function checkSteps(count: number): string | undefined {
+  for (let seed = 1; seed <= count; seed += 1) {
+    const failure = checkSeed(seed, 'steps');
     if (failure !== undefined) return failure;
   }
   return undefined;
 }
 
 /** Checks one random log against the reference model. */
-function checkSeed(seed: number, hasExtensions: boolean): string | undefined {
+function checkSeed(seed: number, mix: Mix): string | undefined {
   const random = new Random(seed);
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
@@ -63,14 +75,13 @@ function checkSeed(seed: number, hasExtensions: boolean): string | undefined {
       level: seed % 2 === 0 ? supportedFeatureLevel : 0,
     };
     const transactions = Array.from({ length: 1 + random.below(3) }, (_, index) =>
-      randomTransaction(random, { ...context, value: `${step}/${index}` }, hasExtensions),
+      randomTransaction(random, { ...context, value: `${step}/${index}` }, mix),
     );
     const failure =
       differential.run(transactions, 10 * step) ??
       findQueryMismatch(differential, randomQuery(random, differential)) ??
       findJobTableMismatch(differential.states['jobs'] as JobsState, differential.known.draft);
-    if (failure !== undefined)
-      return `seed ${seed}${hasExtensions ? ' with extensions' : ''}, entry ${step}: ${failure}`;
+    if (failure !== undefined) return `seed ${seed} with ${mix}, entry ${step}: ${failure}`;
     if (random.chance(0.1)) differential.log.restart();
   }
   return undefined;

@@ -13,7 +13,8 @@ import { customCases } from '../../machines/custom/custom-cases.ts';
 import { checkDrafts } from '../../machines/custom/draft-check.ts';
 import { patchCases } from '../../machines/custom/patch-cases.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
-import { checkJobs } from '../../machines/jobs/jobs-check.ts';
+import { checkJobs, checkSteps } from '../../machines/jobs/jobs-check.ts';
+import { stepCases } from '../../machines/jobs/step-cases.ts';
 import { checkCompaction } from '../../machines/kv/compaction-check.ts';
 import { checkMassCompaction } from '../../machines/kv/mass-deletion-check.ts';
 import {
@@ -121,6 +122,8 @@ export const checkers: readonly Checker[] = [
     cases: () => numberedCases('seed', 100, seed => checkBullmq(1, seed)),
   },
   { name: 'jobs model', focus: 'jobs', run: () => checkJobs(100) },
+  { name: 'steps', focus: 'jobs', cases: () => stepCases },
+  { name: 'steps model', focus: 'jobs', run: () => checkSteps(100) },
   {
     ...{ name: 'services under uneven load', focus: 'services' },
     run: () => unevenLoads.map(checkRebalancing).find(failure => failure !== undefined),

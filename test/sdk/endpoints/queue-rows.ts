@@ -207,6 +207,11 @@ export const queueRows: Table<Queue> = {
   getFailedCount: counts('dead', queue => queue.getFailedCount()),
   waitUntilReady: reads('ready', queue => queue.waitUntilReady(), undefined),
 
+  send: writes(
+    'ready',
+    (queue, id) => queue.send(id, 'a', 1),
+    async (view, id) => (await view.get(id))?.unread_messages === 1,
+  ),
   cancel: writes('ready', (queue, id) => queue.cancel(id), is('cancelled')),
   retry: writes('dead', (queue, id) => queue.retry(id), is('ready')),
   promote: writes('scheduled', (queue, id) => queue.promote(id), is('ready')),

@@ -95,6 +95,32 @@ const logsLine = (call: (held: Held) => Promise<unknown>): Row =>
     ),
   );
 
+/** A refused request ends the attempt, and never reaches the handler as the step's failure. */
+const runsStep =
+  (call: (tools: ProcessorContext) => Promise<unknown>): Row =>
+  async context => {
+    if (context.endpoint.fault !== '404 HTML') {
+      const hasOneStep = async ({ readJob }: Held) => {
+        const { steps = [] } = await readJob();
+        return steps.length === 1 && (steps[0]?.attempt ?? 0) <= 1;
+      };
+      return await inHandler(held =>
+        write(
+          () => call(held.tools),
+          () => hasOneStep(held),
+        ),
+      )(context);
+    }
+    const { tools, firstError } = await holdJob(context);
+    return {
+      type: 'background',
+      continues: async () => void (await call(tools)),
+      async fails() {
+        assertEndpointError(await Promise.race([firstError, call(tools)]));
+      },
+    };
+  };
+
 async function assertDoneAtFirstAttempt(view: Queue, id: string): Promise<void> {
   const { state, attempt, result } = await view.finished(id, { waitMs: newJobMaxMs });
   assert.deepEqual({ state, attempt, result }, { state: 'done', attempt: 1, result: 7 });
@@ -211,6 +237,9 @@ export const handlerRows: {
       ),
     ),
     dependencies: inHandler(({ tools }) => read(() => tools.dependencies(), [])),
+    step: runsStep(tools => tools.step('a', () => 1)),
+    sleep: runsStep(tools => tools.sleep('a', 0)),
+    receive: runsStep(tools => tools.receive('a', { timeoutMs: 0 })),
   },
 };
 

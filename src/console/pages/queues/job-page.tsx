@@ -9,6 +9,7 @@ import { type Column, pageSize, Table } from '../../ui/table.tsx';
 import { Code, Name, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
 import { formatAttempts } from './job-list.tsx';
+import { describeWaits, JobSteps } from './job-steps.tsx';
 import { JobLink } from './links.tsx';
 
 const attemptColumns: Column<Job['attempts'][number]>[] = [
@@ -51,6 +52,7 @@ export function JobPage({ id }: { readonly id: string }) {
         {details => (
           <>
             <Summary job={details} />
+            <JobSteps job={details} />
             <Panel title="Attempts" note="The last 20 that have ended, newest first">
               <Table
                 label="Attempts"
@@ -79,6 +81,7 @@ function Summary({ job }: { readonly job: Job }) {
   });
   const parents = job.after.slice(0, pageSize).map(({ id }) => <JobLink key={id} id={id} />);
   const { bullmq } = job;
+  const waits = describeWaits(job);
   const omittedCount = Math.max(job.after.length, bullmq?.children ?? 0) - parents.length;
   return (
     <>
@@ -91,6 +94,7 @@ function Summary({ job }: { readonly job: Job }) {
               : job.priority,
             Attempts: formatAttempts(job),
             Worker: job.worker === null ? undefined : <Name text={job.worker} />,
+            'Waits for': waits && <Name text={waits} />,
             Added: <Time at={job.added_at} />,
             Changed: <Time at={job.changed_at} />,
             [timerLabels[job.state] ?? 'Removed in']:

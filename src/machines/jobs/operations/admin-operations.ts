@@ -81,6 +81,28 @@ function applyAction(draft: Draft, action: AdminAction, id: string): ValueOf<typ
   return { type: 'done', state: table.get(job.number)?.state };
 }
 
+/** Cancels or promotes a job, or aborts the transaction. Cancelling is idempotent. */
+export const changeJob = operation({
+  code: 19,
+  since: featureLevels.durableSteps,
+  input: { action: enumeration('cancel', 'promote'), id: jobIdCodec },
+  output: {},
+  permission: ({ id }, states) => needsJobs('manage', [id], states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
+  cost: ({ id }, states) => 1 + getState(states, jobsSlot).table.countPrerequisites(id),
+  apply: (draft, { action, id }) => {
+    const { type, state } = applyAction(draft, action, id);
+    draft.require(type !== 'notFound', `jobNotFound ${id}`);
+    const wasCancelled = action === 'cancel' && state === 'cancelled';
+    draft.require(type === 'done' || wasCancelled, `wrongJobState ${state} ${action}`);
+    return {};
+  },
+  text: ({ action, id }) => `JOBS ${action.toUpperCase()} ${quoteToken(id)}`,
+});
+
 export const jobCursorCodec = fields({
   /** The priority rank for ready jobs, and otherwise 0. */
   line: count(),

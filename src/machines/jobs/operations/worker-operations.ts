@@ -34,6 +34,7 @@ import {
   errorTextCodec,
   estimateJobBytes,
   getOutputLevel,
+  isHeldUnder,
   type JobRecord,
   jobIdCodec,
   jobStateCodec,
@@ -358,6 +359,3 @@ function getClaimStatus(
   const lastAttempt = job?.run.attempts.at(-1);
   return lastAttempt?.token === token && lastAttempt.end === 'cancelled' ? 'cancelled' : 'lost';
 }
-
-const isHeldUnder = (job: JobRecord | undefined, token: number): boolean =>
-  job?.run.claim !== undefined && job.run.token === token;

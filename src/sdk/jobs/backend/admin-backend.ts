@@ -3,6 +3,12 @@ import type { JobLogBody } from '../../../api/jobs/job-log.ts';
 import type { CleanInput } from '../../../api/jobs/removal.ts';
 import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
 import type { ScheduleInput } from '../../../api/jobs/schedule-fields.ts';
+import type {
+  MessageInput,
+  StepOutcomeBody,
+  StepPage,
+  StepRequest,
+} from '../../../api/jobs/steps.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
 import type { PatientOptions } from '../../session/patience.ts';
 
@@ -42,7 +48,7 @@ type DependencyPage = { readonly jobs: readonly Dependency[]; readonly next: num
 type SchedulePage = { readonly schedules: readonly ScheduleBody[]; readonly next: string | null };
 
 /**
- * The backend operations for listing and removing jobs, logs and schedules. Each mirrors one route
+ * The backend operations for listing and removing jobs, and for logs, steps and schedules. Each mirrors one route
  * of the HTTP API, and rejects with the same errors over gRPC.
  */
 export type AdminBackend = {
@@ -61,6 +67,9 @@ export type AdminBackend = {
     options?: PatientOptions,
   ): Promise<number>;
   readLog(id: string): Promise<JobLogBody>;
+  reportSteps(requests: readonly StepRequest[]): Promise<readonly StepOutcomeBody[]>;
+  listSteps(id: string, start: string | undefined, limit: number): Promise<StepPage>;
+  send(id: string, message: MessageInput): Promise<void>;
   putSchedule(id: string, schedule: ScheduleInput): Promise<void>;
   getSchedule(id: string): Promise<ScheduleBody>;
   listSchedules(queue: string, start: string | undefined): Promise<SchedulePage>;

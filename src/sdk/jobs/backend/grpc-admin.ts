@@ -1,4 +1,5 @@
 import type { ResultFor } from '../../../api/core/operation-result.ts';
+import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import { validateInput } from '../../../api/core/validate.ts';
 import { serializeParents, toJobSummary } from '../../../api/jobs/job-body.ts';
 import { formatJobCursor, jobCursorSchema } from '../../../api/jobs/job-fields.ts';
@@ -16,6 +17,13 @@ import {
 } from '../../../api/jobs/removal.ts';
 import { serializeSchedule } from '../../../api/jobs/schedule-body.ts';
 import { scheduleSchema, toPutSchedule } from '../../../api/jobs/schedule-fields.ts';
+import {
+  serializeSteps,
+  toSendOperation,
+  toStepOutcomeBody,
+  toStepReport,
+  toValueLimit,
+} from '../../../api/jobs/steps.ts';
 import type { JobCursor } from '../../../machines/jobs/queue-index.ts';
 import type {
   Operation,
@@ -74,6 +82,19 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
     return requireLogged(id, await execute(toLogOperation(id, token, lines), options?.timeoutMs));
   },
   readLog: async id => toLogBody(id, await query('jobs.logs', { id })),
+  async reportSteps(requests) {
+    const reports = requests.map(request =>
+      toStepReport(request, limit => serializeWithinLimit(Reflect.get(request, 'result'), limit)),
+    );
+    return (await execute({ op: 'jobs.reportSteps', reports })).outcomes.map(toStepOutcomeBody);
+  },
+  listSteps: async (id, start, limit) =>
+    JSON.parse(serializeSteps(id, await query('jobs.steps', { id, start, limit }))),
+  async send(id, message) {
+    await execute(
+      toSendOperation(id, message, serializeWithinLimit(message.data, toValueLimit('data'))),
+    );
+  },
   async putSchedule(id, schedule) {
     const body = validateInput(scheduleSchema, schedule);
     await execute(toPutSchedule(id, body, Buffer.from(JSON.stringify(schedule))));

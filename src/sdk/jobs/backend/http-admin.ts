@@ -25,6 +25,19 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
     return (await calls.write('POST /v1/jobs/{id}/logs', call, options)).total;
   },
   readLog: id => calls.read('GET /v1/jobs/{id}/logs', { params: { id }, expects: 'lines' }),
+  async reportSteps(steps) {
+    const call = { body: { steps }, expects: 'steps' } as const;
+    return (await calls.write('POST /v1/steps', call, { isUrgent: true })).steps;
+  },
+  listSteps: (id, start, limit) =>
+    calls.read('GET /v1/jobs/{id}/steps', {
+      params: { id },
+      query: { start, limit },
+      expects: 'steps',
+    }),
+  async send(id, body) {
+    await calls.write('POST /v1/jobs/{id}/messages', { params: { id }, body, expects: 'name' });
+  },
   async putSchedule(id, body) {
     await calls.write('PUT /v1/schedules/{id}', { params: { id }, body });
   },

@@ -6,6 +6,7 @@ import type { JobLogBody } from '../../../api/jobs/job-log.ts';
 import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
 import { cleanPageMax } from '../../../api/jobs/removal.ts';
 import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
+import { stepNameSchema } from '../../../api/jobs/steps.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
@@ -231,6 +232,17 @@ export class NativeQueue<Data, Result, Type extends string> {
   async cancel(id: string): Promise<void> {
     assertJobId('Queue.cancel', id);
     await this.#backend.applyAction(id, 'cancel', this.name);
+  }
+
+  /**
+   * Sends a message to an unfinished job, which keeps it until its handler calls `receive(name)`.
+   * `data` is any JSON value of up to 1 MiB, and defaults to null.
+   */
+  async send(id: string, name: string, data?: unknown): Promise<void> {
+    assertJobId('Queue.send', id);
+    assertArgument('Queue.send', 'name', stepNameSchema, name);
+    assertRequestFields('Queue.send', 'data', jsonValueSchema, data);
+    await this.#backend.admin.send(id, { name, data, queue: this.name });
   }
 
   /** Requeues a job that ended without success. */

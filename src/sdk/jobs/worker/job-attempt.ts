@@ -22,6 +22,8 @@ import { JobEnded } from '../job.ts';
 import { readDependencies } from '../queue/job-reads.ts';
 import type { LeaseLoss } from '../renewal/lease-renewer.ts';
 import { readCompletion } from '../renewal/read-completion.ts';
+import { HandlerSteps, type Suspension } from '../steps/handler-steps.ts';
+import { StepChannel } from '../steps/step-channel.ts';
 import { ActiveJob, type AttemptLink } from './active-job.ts';
 import { awaitHandler } from './await-handler.ts';
 import {
@@ -35,7 +37,11 @@ import {
 } from './handler-outcome.ts';
 import { LogWriter } from './log-writer.ts';
 import type { SettleBatcher } from './settle-batcher.ts';
-import { TransactionalCompletion } from './transactional-completion.ts';
+import {
+  type CompleteJob,
+  type CompletionTarget,
+  TransactionalCompletion,
+} from './transactional-completion.ts';
 import type { WorkerReporter } from './worker-reporter.ts';
 import type { Processor, WorkerEvents } from './worker-types.ts';
 
@@ -88,11 +94,18 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   /** `stopped` means that the attempt was aborted while the lease was unconfirmed. */
   #lease: 'confirmed' | 'unconfirmed' | 'stopped' = 'confirmed';
   readonly #completion: TransactionalCompletion;
+  /** Created by the handler's first step. */
+  #steps: HandlerSteps | undefined;
+  #onFirstStep: (() => void) | undefined;
 
   constructor(context: AttemptContext<Data, Result, Type>, body: DeliveredJob) {
     this.#context = context;
     this.body = body;
-    this.#completion = new TransactionalCompletion(context.backend, body, call =>
+    this.#completion = this.#createCompletion(body);
+  }
+
+  #createCompletion(target: CompletionTarget): TransactionalCompletion {
+    return new TransactionalCompletion(this.#context.backend, target, call =>
       this.#persist(() => call(this.#createWriteOptions()), false),
     );
   }
@@ -105,10 +118,10 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
         const sent = this.#sendProgress(job, value);
         // Handlers often do not await progress, and an unhandled rejection would end the process.
         sent.catch(error => reporter.reportError(error));
-        return sent;
+        return this.#track(sent);
       },
-      log: line => this.#getLogWriter().write(line),
-      dependencies: () => this.#persist(() => readDependencies(backend, this.body.id)),
+      log: line => this.#track(this.#getLogWriter().write(line)),
+      dependencies: () => this.#track(this.#persist(() => readDependencies(backend, this.body.id))),
       outcome: undefined,
     };
     const job = new ActiveJob<Data, Result, Type>(backend, this.body, link);
@@ -116,7 +129,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     this.#isStoppable = false;
     reporter.notify(() => worker.emit('active', job));
     const limits = { timeoutMs: this.body.timeout_ms, abortGraceMs };
-    const outcome = await awaitHandler(() => this.#callHandler(job, link), this.controller, limits);
+    const outcome = await awaitHandler(() => this.#runHandler(job, link), this.controller, limits);
     if (outcome !== undefined && ('result' in outcome || 'error' in outcome))
       link.outcome = outcome;
     this.isHandling = false;
@@ -126,7 +139,10 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     if (this.#logWriter !== undefined && !signal.aborted) {
       await Promise.race([this.#logWriter.flushed, once(signal, 'abort')]);
     }
-    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, job, link);
+    if (outcome !== undefined && !signal.aborted)
+      return 'keys' in outcome
+        ? this.#suspend(outcome, job, link)
+        : this.#settle(outcome, job, link);
     const reason = signal.reason as JobEnded;
     if (reason.reason === 'closed' && this.#completion.committed === undefined)
       await this.#settleInterrupted();
@@ -187,12 +203,71 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     await this.#trySend({ action: 'release', id: this.body.id, token: this.body.token });
   }
 
+  /** Calls the handler. If it uses steps, it may be suspended before it ends. */
+  #runHandler(
+    job: ActiveJob<Data, Result, Type>,
+    link: AttemptLink<Result>,
+  ): Promise<HandlerOutcome<Result> | Suspension> {
+    return new Promise((resolve, reject) => {
+      const handled = this.#callHandler(job, link);
+      this.#onFirstStep = () => resolve(this.#getSteps().awaitEnd(handled));
+      if (this.#steps === undefined) handled.then(resolve, reject);
+      else this.#onFirstStep();
+    });
+  }
+
+  #getSteps(): HandlerSteps {
+    if (this.#steps !== undefined) return this.#steps;
+    const { id, token } = this.body;
+    this.#steps = new HandlerSteps({
+      job: this.body,
+      channel: new StepChannel(this.#context, this.body, call => this.#persist(call)),
+      signal: this.controller.signal,
+      useSignal: () => this.#useSignal(),
+      createCompletion: step => this.#createCompletion({ id, token, step }),
+      reportError: error => this.#context.reporter.reportError(error),
+    });
+    this.#onFirstStep?.();
+    return this.#steps;
+  }
+
+  #track<Call extends Promise<unknown>>(call: Call): Call {
+    this.#steps?.track(call);
+    return call;
+  }
+
+  async #suspend(
+    { keys }: Suspension,
+    job: ActiveJob<Data, Result, Type>,
+    link: AttemptLink<Result>,
+  ): Promise<void> {
+    const { worker, batcher, reporter } = this.#context;
+    const { id, token } = this.body;
+    const send = () => batcher.steps.submit({ action: 'suspend', id, token, keys });
+    // After a failure, the lease expires and another run suspends the job.
+    const response =
+      keys.length === 0
+        ? undefined
+        : await this.#persist(send).catch(error => reporter.reportError(error));
+    if (response?.outcome === 'accepted')
+      worker.emit('postponed', job, response.due_in_ms ?? Number.POSITIVE_INFINITY);
+    else this.#reportEnded(job, link, await this.#findEndReason());
+  }
+
+  /** Returns why the worker no longer holds the job. */
+  async #findEndReason(): Promise<JobEnded> {
+    const { id, token } = this.body;
+    const [standing] = await this.#context.backend.checkHeld([{ id, token }]).catch(() => []);
+    return new JobEnded(standing === 'cancelled' ? 'cancelled' : 'lost');
+  }
+
   async #callHandler(
     job: ActiveJob<Data, Result, Type>,
     { progress, log, dependencies }: AttemptLink<Result>,
   ): Promise<HandlerOutcome<Result>> {
     const { worker, handler, passesSignal, reporter } = this.#context;
-    const complete = this.#completion.createFunction(error => reporter.reportError(error));
+    const completeJob = this.#completion.createFunction(error => reporter.reportError(error));
+    const complete: CompleteJob = (...args) => this.#track(completeJob(...args));
     const useSignal = (): AbortSignal => this.#useSignal();
     const context = {
       get signal() {
@@ -202,6 +277,9 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       log,
       dependencies,
       complete,
+      step: (...args: Parameters<HandlerSteps['step']>) => this.#getSteps().step(...args),
+      sleep: (name: string, ms: number) => this.#getSteps().sleep(name, ms),
+      receive: (...args: Parameters<HandlerSteps['receive']>) => this.#getSteps().receive(...args),
     };
     const args = passesSignal ? [job, context, context.signal] : [job, context];
     try {
@@ -345,11 +423,12 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
 
   /**
    * Reports a job whose handler was interrupted by `close`. The job is released, unless it allows
-   * only one attempt: a release does not count as an attempt, so such a job is failed instead.
+   * only one attempt: a release does not count as an attempt, so such a job is failed instead. A job
+   * with steps is always released, because its steps count their own attempts.
    */
   async #settleInterrupted(): Promise<void> {
     const { id, token, max_attempts: maxAttempts } = this.body;
-    if (maxAttempts === 1)
+    if (maxAttempts === 1 && this.#steps === undefined)
       await this.#trySend({ action: 'fail', id, token, error: interruptedMessage, retry: false });
     else await this.release();
   }

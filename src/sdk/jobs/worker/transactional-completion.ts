@@ -9,7 +9,7 @@ import {
   type TxnResult,
 } from '../../client/transaction.ts';
 import type { PatientOptions } from '../../session/patience.ts';
-import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
+import type { JobBackend } from '../backend/backend.ts';
 import { toStoredResult } from './handler-outcome.ts';
 
 /** Completes the handler's job in a transaction. See `ProcessorContext`. */
@@ -28,22 +28,29 @@ function resemblesTransaction(result: unknown): boolean {
   return Array.isArray(success) && success.some(item => typeof Object(item).op === 'string');
 }
 
+/** The claim, and the name of the step if the transaction completes a step. */
+export type CompletionTarget = {
+  readonly id: string;
+  readonly token: number;
+  readonly step?: string;
+};
+
 /** Repeats a call while the cluster cannot take it. */
 type Persist = <Value>(call: (options: PatientOptions) => Promise<Value>) => Promise<Value>;
 
-/** Tracks whether a transaction has completed the job of one attempt. */
+/** Tracks whether a transaction has completed the job of one attempt, or one of its steps. */
 export class TransactionalCompletion {
   /** Set once such a transaction is known to have committed. */
   committed: { readonly result: unknown } | undefined;
   readonly #backend: JobBackend;
-  readonly #job: DeliveredJob;
+  readonly #target: CompletionTarget;
   readonly #persist: Persist;
   readonly #pendingCalls = new Set<Promise<unknown>>();
 
-  constructor(backend: JobBackend, job: DeliveredJob, persist: Persist) {
+  constructor(backend: JobBackend, target: CompletionTarget, persist: Persist) {
     this.#persist = persist;
     this.#backend = backend;
-    this.#job = job;
+    this.#target = target;
   }
 
   /** The calls of `complete` that have not ended. */
@@ -71,16 +78,21 @@ export class TransactionalCompletion {
     given: TxnRequest<readonly TxnOperation[], readonly TxnOperation[]> | undefined,
     options: FencedWriteOptions,
   ): Promise<unknown> {
+    const { id, token, step: name } = this.#target;
+    const call = name === undefined ? 'complete' : 'commit';
     if (given === undefined && resemblesTransaction(result)) {
       const message =
-        'complete: the first argument is the result, but it looks like a transaction; ' +
-        'call complete(result, request), with {} as the request if this is the result';
+        `${call}: the first argument is the result, but it looks like a transaction; ` +
+        `call ${call}(result, request), with {} as the request if this is the result`;
       throw new InvalidArgumentError(message);
     }
     const request = given === undefined ? {} : given;
-    checkTransactionRequest(request, 'complete: request');
-    const { id, token } = this.#job;
-    const completion = { op: 'completeJob', id, token, result: toStoredResult(result) } as const;
+    checkTransactionRequest(request, `${call}: request`);
+    const fields = { id, token, result: toStoredResult(result) };
+    const completion: TxnOperation =
+      name === undefined
+        ? { op: 'completeJob', ...fields }
+        : { op: 'completeStep', ...fields, name };
     // It comes last, so that the handler's operations keep their positions.
     const success = [...(request.success ?? []), completion];
     const run = (patience?: PatientOptions) =>

@@ -2,6 +2,7 @@ import type { AccessOptions } from '../../http/access-options.ts';
 import type { Untyped } from '../../untyped.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
 import type { Job, JobEnded } from '../job.ts';
+import type { DurableFunctions } from '../steps/step-types.ts';
 import type { ActiveJob } from './active-job.ts';
 import type { CompleteJob } from './transactional-completion.ts';
 
@@ -18,21 +19,22 @@ export type Handler<Data, Result> = (
   context: HandlerContext,
 ) => Promise<Result> | Result;
 
-export type ProcessorContext = HandlerContext & {
-  /**
-   * Appends a line to the job's log and resolves with its number. A line is cut at 4 KiB, and the
-   * log keeps its newest 1,000 lines, up to 64 KiB. Awaiting it is optional.
-   */
-  readonly log: (line: string) => Promise<number>;
-  /** Returns the states and results of the jobs that this job ran after, in the order given. */
-  readonly dependencies: <Value = Untyped>() => Promise<Dependency<Value>[]>;
-  /**
-   * Runs a transaction like `client.transaction`, whose `success` branch also completes this job with
-   * `result`. If the worker has lost the job, that branch has no effect and the call rejects. Once it
-   * has succeeded, the handler's return value is not used.
-   */
-  readonly complete: CompleteJob;
-};
+export type ProcessorContext = HandlerContext &
+  DurableFunctions & {
+    /**
+     * Appends a line to the job's log and resolves with its number. A line is cut at 4 KiB, and the
+     * log keeps its newest 1,000 lines, up to 64 KiB. Awaiting it is optional.
+     */
+    readonly log: (line: string) => Promise<number>;
+    /** Returns the states and results of the jobs that this job ran after, in the order given. */
+    readonly dependencies: <Value = Untyped>() => Promise<Dependency<Value>[]>;
+    /**
+     * Runs a transaction like `client.transaction`, whose `success` branch also completes this job with
+     * `result`. If the worker has lost the job, that branch has no effect and the call rejects. Once it
+     * has succeeded, the handler's return value is not used.
+     */
+    readonly complete: CompleteJob;
+  };
 
 /** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
 export type Processor<Data, Result, Type extends string = string> = (
@@ -74,7 +76,7 @@ export type WorkerEvents<Data, Result, Type extends string> = {
   completed: [job: ActiveJob<Data, Result, Type>, result: Result];
   /** The cluster has committed a failed attempt, whether or not the job will be retried. */
   failed: [job: ActiveJob<Data, Result, Type>, error: Error];
-  /** The cluster has committed a postponement, which used no attempt. */
+  /** The cluster has committed a postponement or a suspension, which used no attempt. `delayMs` is Infinity if only a message can wake the job. */
   postponed: [job: ActiveJob<Data, Result, Type>, delayMs: number];
   /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
   ended: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];

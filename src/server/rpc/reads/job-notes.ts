@@ -4,9 +4,11 @@ import type { States } from '../../../machines/contract/draft.ts';
 import { countChildren, getLinks } from '../../../machines/jobs/bull/bull-links.ts';
 import { getJobId, type JobRecord } from '../../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../../machines/jobs/state.ts';
+import { countSteps } from '../../../machines/jobs/steps/step-store.ts';
 import type { QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../../machines/runtime/replicated-state.ts';
 import type { JobNotes } from '../../../transport/generated/gossipraft/JobNotes.ts';
+import { summarizeSteps } from './step-summary.ts';
 
 /** A listing shows this much of an error message. */
 const listedErrorMaxBytes = 256;
@@ -33,7 +35,9 @@ export function describeJobNotes(
     case 'jobs.get':
       return describe([(result as QueryResult<'jobs.get'>).found], job => selectAll(job, states));
     case 'jobs.claimed':
-      return describe((result as QueryResult<'jobs.claimed'>).jobs, selectTrace);
+      return describe((result as QueryResult<'jobs.claimed'>).jobs, job =>
+        selectForWorker(job, states),
+      );
     case 'jobs.list':
       return describe((result as QueryResult<'jobs.list'>).jobs, selectLastFailure);
     default:
@@ -44,13 +48,20 @@ export function describeJobNotes(
 const selectTrace = ({ notes }: JobRecord): JobNotes | undefined =>
   notes?.trace === undefined ? undefined : { trace: notes.trace };
 
+function selectForWorker(job: JobRecord, states: States): JobNotes | undefined {
+  const count = countSteps(states[jobsSlot.name] as JobsState, job.number);
+  return count === 0 ? selectTrace(job) : { ...selectTrace(job), steps: { count } };
+}
+
 function selectAll(job: JobRecord, states: States): JobNotes | undefined {
-  if ((job.notes ?? job.bull) === undefined) return undefined;
+  const steps = summarizeSteps(states[jobsSlot.name] as JobsState, job);
+  if ((job.notes ?? job.bull ?? steps) === undefined) return undefined;
   const { errors = [] } = job.notes ?? {};
   return {
     errors: errors.map(({ token, details }) => ({ token, details: toBuffer(details) })),
     ...selectTrace(job),
     ...selectBullmq(job, states),
+    ...(steps && { steps }),
   };
 }
 

@@ -5,6 +5,7 @@ import type { GroupRules, GroupWindow } from '../../../machines/jobs/group-rules
 import type { Attempt, JobRecord, JobRun, JobState } from '../../../machines/jobs/job.ts';
 import type { LogLine } from '../../../machines/jobs/job-log.ts';
 import type { QueueConfig, QueueSettings } from '../../../machines/jobs/settings.ts';
+import type { Message, Step } from '../../../machines/jobs/steps/step.ts';
 import { type ModelDraft, withKey } from '../model-draft.ts';
 import { awaitsClaim, getRank, terminalStates, updateBullFields } from './bull.ts';
 
@@ -26,6 +27,12 @@ export type JobsData = {
   readonly logs: ReadonlyMap<number, readonly LogLine[]>;
   /** By job number, the index of the oldest log line that BullMQ has not trimmed. */
   readonly firstLines: ReadonlyMap<number, number>;
+  /** In order of their start. */
+  readonly steps: readonly Step[];
+  /** The unread messages, oldest first. */
+  readonly messages: readonly Message[];
+  /** By job number, the fencing token of the last claim that was suspended. */
+  readonly suspensions: ReadonlyMap<number, number>;
   /** The changes that the BullMQ model has not followed yet, oldest first. */
   readonly changes: readonly JobChange[];
 };
@@ -57,6 +64,11 @@ export const findJob = (draft: ModelDraft, id: string): JobRecord | undefined =>
 
 export function putJob(draft: ModelDraft, job: JobRecord, progress?: JobChange['progress']): void {
   const { jobs, keys, changes } = getJobsData(draft);
+  const before = jobs.get(job.number);
+  if (before !== undefined && isFinished(before) && !isFinished(job)) {
+    if (before.state === 'done') dropSteps(draft, job.number);
+    else reopenSteps(draft, job.number);
+  }
   const isHeld = {
     throttle: true,
     unfinished: !isFinished(job),
@@ -69,7 +81,28 @@ export function putJob(draft: ModelDraft, job: JobRecord, progress?: JobChange['
   });
 }
 
+function dropSteps(draft: ModelDraft, number: number): void {
+  const { steps, messages, suspensions } = getJobsData(draft);
+  draft.change<JobsData>('jobs', {
+    steps: steps.filter(({ job }) => job !== number),
+    messages: messages.filter(({ job }) => job !== number),
+    suspensions: withKey(suspensions, number, undefined),
+  });
+}
+
+/** A retried job keeps its waits, its results, and the failures that a later step may have seen. */
+function reopenSteps(draft: ModelDraft, number: number): void {
+  const { steps } = getJobsData(draft);
+  const isKept = ({ job, kind, state, order }: Step): boolean =>
+    job !== number ||
+    kind !== 'step' ||
+    state === 'done' ||
+    (state === 'failed' && steps.some(other => other.job === job && other.startOrder > order));
+  draft.change<JobsData>('jobs', { steps: steps.filter(isKept) });
+}
+
 export function dropJob(draft: ModelDraft, { number }: JobRecord): void {
+  dropSteps(draft, number);
   const { jobs, keys, logs, changes } = getJobsData(draft);
   draft.change<JobsData>('jobs', {
     jobs: withKey(jobs, number, undefined),

@@ -30,6 +30,7 @@ import { dropEndedWindows, extensionOperations } from './extensions.ts';
 import { randomJob, randomOperation } from './generators.ts';
 import { groupOperations } from './groups.ts';
 import { jobsQueries } from './reads.ts';
+import { listSteps, stepOperations } from './steps.ts';
 
 type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op: Op }>;
 type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
@@ -185,7 +186,11 @@ function fireTimer(draft: ModelDraft, job: JobRecord): void {
   const isExpired = job.expiresAtMs > 0 && job.expiresAtMs <= nowMs;
   if (isFinished(job)) applyRetention(draft, job);
   else if (isWaiting(job)) transitionJob(draft, job, { state: isExpired ? 'expired' : 'ready' });
-  else if (timesOutAtMs <= nowMs) failJob(draft, job, 'timedOut');
+  else if (listSteps(draft, job).some(({ token }) => token === job.run.token)) {
+    const ended = endAttempt(draft, job, timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired');
+    const run = { ...ended, attempt: ended.attempt - 1 };
+    transitionJob(draft, job, { state: 'ready', sortKey: job.run.claim?.place ?? 0, run });
+  } else if (timesOutAtMs <= nowMs) failJob(draft, job, 'timedOut');
   else if (job.bull?.lock !== undefined) stallJob(draft, job, job.bull.lock.stallsMax);
   else if (job.bull?.spec.isAdopted === false) stallJob(draft, job, 1);
   else failJob(draft, job, 'leaseExpired');
@@ -213,11 +218,25 @@ export const jobsModel: MachineModel<'jobs'> = {
     groupWindows: new Map(),
     logs: new Map(),
     firstLines: new Map(),
+    steps: [],
+    messages: [],
+    suspensions: new Map(),
     changes: [],
   }),
   operations: {
     ...extensionOperations,
     ...groupOperations,
+    ...stepOperations,
+    'jobs.change': (draft, { action, id }) => {
+      const job = findJob(draft, id);
+      if (job === undefined) throw new ModelAborted(`jobNotFound ${id}`);
+      const isRepeated = action === 'cancel' && job.state === 'cancelled';
+      draft.require(
+        isRepeated || jobActions[action](draft, job),
+        `wrongJobState ${job.state} ${action}`,
+      );
+      return {};
+    },
     'jobs.add': (draft, { jobs }) => addAll(draft, jobs),
     'jobs.claim': (draft, { takers: claimRequests }) => ({
       tokens: claimRequests.flatMap(item => claimJobs(draft, item)),

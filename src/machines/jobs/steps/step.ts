@@ -1,0 +1,86 @@
+import type { ValueOf } from '../../../common/codec/codec.ts';
+import {
+  byteString,
+  count,
+  enumeration,
+  fields,
+  optional,
+  text,
+} from '../../../common/codec/codecs.ts';
+import { mebibyte } from '../../../common/types.ts';
+import { payloadMaxBytes } from '../job.ts';
+
+/* The records of durable steps. Changing a limit requires a new feature level. */
+
+export const stepsMax = 10_000;
+export const stepNameMaxBytes = 200;
+/** The limit on a step's result, and on a message. */
+export const stepValueMaxBytes = payloadMaxBytes;
+/** A job whose steps hold this much starts no further step. Unread messages have the same limit. */
+export const stepBytesMax = 16 * mebibyte;
+export const unreadMessagesMax = 1000;
+export const reportsPerOperationMax = 1000;
+
+export const stepKinds = ['step', 'sleep', 'receive'] as const;
+export const stepStates = ['running', 'waiting', 'done', 'failed', 'timedOut'] as const;
+export const stepStateCodec = enumeration(...stepStates);
+export const stepNameCodec = text({ min: 1, max: stepNameMaxBytes });
+export const stepKeyCodec = text({ min: 1, max: stepNameMaxBytes + 20 });
+export const stepValueCodec = byteString({ min: 1, max: stepValueMaxBytes });
+
+export const stepCodec = fields({
+  job: count({ min: 1 }),
+  kind: enumeration(...stepKinds),
+  name: stepNameCodec,
+  /** Counts the handler's earlier `receive` calls with this name. 0 for the other kinds. */
+  index: count({ max: stepsMax }),
+  state: stepStateCodec,
+  /** The number of times that its function has been started. */
+  attempt: count(),
+  /** The fencing token of the claim that last started its function, or 0. */
+  token: count(),
+  /** Orders the job's steps by their first start. It is comparable with `order`. */
+  startOrder: count(),
+  /**
+   * Orders the outcomes as the handler learned them, so that a race has the same winner in every
+   * run. 0 until a report has returned the outcome to the worker.
+   */
+  order: count(),
+  /** Log time at which a waiting step is due, or 0 for never. */
+  dueAtMs: count(),
+  /** Wall-clock times, for display. `waitsUntilMs` corresponds to `dueAtMs`. */
+  changedAtMs: count(),
+  waitsUntilMs: count(),
+  /** JSON: the result or message if it is `done`, and otherwise its latest error. */
+  value: optional(stepValueCodec),
+});
+export type Step = ValueOf<typeof stepCodec>;
+export type StepRef = Pick<Step, 'kind' | 'name' | 'index'>;
+
+/** A message that no `receive` has taken yet. */
+export const messageCodec = fields({
+  job: count({ min: 1 }),
+  name: stepNameCodec,
+  order: count(),
+  data: stepValueCodec,
+});
+export type Message = ValueOf<typeof messageCodec>;
+
+/** What a job's steps and messages add up to, so that no write has to scan them. */
+export const stepTotalsCodec = fields({
+  job: count({ min: 1 }),
+  stepBytes: count(),
+  messageBytes: count(),
+  /** The fencing token of the last claim that started a step's function. */
+  startedToken: count(),
+  /** The fencing token of the last claim that ended with a suspension. */
+  suspendedToken: count(),
+});
+export type StepTotals = ValueOf<typeof stepTotalsCodec>;
+
+/** Identifies a step within its job, as in `receive/approval/00000`. */
+export const formatStepKey = ({ kind, name, index }: StepRef): string =>
+  `${kind}/${name}/${String(index).padStart(5, '0')}`;
+
+export const hasEnded = ({ state }: Pick<Step, 'state'>): boolean =>
+  state !== 'running' && state !== 'waiting';

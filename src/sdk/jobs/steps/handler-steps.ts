@@ -1,0 +1,155 @@
+import { z } from 'zod';
+import { millisecondsSchema } from '../../../api/jobs/job-fields.ts';
+import { retryPolicyFields, toRetryPolicy } from '../../../api/jobs/retry-policy.ts';
+import { stepNameSchema } from '../../../api/jobs/steps.ts';
+import { assertArgument } from '../../../common/errors/arguments.ts';
+import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import { defaultRetryRules } from '../../../machines/jobs/job.ts';
+import { formatStepKey, type StepRef } from '../../../machines/jobs/steps/step.ts';
+import { receiveOptionsSchema, stepOptionNamesSchema } from '../argument-schemas.ts';
+import { type HandlerOutcome, markAsFinal, outcomeFromThrow } from '../worker/handler-outcome.ts';
+import type { StepRules } from './step-errors.ts';
+import { type StepLink, StepRunner } from './step-runner.ts';
+import { ObservedPromise, type Wait } from './step-scheduler.ts';
+import type { StepContext, StepOptions } from './step-types.ts';
+
+/** The handler can only wait for these steps. The list is empty if the worker has lost the job. */
+export type Suspension = { readonly keys: string[] };
+
+const functionSchema = z.custom(value => typeof value === 'function', {
+  error: 'expected a function, such as () => charge(order), and not its result',
+});
+const stepOptionsSchema = z.object({
+  maxAttempts: retryPolicyFields.maxAttempts,
+  backoff: retryPolicyFields.backoff,
+});
+const delaySchema = millisecondsSchema(0);
+
+function toStepRules(options: StepOptions | undefined): StepRules {
+  if (options === undefined) return defaultRetryRules;
+  assertArgument('step', 'options', stepOptionNamesSchema, options);
+  assertArgument('step', 'options', stepOptionsSchema, options);
+  const { maxAttempts = defaultRetryRules.maxAttempts, backoff = defaultRetryRules.backoff } =
+    toRetryPolicy(stepOptionsSchema.parse(options)) ?? {};
+  return { maxAttempts, backoff };
+}
+
+/** Checks the `step`, `sleep` and `receive` calls of one run of a handler, and ends that run. */
+export class HandlerSteps {
+  readonly #link: StepLink;
+  readonly #runner: StepRunner;
+  readonly #waits = new Map<string, Wait>();
+  /** By message name: the number of calls, and the turn of those that are still pending. */
+  readonly #receives = new Map<string, { count: number; pendingCount: number; turn: number }>();
+
+  constructor(link: StepLink) {
+    this.#link = link;
+    this.#runner = new StepRunner(link);
+  }
+
+  step(
+    name: string,
+    run: (context: StepContext) => unknown,
+    options?: StepOptions,
+  ): Promise<unknown> {
+    return this.#begin({ kind: 'step', name, index: 0 }, (_, wait) => {
+      assertArgument('step', 'run', functionSchema, run);
+      return this.#runner.runStep(name, wait, run, toStepRules(options));
+    });
+  }
+
+  sleep(name: string, delayMs: number): Promise<unknown> {
+    return this.#begin({ kind: 'sleep', name, index: 0 }, (ref, wait) => {
+      assertArgument('sleep', 'ms', delaySchema, delayMs);
+      return this.#runner.runWait(ref, wait, { action: 'sleep', name, delayMs });
+    });
+  }
+
+  receive(
+    name: string,
+    options: { readonly timeoutMs?: number | undefined } = {},
+  ): Promise<unknown> {
+    const { turn } = this.#runner.scheduler;
+    const calls = this.#receives.get(name) ?? { count: 0, pendingCount: 0, turn };
+    const index = calls.count;
+    return this.#begin({ kind: 'receive', name, index }, (ref, wait) => {
+      assertArgument('receive', 'options', receiveOptionsSchema, options);
+      if (calls.pendingCount > 0 && calls.turn !== turn) {
+        throw new InvalidArgumentError(
+          `receive: an earlier call still waits for ${JSON.stringify(name)} and would take the message; keep its promise and await it again`,
+        );
+      }
+      this.#receives.set(name, Object.assign(calls, { count: index + 1, turn }));
+      calls.pendingCount += 1;
+      const { timeoutMs } = options;
+      return this.#runner
+        .runWait(ref, wait, { action: 'receive', name, index, timeoutMs })
+        .finally(() => {
+          calls.pendingCount -= 1;
+        });
+    });
+  }
+
+  #begin(ref: StepRef, run: (ref: StepRef, wait: Wait) => Promise<unknown>): Promise<unknown> {
+    const { scheduler } = this.#runner;
+    try {
+      assertArgument(ref.kind, 'name', stepNameSchema, ref.name);
+      const wait = { key: formatStepKey(ref), isAwaited: false };
+      this.#checkCall(ref, wait.key);
+      this.#waits.set(wait.key, wait);
+      return ObservedPromise.observe(run(ref, wait), () => scheduler.markAwaited(wait));
+    } catch (error) {
+      // Another attempt would make the same mistake.
+      throw markAsFinal(error as Error);
+    }
+  }
+
+  #checkCall({ kind, name }: StepRef, key: string): void {
+    const { enclosingStep, scheduler } = this.#runner;
+    if (scheduler.isSuspended) this.#reportLateProgress();
+    if (enclosingStep !== undefined) {
+      throw new InvalidArgumentError(
+        `${kind}: ${JSON.stringify(name)} is called inside the step ${JSON.stringify(enclosingStep)}, which later runs skip; call it from the handler`,
+      );
+    }
+    if (this.#waits.has(key)) {
+      throw new InvalidArgumentError(
+        `${kind}: the name ${JSON.stringify(name)} is used twice in this job; in a loop, add the index or the item's ID to it`,
+      );
+    }
+  }
+
+  #reportLateProgress(): void {
+    const message = `the handler of job ${this.#link.job.id} went on after the job was suspended, because it awaited other work beside a sleep or receive; put that work into a step`;
+    this.#link.reportError(new Error(message));
+  }
+
+  /** Keeps the job from being suspended during another call of the handler, such as `log`. */
+  track(call: Promise<unknown>): void {
+    this.#runner.scheduler.track(() => call).catch(() => undefined);
+  }
+
+  /** Resolves once the handler has ended or cannot go on, and no step's function is running. */
+  async awaitEnd<Result>(
+    handled: Promise<HandlerOutcome<Result>>,
+  ): Promise<HandlerOutcome<Result> | Suspension> {
+    const { scheduler } = this.#runner;
+    const outcome = await Promise.race([handled, scheduler.blocked.then(keys => ({ keys }))]);
+    await scheduler.finish();
+    if (scheduler.isSuspended)
+      handled.then(() => this.#reportLateProgress()).catch(() => undefined);
+    else if ('result' in outcome) this.#reportUnawaited();
+    const { refusal } = this.#runner;
+    if (refusal === undefined) return outcome;
+    // The cluster may refuse the report of the failure too.
+    this.#link.reportError(refusal.error);
+    return outcomeFromThrow(refusal.error);
+  }
+
+  #reportUnawaited(): void {
+    const key = [...this.#waits.values()].find(({ isAwaited }) => !isAwaited)?.key;
+    if (key === undefined) return;
+    const message = `the handler of job ${this.#link.job.id} returned without awaiting ${key.slice(0, key.lastIndexOf('/'))}`;
+    this.#link.reportError(new Error(message));
+  }
+}

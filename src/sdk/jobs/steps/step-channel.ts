@@ -1,0 +1,92 @@
+import type { StepBody, StepOutcomeBody, StepRequest } from '../../../api/jobs/steps.ts';
+import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
+import type { SettleBatcher } from '../worker/settle-batcher.ts';
+
+/** Repeats a call through an outage or while storage is full. */
+export type Persist = <Value>(call: () => Promise<Value>) => Promise<Value>;
+
+type WithoutClaim<Request> = Request extends unknown ? Omit<Request, 'id' | 'token'> : never;
+export type Report = WithoutClaim<StepRequest>;
+
+const pageSize = 1000;
+const fullMessage =
+  'the memory quota allows no new step, so the job waits; remove finished jobs or raise the quota';
+
+/** Reads and reports the steps of one claimed job. */
+export class StepChannel {
+  readonly #backend: JobBackend;
+  readonly #batcher: SettleBatcher;
+  readonly #job: DeliveredJob;
+  readonly #persist: Persist;
+  /** The reports that go out next, and a promise that resolves when all of them are answered. */
+  #group:
+    | {
+        readonly ready: Promise<unknown>;
+        readonly sent: Promise<unknown>[];
+        answered: Promise<unknown>;
+      }
+    | undefined;
+  #lastAnswered: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    { backend, batcher }: { readonly backend: JobBackend; readonly batcher: SettleBatcher },
+    job: DeliveredJob,
+    persist: Persist,
+  ) {
+    this.#backend = backend;
+    this.#batcher = batcher;
+    this.#job = job;
+    this.#persist = persist;
+  }
+
+  /** Returns the steps of earlier runs by key. */
+  async readHistory(): Promise<ReadonlyMap<string, StepBody>> {
+    const history = new Map<string, StepBody>();
+    if (!this.#job.step_count) return history;
+    for (let start: string | null | undefined; start !== null; ) {
+      const { steps, next } = await this.#list(start, pageSize);
+      for (const step of steps) history.set(step.key, step);
+      start = next;
+    }
+    return history;
+  }
+
+  async read(key: string): Promise<StepBody | undefined> {
+    return (await this.#list(key, 1)).steps.find(step => step.key === key);
+  }
+
+  #list(start: string | undefined, limit: number): ReturnType<JobBackend['admin']['listSteps']> {
+    return this.#persist(() => this.#backend.admin.listSteps(this.#job.id, start, limit));
+  }
+
+  /** Sends a report, and repeats it until the cluster has room for the step. */
+  report(report: Report): Promise<StepOutcomeBody> {
+    const request = { ...report, id: this.#job.id, token: this.#job.token };
+    return this.#persist(async () => {
+      const outcome = await this.#sendInGroup(request);
+      if (outcome.outcome === 'full') throw new ClusterError('quotaExceeded', fullMessage);
+      return outcome;
+    });
+  }
+
+  /**
+   * A job has one group of reports in flight, and gets their outcomes together. The handler thus
+   * never learns an outcome before one with a lower `order`.
+   */
+  async #sendInGroup(request: StepRequest): Promise<StepOutcomeBody> {
+    if (this.#group === undefined) {
+      const sent: Promise<unknown>[] = [];
+      const ready = this.#lastAnswered.then(() => {
+        this.#group = undefined;
+      });
+      this.#lastAnswered = ready.then(() => Promise.allSettled(sent));
+      this.#group = { ready, sent, answered: this.#lastAnswered };
+    }
+    const { ready, sent, answered } = this.#group;
+    const outcome = ready.then(() => this.#batcher.steps.submit(request));
+    sent.push(outcome);
+    await answered;
+    return await outcome;
+  }
+}

@@ -1,0 +1,55 @@
+import { errorLabelMaxBytes, type StepErrorBody } from '../../../api/jobs/steps.ts';
+import type { JobRules, JobRun } from '../../../machines/jobs/job.ts';
+import { computeRetryDelayMs } from '../../../machines/jobs/retry-delay.ts';
+import { findStringProblem } from '../../../machines/runtime/input-rules.ts';
+import { type HandlerOutcome, markAsFinal } from '../worker/handler-outcome.ts';
+import type { Report } from './step-channel.ts';
+
+export type StepRules = Pick<JobRules, 'maxAttempts' | 'backoff'>;
+
+const isLabel = (value: unknown): value is string =>
+  typeof value === 'string' && findStringProblem(value, errorLabelMaxBytes) === undefined;
+
+/** Other fields are left out, because they may hold secrets. */
+function toErrorBody(error: Error, message: string): StepErrorBody {
+  const { name, code } = error as { readonly name: unknown; readonly code?: unknown };
+  return {
+    message,
+    ...(isLabel(name) && { name }),
+    ...((isLabel(code) || Number.isFinite(code)) && { code: code as string | number }),
+  };
+}
+
+/** Returns the report that ends an attempt of a step. */
+export function toEndReport(
+  name: string,
+  outcome: HandlerOutcome<unknown>,
+  { maxAttempts, backoff }: StepRules,
+  run: Pick<JobRun, 'attempt' | 'token'>,
+): Report {
+  const { attempt } = run;
+  if ('result' in outcome) return { action: 'complete', name, result: outcome.request.result };
+  if (!('error' in outcome))
+    return { action: 'postpone', name, attempt, delayMs: outcome.request.delayMs };
+  const { error: message, retry, delayMs = computeRetryDelayMs(backoff, run) } = outcome.request;
+  const error = toErrorBody(outcome.error, message);
+  return {
+    action: 'fail',
+    name,
+    attempt,
+    error,
+    ...(retry && attempt < maxAttempts && { delayMs }),
+  };
+}
+
+/**
+ * Rebuilds a step's stored error, so that every run of the handler gets the same. If the handler does
+ * not catch it, the job is dead: another attempt would get it again.
+ */
+export function toStepError(step: string, stored: unknown, cause: Error | undefined): Error {
+  const { message = 'the step failed', name, code }: Partial<StepErrorBody> = Object(stored);
+  const error = new Error(message, cause && { cause });
+  return markAsFinal(
+    Object.assign(error, name && { name }, code !== undefined && { code }, { step }),
+  );
+}
