@@ -145,7 +145,11 @@ export const listNodes = (options: ClientOptions): Promise<void> =>
     }
   });
 
-const nodeActions = { draining: 'drain', cordoned: 'cordon', open: 'uncordon' } as const;
+const nodeRoutes = {
+  draining: 'POST /v1/nodes/{node}/drain',
+  cordoned: 'POST /v1/nodes/{node}/cordon',
+  open: 'POST /v1/nodes/{node}/uncordon',
+} as const;
 
 export const setNodeState = (
   node: string,
@@ -153,7 +157,7 @@ export const setNodeState = (
   options: ClientOptions,
 ): Promise<void> =>
   withServices(options, async api => {
-    await api.call(`POST /v1/nodes/{node}/${nodeActions[state]}`, {
+    await api.call(nodeRoutes[state], {
       params: { node },
       query: byUser(),
     });

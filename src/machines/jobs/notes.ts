@@ -27,7 +27,7 @@ export function addErrorDetails(
   details: ByteString,
 ): JobNotes {
   const { trace, errors = [] } = notes ?? {};
-  return { trace, errors: [...errors.slice(1 - errorDetailsKept), { token, details }] };
+  return { ...notes, trace, errors: [...errors.slice(1 - errorDetailsKept), { token, details }] };
 }
 
 const noteOverheadBytes = 80;

@@ -233,14 +233,21 @@ if (isIsolated) {
         },
       },
     });
-    const listCommands = async () =>
-      (
-        await Promise.all(
-          indexes.map(index =>
-            hosts.docker(index, 'ps', '--filter=label=label', '--format={{.Command}}'),
-          ),
-        )
-      ).join();
+    // A replaced container may still be stopping when the command returns.
+    const listCommands = () =>
+      until(
+        'three containers',
+        async () => {
+          const list = (index: number) =>
+            hosts.docker(index, 'ps', '--filter=label=label', '--format={{.Command}}');
+          const lines = (await Promise.all(indexes.map(list)))
+            .join('\n')
+            .split('\n')
+            .filter(Boolean);
+          return lines.length === 3 && lines.join();
+        },
+        timeoutMs,
+      );
     await tag('localhost/notes');
     await deployFile(release('one'));
     t.regex(await cli('service', 'show', 'live'), /^app\timage localhost\/live\tsha256:\w{64}$/m);

@@ -87,6 +87,8 @@ function createThread(): Thread {
   // `import.meta.url` is undefined in a CommonJS bundle.
   const base: string | undefined = import.meta.url;
   const file = base === undefined ? undefined : new URL('./lease-renewer-thread.js', base);
-  if (file?.protocol === 'file:' && existsSync(file)) return new Thread(file);
+  // A thread inherits `--input-type`, with which Node.js refuses to run a file.
+  const acceptsFiles = !process.execArgv.some(flag => flag.startsWith('--input-type'));
+  if (acceptsFiles && file?.protocol === 'file:' && existsSync(file)) return new Thread(file);
   return new Thread(embeddedThreadSource, { eval: true, execArgv: [] });
 }

@@ -250,7 +250,7 @@ export function withDetails(job: JobRecord, details: Attempt['error']): JobRecor
   if (!details) return job;
   const { trace, errors = [] } = job.notes ?? {};
   const error = { token: job.run.token, details };
-  return { ...job, notes: { trace, errors: [...errors, error].slice(-5) } };
+  return { ...job, notes: { ...job.notes, trace, errors: [...errors, error].slice(-5) } };
 }
 
 /** Fails an attempt. The job is retried with backoff, or becomes dead after its last attempt. */
