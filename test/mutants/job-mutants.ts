@@ -37,10 +37,9 @@ export const jobMutants: readonly Mutant[] = [
     'an expired lease does not count as an attempt',
     inFile(
       timers,
-      "else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
-      "else if (timesOutAtMs <= nowMs) failAttempt(draft, job, { end: 'timedOut' });\n  else releaseJob(draft, job);",
+      'else failAttempt(draft, job, { end });',
+      "else if (end === 'timedOut') failAttempt(draft, job, { end });\n  else resumeJob(draft, job, end);",
     ),
-    inFile(timers, 'moveToTerminal, transition }', 'moveToTerminal, releaseJob, transition }'),
   ),
   jobMutant(
     'the ready count of a queue never drops to zero',

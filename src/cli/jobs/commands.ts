@@ -66,6 +66,10 @@ function addJobSubcommands(job: Command): void {
       const { addJob } = await import('./jobs.ts');
       await addJob(queue, payload, options);
     });
+  addExistingJobCommands(job);
+}
+
+function addExistingJobCommands(job: Command): void {
   job
     .command('get')
     .description('print a job as JSON')

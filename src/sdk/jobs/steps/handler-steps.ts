@@ -8,9 +8,10 @@ import { defaultRetryRules } from '../../../machines/jobs/job.ts';
 import { formatStepKey, type StepRef } from '../../../machines/jobs/steps/step.ts';
 import { receiveOptionsSchema, stepOptionNamesSchema } from '../argument-schemas.ts';
 import { type HandlerOutcome, markAsFinal, outcomeFromThrow } from '../worker/handler-outcome.ts';
+import { ObservedPromise } from './observed-promise.ts';
 import type { StepRules } from './step-errors.ts';
 import { type StepLink, StepRunner } from './step-runner.ts';
-import { ObservedPromise, type Wait } from './step-scheduler.ts';
+import type { Wait } from './step-scheduler.ts';
 import type { StepContext, StepOptions } from './step-types.ts';
 
 /** The handler can only wait for these steps. The list is empty if the worker has lost the job. */
@@ -97,7 +98,7 @@ export class HandlerSteps {
       const wait = { key: formatStepKey(ref), isAwaited: false };
       this.#checkCall(ref, wait.key);
       this.#waits.set(wait.key, wait);
-      return ObservedPromise.observe(run(ref, wait), () => scheduler.markAwaited(wait));
+      return new ObservedPromise(run(ref, wait), () => scheduler.markAwaited(wait));
     } catch (error) {
       // Another attempt would make the same mistake.
       throw markAsFinal(error as Error);

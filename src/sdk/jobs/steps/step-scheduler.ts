@@ -148,29 +148,3 @@ export class StepScheduler {
     this.stop();
   }
 }
-
-/** A promise that tells when it is awaited. A wait that is only created blocks nothing yet. */
-export class ObservedPromise<Value> extends Promise<Value> {
-  #onAwaited: (() => void) | undefined;
-
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise;
-  }
-
-  /** A rejection is stored with the step, so it is not unhandled if nobody awaits it. */
-  static observe<Value>(source: Promise<Value>, onAwaited: () => void): Promise<Value> {
-    const promise = new ObservedPromise<Value>((resolve, reject) => source.then(resolve, reject));
-    promise.catch(() => undefined);
-    promise.#onAwaited = onAwaited;
-    return promise;
-  }
-
-  // biome-ignore lint/suspicious/noThenProperty: It overrides the method of Promise.
-  override then<Fulfilled = Value, Rejected = never>(
-    onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,
-    onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
-  ): Promise<Fulfilled | Rejected> {
-    this.#onAwaited?.();
-    return super.then(onFulfilled, onRejected);
-  }
-}
