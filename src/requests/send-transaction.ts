@@ -2,6 +2,7 @@ import { toAddOperation } from '../api/jobs/add-operation.ts';
 import { isUnsupported } from '../api/jobs/job-notes.ts';
 import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
 import type { TransactResponse } from '../client/write/transact-response.ts';
+import { hasUnsetCount, withDefaultCounts } from '../machines/jobs/settings.ts';
 import type { Operation } from '../machines/runtime/registry.ts';
 import type { Transaction } from '../machines/runtime/transaction.ts';
 
@@ -12,7 +13,8 @@ import type { Transaction } from '../machines/runtime/transaction.ts';
 
 /**
  * Sends a transaction. Below feature level 13, sends it again without the trace contexts and error
- * details of its jobs, which must not keep them from being added or reported.
+ * details of its jobs, which must not keep them from being added or reported. Below level 14, the
+ * counts that a queue's `keep` omits get their defaults.
  */
 export function sendToCluster(
   client: Pick<ClusterClient, 'transact'>,
@@ -21,21 +23,24 @@ export function sendToCluster(
 ): Promise<TransactResponse> {
   const { compare, success, failure } = transaction;
   const response = client.transact(transaction, options);
-  if (!success.some(hasNotes) && !failure.some(hasNotes)) return response;
+  if (!success.some(hasOlderForm) && !failure.some(hasOlderForm)) return response;
   return response.catch((error: unknown) => {
     if (!isUnsupported(error)) throw error;
-    const plain = { compare, success: success.map(removeNotes), failure: failure.map(removeNotes) };
+    const plain = { compare, success: success.map(toOlderForm), failure: failure.map(toOlderForm) };
     return client.transact(plain, options);
   });
 }
 
-const hasNotes = (operation: Operation): boolean =>
+const hasOlderForm = (operation: Operation): boolean =>
   operation.op === 'jobs.addTraced' ||
+  (operation.op === 'jobs.configure' && hasUnsetCount(operation.settings)) ||
   (operation.op === 'jobs.settle' && operation.words.some(word => 'details' in word));
 
-function removeNotes(operation: Operation): Operation {
+function toOlderForm(operation: Operation): Operation {
   if (operation.op === 'jobs.addTraced')
     return toAddOperation(operation.jobs.map(job => ({ ...job, trace: undefined })));
+  if (operation.op === 'jobs.configure')
+    return { ...operation, settings: withDefaultCounts(operation.settings) };
   if (operation.op !== 'jobs.settle') return operation;
   const words = operation.words.map(word =>
     word.type === 'failWithDetails' ? ({ ...word, type: 'fail' } as const) : word,

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { defaultRetainedCounts } from '../../src/machines/jobs/retention.ts';
+import { defaultRetainedCounts } from '../../src/machines/jobs/settings.ts';
 import * as currentSdk from '../../src/sdk/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { installLibrary } from '../fixtures/install-library.ts';

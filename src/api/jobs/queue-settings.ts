@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { defaultRetainedCounts } from '../../machines/jobs/retention.ts';
+import { unsetCount } from '../../machines/jobs/settings.ts';
 import { retainedJobsMax } from '../../machines/runtime/input-rules.ts';
 import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
@@ -12,10 +12,10 @@ import { retryPolicyFields, toRetryPolicy, toRetryPolicyBody } from './retry-pol
 const settingValueMax = Number.MAX_SAFE_INTEGER;
 
 const keepSchema = z.strictObject({
-  done: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.done),
-  dead: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.dead),
-  cancelled: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.cancelled),
-  expired: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.expired),
+  done: integerBetween(0, retainedJobsMax).optional(),
+  dead: integerBetween(0, retainedJobsMax).optional(),
+  cancelled: integerBetween(0, retainedJobsMax).optional(),
+  expired: integerBetween(0, retainedJobsMax).optional(),
 });
 
 const rateSchema = z.strictObject({
@@ -70,6 +70,13 @@ export function toConfigureTransaction(queue: string, body: Settings): Transacti
   return { compare: [], success, failure: [] };
 }
 
+const toCounts = ({
+  done = unsetCount,
+  dead = unsetCount,
+  cancelled = unsetCount,
+  expired = unsetCount,
+}: z.output<typeof keepSchema>) => ({ done, dead, cancelled, expired });
+
 function toConfigureOperation(queue: string, body: Settings): ConfigureOperation {
   const settings = {
     isPaused: body.paused || undefined,
@@ -77,7 +84,7 @@ function toConfigureOperation(queue: string, body: Settings): ConfigureOperation
     groupConcurrency: body.groupConcurrency ?? undefined,
     rate: body.rate ?? undefined,
     maxJobs: body.maxJobs ?? undefined,
-    keep: body.keep ?? undefined,
+    keep: body.keep ? toCounts(body.keep) : undefined,
     keepMs: body.keepMs ?? undefined,
     priority: body.defaults?.priority,
     rules: body.defaults ? toRetryPolicy(body.defaults) : undefined,

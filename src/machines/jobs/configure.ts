@@ -9,7 +9,12 @@ import { remedyWithReserve } from '../contract/when-full.ts';
 import { getGroupLimit } from './groups.ts';
 import { defaultRetryRules, type JobRules, queueNameCodec, type RuleOverrides } from './job.ts';
 import { getSettingsQuotaFactor } from './quota-rules.ts';
-import { type QueueSettings, settingsFields } from './settings.ts';
+import {
+  hasUnsetCount,
+  type QueueSettings,
+  settingsFields,
+  withDefaultCounts,
+} from './settings.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 const settingNames = Object.keys(settingsFields) as (keyof QueueSettings)[];
@@ -35,6 +40,7 @@ export const getQueueSettings = (
 export const configureQueue = operation({
   code: 7,
   since: featureLevels.jobs,
+  inputLevel: ({ settings }) => (hasUnsetCount(settings) ? featureLevels.mixedJobApis : 0),
   input: {
     queue: queueNameCodec,
     settings: fields(settingsFields),
@@ -66,7 +72,7 @@ export const configureQueue = operation({
           window: existingConfig?.window,
         });
     draft.set(jobsSlot, { ...state, configured: queueConfigs });
-    return { settings };
+    return { settings: withDefaultCounts(settings) };
   },
   text: ({ queue }) => `JOBS CONFIGURE ${quoteToken(queue)}`,
 });

@@ -22,7 +22,7 @@ import {
 import { jobCursorCodec } from './operations/admin-operations.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
-import { settingsFields } from './settings.ts';
+import { settingsFields, withDefaultCounts } from './settings.ts';
 import { countQueues, type JobsState } from './state.ts';
 import { estimateStepScan } from './steps/step-operations.ts';
 
@@ -249,11 +249,12 @@ export const rowsPerQueue = 8;
 
 export function describeQueue(state: JobsState, name: string): ValueOf<typeof queueCodec> {
   const queueIndex = state.table.queue(name) ?? new QueueIndex({ bytes: 0 });
+  const settings = getQueueSettings(state, name);
   return {
     name,
     counts: countByState(queueIndex),
     oldestReadyAtMs: oldestReadyAtMs(state.table, queueIndex),
-    settings: getQueueSettings(state, name),
+    settings: settings && withDefaultCounts(settings),
   };
 }
 

@@ -5,6 +5,7 @@ import { unlimitedQuota } from '../contract/when-full.ts';
 import { countChildren, getLinks, measureChildResults } from './bull/bull-links.ts';
 import type { JobRecord } from './job.ts';
 import type { QueueIndex } from './queue-index.ts';
+import { unsetCount } from './settings.ts';
 import { jobsSlot } from './state.ts';
 
 /*
@@ -107,7 +108,8 @@ export function getClaimAllowance(
 function measureRetainedBytes(states: States, queue: string, index: QueueIndex): number {
   const { table, configured } = getState(states, jobsSlot);
   // Retention bounds the number of finished jobs, so then only their output can grow.
-  const isCountBounded = !index.bull?.size || configured.get(queue)?.settings.keep !== undefined;
+  const { done: keptCount = unsetCount } = configured.get(queue)?.settings.keep ?? {};
+  const isCountBounded = !index.bull?.size || keptCount !== unsetCount;
   const finishedBytes = isCountBounded ? index.finished.outputBytes : index.finished.bytes;
   // The result of a BullMQ child stays with its parent, even if the child is removed.
   const isChildNext = table.get(index.next() ?? 0)?.bull?.spec.parent !== undefined;

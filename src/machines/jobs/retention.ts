@@ -2,7 +2,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import { getQueueSettings } from './configure.ts';
 import { type JobRecord, type TerminalState, updateJob } from './job.ts';
-import type { QueueSettings } from './settings.ts';
+import { defaultRetainedCounts, type QueueSettings, unsetCount } from './settings.ts';
 import { jobsSlot, replaceJob } from './state.ts';
 
 /*
@@ -10,13 +10,6 @@ import { jobsSlot, replaceJob } from './state.ts';
  * limits that are set on their queue apply to them, and no defaults.
  */
 
-/** Default number of terminal jobs retained per queue. The oldest is evicted first. */
-export const defaultRetainedCounts: Readonly<Record<TerminalState, number>> = {
-  done: 1000,
-  dead: 10_000,
-  cancelled: 1000,
-  expired: 1000,
-};
 /** Default retention period of terminal jobs, in log time. */
 const defaultRetentionMs = 7 * 24 * 60 * 60 * 1000;
 /**
@@ -34,6 +27,13 @@ function getLimits(draft: Draft, job: JobRecord): Limits {
   const { keep, keepMs } = getQueueSettings(draft.get(jobsSlot), job.queue) ?? {};
   if (!isOwnJob(job) && draft.level >= featureLevels.mixedJobApis) return { keep, keepMs };
   return { keep: keep ?? defaultRetainedCounts, keepMs: keepMs ?? defaultRetentionMs };
+}
+
+/** Returns undefined if no count applies to the job. */
+function getCountLimit(draft: Draft, job: JobRecord, state: TerminalState): number | undefined {
+  const count = getLimits(draft, job).keep?.[state];
+  if (count !== unsetCount) return count;
+  return isOwnJob(job) ? defaultRetainedCounts[state] : undefined;
 }
 
 function isKeptUntilRemoved(draft: Draft, job: JobRecord): boolean {
@@ -55,9 +55,9 @@ function exceedsCount(
   state: TerminalState,
   incomingCount = 0,
 ): boolean {
-  const { keep } = getLimits(draft, job);
+  const limit = getCountLimit(draft, job, state);
   const count = draft.get(jobsSlot).table.queue(job.queue)?.getJobs(state).size ?? 0;
-  return keep !== undefined && count + incomingCount > keep[state];
+  return limit !== undefined && count + incomingCount > limit;
 }
 
 /** Returns the timers of a job that finishes now. */
@@ -82,7 +82,8 @@ export function enforceRetention(draft: Draft, job: JobRecord, state: TerminalSt
   const { table } = draft.get(jobsSlot);
   const oldestJob = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
   if (exceedsCount(draft, job, state) && oldestJob !== undefined) {
-    const isSpared = isKeptUntilRemoved(draft, oldestJob) || !getLimits(draft, oldestJob).keep;
+    const isSpared =
+      isKeptUntilRemoved(draft, oldestJob) || getCountLimit(draft, oldestJob, state) === undefined;
     evictJob(draft, isSpared ? job : oldestJob);
   }
   const retainedJob = table.get(job.number);

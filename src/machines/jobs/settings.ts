@@ -6,11 +6,23 @@ import {
   queueNameCodec,
   retryRulesCodec,
   ruleOverridesCodec,
+  type TerminalState,
 } from './job.ts';
 
 /* Per-queue settings. An omitted field keeps its previous or default value. */
 
 const retentionFields = { done: count(), dead: count(), cancelled: count(), expired: count() };
+
+/** Default number of terminal jobs retained per queue. The oldest is evicted first. */
+export const defaultRetainedCounts: Readonly<Record<TerminalState, number>> = {
+  done: 1000,
+  dead: 10_000,
+  cancelled: 1000,
+  expired: 1000,
+};
+
+/** In `keep`, marks a state without a count of its own. It requires feature level 14. */
+export const unsetCount = 2 ** 40 - 1;
 
 export const settingsFields = {
   /** While paused, no job can be claimed. All other operations continue. */
@@ -43,3 +55,13 @@ export const queueConfigCodec = fields({
   window: optional(rateWindowCodec),
 });
 export type QueueConfig = ValueOf<typeof queueConfigCodec>;
+
+export const hasUnsetCount = ({ keep }: QueueSettings): boolean =>
+  Object.values(keep ?? {}).includes(unsetCount);
+
+/** Returns the settings as clients see them, and as clusters below feature level 14 store them. */
+export function withDefaultCounts(settings: QueueSettings): QueueSettings {
+  if (!hasUnsetCount(settings)) return settings;
+  const given = Object.entries(settings.keep ?? {}).filter(([, kept]) => kept !== unsetCount);
+  return { ...settings, keep: { ...defaultRetainedCounts, ...Object.fromEntries(given) } };
+}

@@ -7,6 +7,7 @@ import {
   type RuleOverrides,
 } from '../../machines/jobs/job.ts';
 import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
+import { unsetCount } from '../../machines/jobs/settings.ts';
 import { stepNameMaxBytes } from '../../machines/jobs/steps/step.ts';
 import type { StepReport } from '../../machines/jobs/steps/step-reports.ts';
 import {
@@ -60,7 +61,7 @@ export function validateQueueSettings({
   // Clearing settings must also work for a queue that was stored under an invalid name.
   if (Object.values(settings).every(value => value === undefined)) return undefined;
   for (const [state, count] of Object.entries(settings.keep ?? {})) {
-    if (count > retainedJobsMax) {
+    if (count > retainedJobsMax && count !== unsetCount) {
       return invalidValue(`settings.keep.${state}`, count, `expected at most ${retainedJobsMax}`);
     }
   }

@@ -82,7 +82,7 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
   );
 
   consoleTest('a one-off service that succeeded reads as completed', async (tab, t) => {
-    const services = { migrate: { command: ['node', '-e', '0'] } };
+    const services = { migrate: { command: ['node', '-e', '0'], restart: 'no' } };
     await api('POST /v1/deployments', { ...composeFile, name: 'once', services });
     await tab.follow('Services', 'Deployments');
     await tab.row('Deployments', /once.*completed/).waitFor();

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { toConfigureTransaction } from '../../../src/api/jobs/queue-settings.ts';
 import type { NewBullJob } from '../../../src/machines/bullmq/records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
@@ -126,6 +127,15 @@ export const mixedCases: readonly Case[] = [
         [countDoneAfter(byCount, 10_000), countDoneAfter(byCount, 30 * dayMs)],
         [2, 2],
       );
+    },
+  },
+  {
+    title: 'on a BullMQ queue, keep sets no limit on the states that it omits',
+    run: () => {
+      const log = new BullmqLog();
+      log.do(...toConfigureTransaction('q', { keep: { dead: 2 } }).success);
+      finishJobs(log, 1100);
+      assert.equal(countDoneAfter(log, 30 * dayMs), 1100);
     },
   },
   {
