@@ -168,6 +168,8 @@ export class SshHosts {
     symlinkSync('/run', join(root, 'var/run'));
     const dockerFlags = [
       '--privileged',
+      // `docker exec` needs it, and only systemd creates it.
+      '--tmpfs=/tmp:exec,mode=1777',
       `--volume=${engine}:/engine`,
       '--volume=/etc/alternatives:/etc/alternatives:ro',
     ];
