@@ -89,7 +89,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     fails('job get none', /none/),
     row(`job send a:1 approval ${bigNumber}`, /^$/),
     fails('job send a:1 approval {by', /the data/),
-    fails('job send none approval', /no job "none"/),
+    fails('job send none approval 1', /no job "none"/),
     read('job get a:1 --json', /"unread_messages":1/),
     read('job list --queue q --state scheduled', /^a:1\tq\tdefault\tscheduled\t0\/2\n$/),
     row('job promote a:1', /^$/),

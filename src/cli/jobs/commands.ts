@@ -84,7 +84,7 @@ function addExistingJobCommands(job: Command): void {
     .description('send a message to a job, which keeps it until its handler receives it')
     .argument('<id>', 'job ID')
     .argument('<name>', 'message name')
-    .argument('[data]', 'JSON data, or - to read it from stdin', 'null')
+    .argument('<data>', 'JSON data, such as null, or - to read it from stdin')
     .addOption(configOption())
     .action(async (id: string, name: string, data: string, options) => {
       const { sendMessage } = await import('./jobs.ts');

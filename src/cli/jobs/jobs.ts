@@ -111,7 +111,7 @@ function toJobOptions({
 export const showJob = (id: string, options: ClientOptions): Promise<void> =>
   withJobs(options, async api => printJob(await fetchJob(api, id, false), options));
 
-/** `gossip-raft job send ID NAME [DATA]`. */
+/** `gossip-raft job send ID NAME DATA`. */
 export const sendMessage = (
   id: string,
   name: string,

@@ -63,6 +63,7 @@ testBackends(
       waiting_for: [],
     });
     t.deepEqual(calls, ['charge', 'finally']);
+    await t.throwsAsync(queue.send(id, 'a', 1, {} as never), { message: /takes no options/ });
     await t.throwsAsync(queue.send(id, 'approval'), { code: 'wrongState' });
     await t.throwsAsync(fixture.createQueue().send(await add(queue), 'a'), { code: 'jobNotFound' });
   },
@@ -116,7 +117,7 @@ testBackends(
           soon,
         );
       } catch (error) {
-        errors.add(`${error} ${Object(error).code} ${Object(error).step}`);
+        errors.add(`${error} ${Object(error).code} ${Object(error).step} ${Object(error).cause}`);
         await sleep('pause', 20);
         await step('refund', ({ idempotencyKey }) => void keys.add(idempotencyKey));
         throw error;
@@ -130,7 +131,7 @@ testBackends(
     });
     t.deepEqual(
       [attempts, keys.size, [...errors]],
-      [[1, 1, 2, 3], 2, ['TypeError: no carrier E_CARRIER ship']],
+      [[1, 1, 2, 3], 2, ['TypeError: no carrier E_CARRIER ship undefined']],
     );
   },
 );
@@ -188,7 +189,7 @@ testBackends(
       return value;
     };
     fixture.work(async (_, { step, sleep, receive }) => {
-      let sum = 0;
+      let sum = (await step('void', () => Promise.all([wait(1), wait(1)]))).length;
       for (let index = 0; index < 5; index += 1) sum += await step(`loop-${index}`, count(1));
       const parallel = Array.from({ length: 1500 }, (_, index) => step(`part-${index}`, count(2)));
       const [parts] = await Promise.all([Promise.all(parallel), sleep('beside', 10)]);
@@ -203,7 +204,7 @@ testBackends(
     await queue.send(id, 'slow', 'slow');
     await waitUntilSuspended(queue, id, 'end');
     await queue.send(id, 'end');
-    t.like(await queue.finished(id), { result: 3005, step_count: 1509 });
+    t.like(await queue.finished(id), { result: 3007, step_count: 1510 });
     t.deepEqual([callCount, [...winners]], [1505, ['fast']]);
   },
 );

@@ -238,8 +238,13 @@ export class NativeQueue<Data, Result, Type extends string> {
    * Sends a message to an unfinished job, which keeps it until its handler calls `receive(name)`.
    * `data` is any JSON value of up to 1 MiB, and defaults to null.
    */
-  async send(id: string, name: string, data?: unknown): Promise<void> {
+  async send(id: string, name: string, data?: unknown, ...rest: never[]): Promise<void> {
     assertJobId('Queue.send', id);
+    if (rest.length > 0) {
+      throw new InvalidArgumentError(
+        "Queue.send takes no options; for an idempotencyKey, use client.transaction with { op: 'send' }",
+      );
+    }
     assertArgument('Queue.send', 'name', stepNameSchema, name);
     assertRequestFields('Queue.send', 'data', jsonValueSchema, data);
     await this.#backend.admin.send(id, { name, data, queue: this.name });

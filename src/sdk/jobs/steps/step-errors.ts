@@ -12,7 +12,11 @@ const isLabel = (value: unknown): value is string =>
 
 /** Other fields are left out, because they may hold secrets. */
 function toErrorBody(error: Error, message: string): StepErrorBody {
-  const { name, code } = error as { readonly name: unknown; readonly code?: unknown };
+  // A thrown value that is not an Error is the `cause` of one.
+  const { name, code = Object(error.cause).code } = error as {
+    readonly name: unknown;
+    readonly code?: unknown;
+  };
   return {
     message,
     ...(isLabel(name) && { name }),
@@ -46,9 +50,10 @@ export function toEndReport(
  * Rebuilds a step's stored error, so that every run of the handler gets the same. If the handler does
  * not catch it, the job is dead: another attempt would get it again.
  */
-export function toStepError(step: string, stored: unknown, cause: Error | undefined): Error {
+export function toStepError(step: string, stored: unknown, stack: string | undefined): Error {
   const { message = 'the step failed', name, code }: Partial<StepErrorBody> = Object(stored);
-  const error = new Error(message, cause && { cause });
+  // It has no `cause`, on which only the first run could branch.
+  const error = Object.assign(new Error(message), stack && { stack });
   return markAsFinal(
     Object.assign(error, name && { name }, code !== undefined && { code }, { step }),
   );

@@ -9,6 +9,7 @@ import {
 } from '../../../machines/jobs/steps/step.ts';
 import type { DeliveredJob } from '../backend/backend.ts';
 import {
+  fillVoidElements,
   type HandlerOutcome,
   markAsFinal,
   outcomeFromResult,
@@ -33,12 +34,12 @@ export type StepLink = {
 
 type StepFunction = (context: StepContext) => unknown;
 /** A step's result or error, if the worker knows it without a read. */
-type Value = Pick<StepBody, 'result' | 'error'> & { readonly cause?: Error };
+type Value = Pick<StepBody, 'result' | 'error'> & { readonly stack?: string | undefined };
 type Status = Pick<StepOutcomeBody, 'state' | 'order'> & { readonly value?: Value | undefined };
 
 /** How often a `receive` asks for its message while other steps keep the job claimed. */
 const receivePollMs = 1000;
-const limitMessage = `the job has reached the limit of ${stepsMax} steps or 16 MiB of results; continue in a new job`;
+const limitMessage = `the job can have no further step: it has ${stepsMax}, or its results and received messages have 16 MiB; continue in a new job`;
 
 /** The step whose function is running in the current asynchronous context. */
 const runningStep = new AsyncLocalStorage<{ readonly runner: StepRunner; readonly name: string }>();
@@ -118,7 +119,7 @@ export class StepRunner {
         });
       });
       if (value === undefined) return await this.#giveUp(readFailure);
-      if (status.state === 'failed') throw toStepError(ref.name, value.error, value.cause);
+      if (status.state === 'failed') throw toStepError(ref.name, value.error, value.stack);
       return value.result;
     });
   }
@@ -138,7 +139,7 @@ export class StepRunner {
     if (report.action === 'complete' && !hasCommitted) return { ...status, value: report };
     if (report.action !== 'fail' || status.state !== 'failed' || !('error' in outcome))
       return status;
-    return { ...status, value: { error: report.error, cause: outcome.error } };
+    return { ...status, value: { error: report.error, stack: outcome.error.stack } };
   }
 
   /** `hasCommitted` is true if a transaction may have stored another result. */
@@ -169,7 +170,7 @@ export class StepRunner {
       const result = await runningStep.run({ runner: this, name }, run, context);
       // The report must not overtake a transaction that the function did not await.
       for (const call of completion?.pendingCalls ?? []) await call;
-      outcome = outcomeFromResult(completion?.committed ? undefined : result);
+      outcome = outcomeFromResult(completion?.committed ? undefined : fillVoidElements(result));
     } catch (thrownValue) {
       await Promise.allSettled(completion?.pendingCalls ?? []);
       outcome = outcomeFromThrow(thrownValue);

@@ -42,6 +42,12 @@ export function toStoredResult(result: unknown): unknown {
   return json === undefined ? undefined : JSON.parse(decodeUtf8(json));
 }
 
+/** Replaces the undefined elements that `Promise.all` returns for work without a result by null. */
+export const fillVoidElements = <Result>(result: Result): Result =>
+  Array.isArray(result) && result.includes(undefined)
+    ? (Array.from(result, item => item ?? null) as Result)
+    : result;
+
 export function outcomeFromResult<Result>(result: Result): HandlerOutcome<Result> {
   try {
     return { result, request: { action: 'complete', result: toStoredResult(result) } };

@@ -28,6 +28,7 @@ import { ActiveJob, type AttemptLink } from './active-job.ts';
 import { awaitHandler } from './await-handler.ts';
 import {
   type FailedOutcome,
+  fillVoidElements,
   type HandlerOutcome,
   markAsFinal,
   outcomeFromResult,
@@ -286,7 +287,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       const result = await runInTrace(this.body.trace, () => Reflect.apply(handler, worker, args));
       // The worker's own report must not overtake a transaction that the handler did not await.
       for (const call of this.#completion.pendingCalls) await call;
-      return outcomeFromResult(result);
+      return outcomeFromResult(this.#steps === undefined ? result : fillVoidElements(result));
     } catch (thrownValue) {
       await Promise.allSettled(this.#completion.pendingCalls);
       return outcomeFromThrow(thrownValue);
