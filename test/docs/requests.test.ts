@@ -16,7 +16,7 @@ const requestPattern = new RegExp(
 );
 
 const findMentions = (text: string): Mention[] =>
-  [...text.replaceAll(/\$\{[^}]*\}/g, 'x').matchAll(requestPattern)].flatMap(
+  [...text.replaceAll(/\$\{[^}]*\}/g, '{any}').matchAll(requestPattern)].flatMap(
     ([, methodList = '', path = '', query = '']) =>
       [...methodList.matchAll(new RegExp(methods, 'g'))].map(([method]) => ({
         request: `${method} ${path.replace(/[.:]$/, '')}`,
@@ -31,8 +31,12 @@ const toPathPattern = (path: string): RegExp =>
 function findRoutes({ request }: Mention): readonly (typeof routes)[number][] {
   const [method = '', path = ''] = request.split(' ');
   const routeMethod = method === 'HEAD' ? 'get' : method.toLowerCase();
+  // The source may interpolate a fixed part of a path, such as the name of an action.
+  const [start, end] = path.split(/\{any\}$/);
+  const matches = (defined: string): boolean =>
+    toPathPattern(defined).test(path) || (end === '' && defined.replace(/[^/]+$/, '') === start);
   return [...routes, ...createFaultRoutes({} as never)].filter(
-    route => route.method === routeMethod && toPathPattern(formatRoutePath(route.path)).test(path),
+    route => route.method === routeMethod && matches(formatRoutePath(route.path)),
   );
 }
 

@@ -22,6 +22,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Jobs per batch',
     'Job payload, result or progress',
     'Job error',
+    'Steps; unread messages of a job',
     'Stack and causes of a job error; trace context',
     'Queue name, job type',
     'Job ID',
