@@ -229,7 +229,7 @@ export const operationRows: OperationRows = {
     reports: claims.map(claim => ({ type: 'receive', ...claim, name: 'other' })),
   })),
   'jobs.finishStep': load('claimedJobs', facts => ({ ...firstClaim(facts), name: 'none' }), {
-    ...like('jobs.finish'),
+    ...like('jobs.settle'),
     refusal: 'stepNotRunning',
   }),
   'jobs.send': load('jobSteps', { id: 'stepped', name: 'vote', data: '1' }, { copies: 4 }),
