@@ -1,6 +1,7 @@
 import test from 'ava';
 import { routes } from '../../src/gateway/app.ts';
 import { createFaultRoutes } from '../../src/gateway/console/fault-routes.ts';
+import { createPageRoutes } from '../../src/gateway/console/page-routes.ts';
 import { formatRoutePath } from '../../src/gateway/http/route.ts';
 import { readSources } from '../architecture/sources.ts';
 import { pages, readPage } from './pages.ts';
@@ -35,9 +36,11 @@ function findRoutes({ request }: Mention): readonly (typeof routes)[number][] {
   const [start, end] = path.split(/\{any\}$/);
   const matches = (defined: string): boolean =>
     toPathPattern(defined).test(path) || (end === '' && defined.replace(/[^/]+$/, '') === start);
-  return [...routes, ...createFaultRoutes({} as never)].filter(
-    route => route.method === routeMethod && matches(formatRoutePath(route.path)),
-  );
+  return [
+    ...routes,
+    ...createFaultRoutes({} as never),
+    ...createPageRoutes({ hasFaults: true }),
+  ].filter(route => route.method === routeMethod && matches(formatRoutePath(route.path)));
 }
 
 test('the HTTP reference lists every route', t => {
