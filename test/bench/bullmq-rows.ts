@@ -51,7 +51,10 @@ function openQueue({ producer, consumer }: BullSystem, scope: TeardownScope) {
 }
 
 /** Runs work that returns its number of jobs, and reports the jobs per second and their CPU time. */
-async function measure(system: BullSystem, run: () => Promise<number>): Promise<Sample> {
+export async function measure(
+  system: Pick<BullSystem, 'cpuUs'>,
+  run: () => Promise<number>,
+): Promise<Sample> {
   const serverBeforeUs = system.cpuUs();
   const [clientBefore, startedAt] = [process.cpuUsage(), performance.now()];
   const count = await run();
@@ -64,7 +67,7 @@ async function measure(system: BullSystem, run: () => Promise<number>): Promise<
 }
 
 /** Repeats `step` in concurrent loops for the duration, and returns the number of steps. */
-async function repeat(durationMs: number, loops: number, step: () => Promise<unknown>) {
+export async function repeat(durationMs: number, loops: number, step: () => Promise<unknown>) {
   const endsAt = performance.now() + durationMs;
   let count = 0;
   const loop = async (): Promise<void> => {

@@ -1,7 +1,5 @@
-import { execFileSync, spawn } from 'node:child_process';
-import { type EventEmitter, once } from 'node:events';
-import { chownSync, existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { spawn } from 'node:child_process';
+import type { EventEmitter } from 'node:events';
 import {
   type BackendClasses,
   type BackendFactory,
@@ -12,15 +10,13 @@ import {
   runMigrations,
   withBackend,
 } from 'bullmq';
-import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { createBackendFactory } from '../../src/sdk/bullmq/index.ts';
-import { connect } from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { installLibrary } from '../fixtures/install-library.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
-import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { createTempDirectory, killOnTeardown, readCpuTimeUs } from './queue-targets.ts';
+import { findProgram, startPostmaster, startServers } from './stores.ts';
 
 /** BullMQ's classes on one connection to a store. */
 export type BullClient = BackendClasses<IQueueBackend, unknown> & { readonly connection: unknown };
@@ -47,24 +43,10 @@ const bind = <Backend extends IQueueBackend, Connection>(
 
 /** Starts three servers. Returns one system that uses the leader's gateway, and one with gRPC. */
 export async function startGossipRaft(scope: TeardownScope): Promise<[BullSystem, BullSystem]> {
-  const cluster = await TestCluster.create(scope, { timing: 'default' });
-  const ports = await freePorts(cluster.ids.length);
-  for (const [index, id] of cluster.ids.entries()) {
-    cluster.extraFlags.set(id, ['--http', String(ports[index])]);
-    cluster.startServer(id);
-  }
-  cluster.startGateway();
-  const url = `http://127.0.0.1:${ports[cluster.ids.indexOf(await cluster.leader())]}`;
-  await cluster.kill('client');
-  const openGrpc = (): BullClient => {
-    const client = connect({ config: join(cluster.folder, 'client.json') });
-    scope.teardown(() => client.close());
-    return bind(createBackendFactory(client), {});
-  };
-  const cpuUs = (): number => readCpuTimeUs(cluster.ids.map(id => cluster.process(id)));
+  const { url, openGrpc, cpuUs } = await startServers(scope);
   return [
     createSystem('HTTP', () => bind(createBackendFactory(url), {}), cpuUs),
-    createSystem('gRPC', openGrpc, cpuUs),
+    createSystem('gRPC', () => bind(createBackendFactory(openGrpc()), {}), cpuUs),
   ];
 }
 
@@ -101,7 +83,7 @@ type PostgresLibrary = { readonly Pool: new (options: object) => PgPool & EventE
 export async function startPostgres(scope: TeardownScope): Promise<BullSystem> {
   const { Pool } = installLibrary<PostgresLibrary>('pg', 8);
   const [port = 0] = await freePorts(1);
-  const pid = startPostmaster(scope, port);
+  const cpuUs = startPostmaster(scope, port);
   const openPool = (): PgPool => {
     // BullMQ's default: ten connections for queries, and one that listens.
     const limits = { max: 11, idleTimeoutMillis: 0, options: '-c search_path=bullmq' };
@@ -115,50 +97,8 @@ export async function startPostgres(scope: TeardownScope): Promise<BullSystem> {
   await runMigrations(client).finally(() => client.release());
   const open = (): BullClient => bind(createPostgresBackend, openPool());
   return {
-    ...createSystem('PostgreSQL', open, () => readCpuTimeUs([{ pid }, ...listChildren(pid)])),
+    ...createSystem('PostgreSQL', open, cpuUs),
     // Autovacuum runs only once a minute, so a turn would meet dead rows and outdated statistics.
     maintain: () => admin.query('VACUUM ANALYZE'),
   };
-}
-
-/** Creates a database in a temporary directory, starts its server and returns the process ID. */
-function startPostmaster(scope: TeardownScope, port: number): number {
-  const cwd = createTempDirectory(scope);
-  // PostgreSQL refuses to run as root.
-  const readId = (flag: string): number => Number(execFileSync('id', [flag, 'postgres']));
-  const user = process.getuid?.() === 0 ? { uid: readId('-u'), gid: readId('-g') } : undefined;
-  if (user !== undefined) chownSync(cwd, user.uid, user.gid);
-  const options = { cwd, stdio: 'ignore', ...user } as const;
-  const initFlags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '--no-sync'];
-  execFileSync(findProgram('initdb', 'postgresql'), initFlags, options);
-  const flags = ['-D', 'data', '-h', '127.0.0.1', '-p', String(port), '-k', ''];
-  const server = spawn(findProgram('postgres', 'postgresql'), flags, options);
-  const exited = once(server, 'exit');
-  scope.teardown(async () => {
-    // Unlike SIGKILL, this also ends the server's children.
-    server.kill('SIGQUIT');
-    await exited;
-  });
-  return server.pid ?? 0;
-}
-
-/** Lists the children, except autovacuum workers, which can end before their CPU time is read. */
-function listChildren(parent: number): { readonly pid: number }[] {
-  return execFileSync('ps', ['--ppid', String(parent), '-o', 'pid=,args='], { encoding: 'utf8' })
-    .split('\n')
-    .filter(line => line !== '' && !line.includes('autovacuum worker'))
-    .map(line => ({ pid: Number.parseInt(line, 10) }));
-}
-
-/** Searches the PATH, and the directories in which Debian installs PostgreSQL. */
-function findProgram(name: string, debianPackage: string): string {
-  const root = '/usr/lib/postgresql';
-  const versions = existsSync(root) ? readdirSync(root).toReversed() : [];
-  const folders = [
-    ...(process.env['PATH'] ?? '').split(':'),
-    ...versions.map(version => join(root, version, 'bin')),
-  ];
-  const path = folders.map(folder => join(folder, name)).find(file => existsSync(file));
-  if (path !== undefined) return path;
-  throw new StartupError(`${name} is not installed (Debian: ${debianPackage})`);
 }
