@@ -9,10 +9,13 @@ const defaultTailLines = 100;
 export const getDefaultTail = (sinceMs: number | undefined): number =>
   sinceMs === undefined ? defaultTailLines : tailMaxLines;
 
+/** `Date.parse` takes 30 February for a day in March. */
+const isCalendarDate = (date: string): boolean => z.iso.date().safeParse(date).success;
+
 /** Parses a date, or a duration before now, into Unix milliseconds. Returns NaN if it is neither. */
 function parseLogTime(text: string): number {
   if (/^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/.test(text))
-    return Date.parse(text.includes('T') ? text : `${text}T00:00`);
+    return isCalendarDate(text.slice(0, 10)) ? Date.parse(text.includes('T') ? text : `${text}T00:00`) : Number.NaN;
   const days = /^(\d+)d$/.exec(text)?.[1];
   return Date.now() - (days === undefined ? parseDurationMs(text) : Number(days) * dayMs);
 }
@@ -33,5 +36,5 @@ export function checkPeriod(period: {
   const { since = 0, until, follow } = period;
   if (until === undefined) return undefined;
   if (follow === true) return 'cannot be combined with following the logs';
-  return until < since ? 'is earlier than the start of the period' : undefined;
+  return until < since ? 'is earlier than "since"; a duration counts back from now' : undefined;
 }

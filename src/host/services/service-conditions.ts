@@ -1,6 +1,8 @@
+import { unitKey } from '../../machines/services/scheduling/placement.ts';
+import type { Instance } from '../../machines/services/instance.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { runToEnd } from '../../common/steps.ts';
-import { assessUnits } from '../../machines/services/health.ts';
+import { assessUnits, settleMs } from '../../machines/services/health.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
 
@@ -22,7 +24,8 @@ export function watchServices({ conditions, host, applyLoop }: HostContext): voi
     if (host.view().role !== 'leader') return [];
     const state = applyLoop.state.states[servicesSlot.name] as ServicesState;
     if (host.now() - last.atMs >= assessIntervalMs) {
-      const reports = listServiceConditions(state, applyLoop.state.clock.wallMs);
+      const { wallMs } = applyLoop.state.clock;
+      const reports = [...listServiceConditions(state, wallMs), ...listPortConditions(state, wallMs)];
       last = { atMs: host.now(), reports };
     }
     return [...last.reports, ...listUpdateConditions(state)];
@@ -48,6 +51,28 @@ export function listServiceConditions(state: ServicesState, wallMs: number): Con
     const rest = { code, servers: [], cause: `${omitted} more services are ${problem}` };
     return omitted === 0 ? reports : [...reports, rest];
   });
+}
+
+/** Reports published ports on which no server listens, although their service runs. */
+export function listPortConditions({ deployments, nodes, instances }: ServicesState, wallMs: number): ConditionReport[] {
+  const standings = nodes.values().flatMap(({ isLost, standing }) => (isLost ? [] : (standing ?? [])));
+  const openPorts = new Set(standings.flatMap(({ listensOn }) => listensOn));
+  const closed = [...deployments.entries()].flatMap(([deployment, { plan }]) =>
+    plan.units
+      .flatMap(({ unit }) => unit.publishes.map(port => ({ ...port, deployment, unit: unit.name })))
+      .filter(({ port }) => !openPorts.has(port)),
+  );
+  if (closed.length === 0) return [];
+  const isSettled = ({ state, changedAtMs }: Instance): boolean => state === 'healthy' && wallMs - changedAtMs >= settleMs;
+  const runningUnits = new Set(instances.values().filter(isSettled).map(unitKey));
+  return closed
+    .filter(port => runningUnits.has(unitKey(port)))
+    .slice(0, namedServicesMax)
+    .map(({ deployment, service, port }) => ({
+      code: 'serviceDegraded',
+      servers: [],
+      cause: `no server listens on port ${port} of the service ${deployment}/${service}; the port is in use, or workloads.allow does not allow its address`,
+    }));
 }
 
 /** Names no deployment, because `/readyz` is public. */

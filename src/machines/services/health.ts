@@ -17,7 +17,7 @@ import { isDependencyWait } from './wording.ts';
 /* Judges the health of services. Nothing here is replicated, so the rules can change in any release. */
 
 /** An instance may be unhealthy or wait for a server this long, as it does in a start or a move. */
-const settleMs = 10_000;
+export const settleMs = 10_000;
 const crashLoopFailuresMin = 3;
 
 const unitHealthCodec = fields({

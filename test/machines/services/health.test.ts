@@ -1,5 +1,5 @@
 import test from 'ava';
-import { listServiceConditions } from '../../../src/host/services/service-conditions.ts';
+import { listServiceConditions, listPortConditions } from '../../../src/host/services/service-conditions.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 class Harness extends ServicesHarness {
@@ -89,4 +89,15 @@ test('the conditions name at most 20 services and count the others', t => {
   const conditions = listServiceConditions(log.services, log.wallMs);
   t.is(conditions.length, 21);
   t.is(conditions.at(-1)?.cause, '5 more services are degraded');
+});
+
+test('a published port on which no server listens is a condition once its service has settled', t => {
+  const log = new Harness();
+  const port = { host: '127.0.0.2', port: 8080, service: 'web', target: 80 };
+  log.deploy(1, 'shop', { publishes: [port] });
+  log.report('healthy');
+  const listCauses = () => listPortConditions(log.services, log.wallMs).map(({ cause }) => cause);
+  t.deepEqual(listCauses(), []);
+  log.pass(10);
+  t.regex(listCauses().join(), /^no server listens on port 8080 of the service shop\/web;/);
 });

@@ -53,9 +53,10 @@ function chooseMove(
   if (!instances.every(isSettled)) return undefined;
   const counts = countByNode(instances);
   const getCount = (node = ''): number => counts.get(node) ?? 0;
+  // The youngest replica has the fewest connections that a move would end.
   const [instance] = instances
     .filter(({ comesFrom }) => comesFrom === undefined)
-    .sort((a, b) => getCount(b.node) - getCount(a.node));
+    .sort((a, b) => getCount(b.node) - getCount(a.node) || b.epoch - a.epoch);
   if (instance === undefined) return undefined;
   const vacatedNodes = new Set(instances.map(({ comesFrom }) => comesFrom));
   const isTarget = (node: string): boolean =>

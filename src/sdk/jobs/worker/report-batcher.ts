@@ -11,6 +11,8 @@ type Pending<Request, Result> = {
 type BatchRules<Request, Result> = {
   /** Returns one result per request, in order. */
   send(requests: readonly Request[]): Promise<readonly Result[]>;
+  /** Reports wait for the next batch while this many are unanswered. Defaults to no limit. */
+  readonly inFlightMax?: number;
   /** Estimates the length of a request's user data. */
   measure(request: Request): number;
   /** Returns a request to try instead of one that was refused on its own, if there is one. */
@@ -24,6 +26,7 @@ const batchMaxLength = mebibyte;
 export class ReportBatcher<Request, Result> {
   readonly #rules: BatchRules<Request, Result>;
   readonly #pendingRequests: Pending<Request, Result>[] = [];
+  #inFlightCount = 0;
 
   constructor(rules: BatchRules<Request, Result>) {
     this.#rules = rules;
@@ -49,8 +52,15 @@ export class ReportBatcher<Request, Result> {
   }
 
   #flush(): void {
-    while (this.#pendingRequests.length > 0)
-      this.#sendBatch(this.#takeBatch()).catch(() => undefined);
+    const { inFlightMax = Number.POSITIVE_INFINITY } = this.#rules;
+    const onAnswered = (): void => {
+      this.#inFlightCount -= 1;
+      if (this.#pendingRequests.length > 0) setImmediate(() => this.#flush());
+    };
+    while (this.#pendingRequests.length > 0 && this.#inFlightCount < inFlightMax) {
+      this.#inFlightCount += 1;
+      this.#sendBatch(this.#takeBatch()).then(onAnswered, onAnswered);
+    }
   }
 
   #takeBatch(): readonly Pending<Request, Result>[] {

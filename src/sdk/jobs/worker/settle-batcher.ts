@@ -45,6 +45,8 @@ export class SettleBatcher {
     });
     this.steps = new ReportBatcher({
       send: requests => backend.admin.reportSteps(requests),
+      // A request costs far more than a report in it, and each step needs two reports.
+      inFlightMax: 1,
       measure: request => JSON.stringify(request).length,
     });
   }
