@@ -490,7 +490,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A service has fewer healthy replicas than wanted{{ with $labels.server }} ({{ . }}){{ end }}
+          summary: A service has fewer healthy replicas than wanted, or a port on which no server listens{{ with $labels.server }} ({{ . }}){{ end }}
           description: '"gossip-raft service show" gives the cause, and "gossip-raft service logs" the output.'
       - alert: GossipRaftServiceCrashing
         expr: max by (job, server) (gossip_raft_condition{code="serviceCrashing"}) == 1

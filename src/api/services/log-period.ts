@@ -15,7 +15,9 @@ const isCalendarDate = (date: string): boolean => z.iso.date().safeParse(date).s
 /** Parses a date, or a duration before now, into Unix milliseconds. Returns NaN if it is neither. */
 function parseLogTime(text: string): number {
   if (/^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/.test(text))
-    return isCalendarDate(text.slice(0, 10)) ? Date.parse(text.includes('T') ? text : `${text}T00:00`) : Number.NaN;
+    return isCalendarDate(text.slice(0, 10))
+      ? Date.parse(text.includes('T') ? text : `${text}T00:00`)
+      : Number.NaN;
   const days = /^(\d+)d$/.exec(text)?.[1];
   return Date.now() - (days === undefined ? parseDurationMs(text) : Number(days) * dayMs);
 }

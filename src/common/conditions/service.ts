@@ -5,7 +5,8 @@ export const serviceConditions = {
   serviceDegraded: {
     check: 'services',
     severity: 'warning',
-    summary: 'A service has fewer healthy replicas than wanted, or a port on which no server listens',
+    summary:
+      'A service has fewer healthy replicas than wanted, or a port on which no server listens',
     remedy:
       '"gossip-raft service show" gives the cause, and "gossip-raft service logs" the output.',
   },

@@ -1,8 +1,8 @@
-import { unitKey } from '../../machines/services/scheduling/placement.ts';
-import type { Instance } from '../../machines/services/instance.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { assessUnits, settleMs } from '../../machines/services/health.ts';
+import type { Instance } from '../../machines/services/instance.ts';
+import { unitKey } from '../../machines/services/scheduling/placement.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
 
@@ -25,7 +25,10 @@ export function watchServices({ conditions, host, applyLoop }: HostContext): voi
     const state = applyLoop.state.states[servicesSlot.name] as ServicesState;
     if (host.now() - last.atMs >= assessIntervalMs) {
       const { wallMs } = applyLoop.state.clock;
-      const reports = [...listServiceConditions(state, wallMs), ...listPortConditions(state, wallMs)];
+      const reports = [
+        ...listServiceConditions(state, wallMs),
+        ...listPortConditions(state, wallMs),
+      ];
       last = { atMs: host.now(), reports };
     }
     return [...last.reports, ...listUpdateConditions(state)];
@@ -54,8 +57,13 @@ export function listServiceConditions(state: ServicesState, wallMs: number): Con
 }
 
 /** Reports published ports on which no server listens, although their service runs. */
-export function listPortConditions({ deployments, nodes, instances }: ServicesState, wallMs: number): ConditionReport[] {
-  const standings = nodes.values().flatMap(({ isLost, standing }) => (isLost ? [] : (standing ?? [])));
+export function listPortConditions(
+  { deployments, nodes, instances }: ServicesState,
+  wallMs: number,
+): ConditionReport[] {
+  const standings = nodes
+    .values()
+    .flatMap(({ isLost, standing }) => (isLost ? [] : (standing ?? [])));
   const openPorts = new Set(standings.flatMap(({ listensOn }) => listensOn));
   const closed = [...deployments.entries()].flatMap(([deployment, { plan }]) =>
     plan.units
@@ -63,7 +71,8 @@ export function listPortConditions({ deployments, nodes, instances }: ServicesSt
       .filter(({ port }) => !openPorts.has(port)),
   );
   if (closed.length === 0) return [];
-  const isSettled = ({ state, changedAtMs }: Instance): boolean => state === 'healthy' && wallMs - changedAtMs >= settleMs;
+  const isSettled = ({ state, changedAtMs }: Instance): boolean =>
+    state === 'healthy' && wallMs - changedAtMs >= settleMs;
   const runningUnits = new Set(instances.values().filter(isSettled).map(unitKey));
   return closed
     .filter(port => runningUnits.has(unitKey(port)))

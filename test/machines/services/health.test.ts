@@ -1,5 +1,8 @@
 import test from 'ava';
-import { listServiceConditions, listPortConditions } from '../../../src/host/services/service-conditions.ts';
+import {
+  listPortConditions,
+  listServiceConditions,
+} from '../../../src/host/services/service-conditions.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 class Harness extends ServicesHarness {
