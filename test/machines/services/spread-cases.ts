@@ -106,6 +106,17 @@ export const spreadCases: readonly Case[] = [
     },
   },
   {
+    title: "a high load does not take a service's last replica off a server",
+    run: () => {
+      const log = Harness.spread(3);
+      log.deploy(3, 'blog', { startMaxMs: 600_000 });
+      log.report('healthy', '', 'blog');
+      log.loads = { n0: 1, n1: 9, n2: 10 };
+      log.pass(100);
+      assert.deepEqual(log.counts, [2, 2, 2]);
+    },
+  },
+  {
     title: 'spreading does not undo a move that a user has requested',
     run: () => {
       const log = Harness.spread(3);
