@@ -189,7 +189,8 @@ async function checkGroup(
   t.regex(refusal.text, /web runs in one unit with db/);
   t.not(refusal.code, 0);
 
-  fleet.cluster.signal(first.node, 'SIGTERM');
+  // After a planned stop, the database would stay healthy for two minutes.
+  fleet.cluster.signal(first.node, 'SIGKILL');
   await fleet.cluster.waitForExit(first.node);
   await shop.waitFor(
     ([db]) => db?.message.startsWith(`waiting for ${first.node}, which is down`) === true,

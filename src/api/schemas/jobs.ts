@@ -121,7 +121,11 @@ export const jobSummary = named(
   z.object({
     ...summaryFields,
     last_failure: z
-      .object({ end: attemptEnd, error: text.nullable().describe('Its first 256 bytes.') })
+      .object({
+        // The SDK has released this field as a string.
+        end: attemptEnd as z.ZodType<string>,
+        error: text.nullable().describe('Its first 256 bytes.'),
+      })
       .optional()
       .describe('The last attempt of a `failed` or `dead` job.'),
   }),

@@ -1,4 +1,3 @@
-import type { Attempt } from '../../machines/jobs/job.ts';
 import type { Step } from '../../machines/jobs/steps/step.ts';
 import type { JobNotes__Output as WireNotes } from '../../transport/generated/gossipraft/JobNotes.ts';
 
@@ -15,9 +14,7 @@ export type NotedJob = {
     /** JSON with a stack and causes, by the token of the failed attempt. */
     readonly errors: readonly { readonly token: number; readonly details: Uint8Array }[];
     /** In a listing, how the last attempt of a `failed` or `dead` job ended. */
-    readonly lastFailure:
-      | { readonly end: Attempt['end']; readonly error: string | null }
-      | undefined;
+    readonly lastFailure: { readonly end: string; readonly error: string | null } | undefined;
     /** Set for a single job that BullMQ has added or changed. */
     readonly bullmq?: {
       readonly id: string;
@@ -47,9 +44,7 @@ export function attachJobNotes<Result>(
   const { found, jobs = found ? [found] : [] } = result as { found?: Numbered; jobs?: Numbered[] };
   const jobsByNumber = new Map(jobs.map(job => [job.number, job]));
   for (const { job, trace, errors, lastFailure: failure, bullmq: bull, steps } of wireNotes) {
-    const lastFailure = failure
-      ? { end: failure.end as Attempt['end'], error: failure.error ?? null }
-      : undefined;
+    const lastFailure = failure ? { end: failure.end, error: failure.error ?? null } : undefined;
     const bullmq = bull && {
       id: bull.id,
       priority: bull.priority,

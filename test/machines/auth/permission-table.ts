@@ -32,6 +32,7 @@ export const defaultInput = {
   claim: 'x',
   leases: [0],
   words: [{ id: 'x' }],
+  reports: [{ id: 'x' }],
   takers: [{ id: 'new', queues: ['app/q'] }],
   jobs: [{ ...newJob('new', { queue: 'app/q' }), id: 'x' }],
 };
