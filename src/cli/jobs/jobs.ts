@@ -124,7 +124,7 @@ export const sendMessage = (
     parseJsonArgument(data, 'the data');
     // Use the original JSON text so that large numbers keep their precision.
     const text = `{"name":${JSON.stringify(name)},"data":${data}}`;
-    await api.call('POST /v1/jobs/{id}/messages', { params: { id }, text, expects: 'name' });
+    await api.call('POST /v1/jobs/{id}/messages', { params: { id }, text });
     printResult(options, { id, name });
   });
 

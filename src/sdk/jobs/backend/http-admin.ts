@@ -36,7 +36,7 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
       expects: 'steps',
     }),
   async send(id, body) {
-    await calls.write('POST /v1/jobs/{id}/messages', { params: { id }, body, expects: 'name' });
+    await calls.write('POST /v1/jobs/{id}/messages', { params: { id }, body });
   },
   async putSchedule(id, body) {
     await calls.write('PUT /v1/schedules/{id}', { params: { id }, body });
