@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import {
   formatStepKey,
+  stepKeyMaxBytes,
   stepNameMaxBytes,
   stepsMax,
   stepValueMaxBytes,
@@ -26,7 +27,7 @@ import { retryPolicyFields } from './retry-policy.ts';
 /* Requests and responses for the steps and messages of jobs. */
 
 export const stepNameSchema = boundedLabelSchema(stepNameMaxBytes);
-export const stepKeySchema = boundedLabelSchema(stepNameMaxBytes + 20);
+export const stepKeySchema = boundedLabelSchema(stepKeyMaxBytes);
 
 /** Returns the JSON of a request's result or data. Throws `tooLarge`. */
 type ReadValue = (limit: JsonSizeLimit) => ByteString | undefined;

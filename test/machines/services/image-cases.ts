@@ -66,7 +66,7 @@ export const imageCases: readonly Case[] = [
     },
   },
   {
-    title: 'deploying a failed release again resolves its tag anew',
+    title: 'a second deploy of a failed release uses the current image of its tag',
     run: () => {
       const log = runPinned();
       log.deployUnits(file('b'));

@@ -20,6 +20,7 @@ import {
   stepCodec,
   stepKeyCodec,
   stepNameCodec,
+  stepsPerPageMax,
   stepValueCodec,
   unreadMessagesMax,
 } from './step.ts';
@@ -139,7 +140,6 @@ export const sendMessage = operation({
   text: ({ id, name }) => `JOBS SEND ${quoteToken(id)} ${quoteToken(name)}`,
 });
 
-export const stepsPerPageMax = 1000;
 /** A page takes no further step once its values have this size. */
 const pageMaxBytes = 2 * mebibyte;
 

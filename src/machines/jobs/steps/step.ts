@@ -14,18 +14,21 @@ import { payloadMaxBytes } from '../job.ts';
 
 export const stepsMax = 10_000;
 export const stepNameMaxBytes = 200;
+/** A key adds the step's kind and index to its name. */
+export const stepKeyMaxBytes = stepNameMaxBytes + 20;
 /** The limit on a step's result, and on a message. */
 export const stepValueMaxBytes = payloadMaxBytes;
 /** A job whose steps hold this much starts no further step. Unread messages have the same limit. */
 export const stepBytesMax = 16 * mebibyte;
 export const unreadMessagesMax = 1000;
 export const reportsPerOperationMax = 1000;
+export const stepsPerPageMax = 1000;
 
 export const stepKinds = ['step', 'sleep', 'receive'] as const;
 export const stepStates = ['running', 'waiting', 'done', 'failed', 'timedOut'] as const;
 export const stepStateCodec = enumeration(...stepStates);
 export const stepNameCodec = text({ min: 1, max: stepNameMaxBytes });
-export const stepKeyCodec = text({ min: 1, max: stepNameMaxBytes + 20 });
+export const stepKeyCodec = text({ min: 1, max: stepKeyMaxBytes });
 export const stepValueCodec = byteString({ min: 1, max: stepValueMaxBytes });
 
 export const stepCodec = fields({

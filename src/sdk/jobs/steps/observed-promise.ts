@@ -5,7 +5,7 @@ export class ObservedPromise<Value> extends Promise<Value> {
   constructor(source: Promise<Value>, onAwaited: () => void) {
     super((resolve, reject) => source.then(resolve, reject));
     this.#onAwaited = onAwaited;
-    // A failure is stored with its step, so it is not unhandled if nobody awaits it.
+    // The step stores its failure, so an unawaited step must not cause an unhandled rejection.
     super.then(undefined, () => undefined);
   }
 

@@ -1,5 +1,6 @@
 import type { StepBody, StepOutcomeBody, StepRequest } from '../../../api/jobs/steps.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { stepsPerPageMax } from '../../../machines/jobs/steps/step.ts';
 import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
 import type { SettleBatcher } from '../worker/settle-batcher.ts';
 
@@ -9,7 +10,6 @@ export type Persist = <Value>(call: () => Promise<Value>) => Promise<Value>;
 type WithoutClaim<Request> = Request extends unknown ? Omit<Request, 'id' | 'token'> : never;
 export type Report = WithoutClaim<StepRequest>;
 
-const pageSize = 1000;
 const fullMessage =
   'the memory quota allows no new step, so the job waits; remove finished jobs or raise the quota';
 
@@ -45,7 +45,7 @@ export class StepChannel {
     const history = new Map<string, StepBody>();
     if (!this.#job.step_count) return history;
     for (let start: string | null | undefined; start !== null; ) {
-      const { steps, next } = await this.#list(start, pageSize);
+      const { steps, next } = await this.#list(start, stepsPerPageMax);
       for (const step of steps) history.set(step.key, step);
       start = next;
     }
