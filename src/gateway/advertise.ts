@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { formatUrl, isWildcard } from '../common/addresses.ts';
+import { startPolling } from '../common/platform/polling.ts';
 import {
   describeCredentials,
   listCredentialConditions,
@@ -35,7 +36,7 @@ export function advertiseGateway(
   };
   advertise();
   const unsubscribe = credentials.onChange(advertise);
-  const timer = setInterval(advertise, pollIntervalMs).unref();
+  const stopPolling = startPolling(pollIntervalMs, advertise);
   metrics.certificates.describeOwnGateway = describe;
   conditions.addSource(() => {
     const gateway = describe();
@@ -46,7 +47,7 @@ export function advertiseGateway(
     return listCredentialConditions(gateway, { ...gateway, certificates });
   });
   return () => {
-    clearInterval(timer);
+    stopPolling();
     unsubscribe();
   };
 }

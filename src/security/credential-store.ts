@@ -6,6 +6,7 @@
 import { statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { startPolling } from '../common/platform/polling.ts';
 import { loadSecuritySettings } from '../config/load-configuration.ts';
 import type { SecuritySettings } from '../config/security-settings.ts';
 import {
@@ -43,7 +44,7 @@ export class CredentialStore {
   readonly #path: string | undefined;
   readonly #options: CredentialStoreOptions;
   readonly #listeners = new Set<ChangeListener>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopPolling: () => void;
   #settings: SecuritySettings;
   #current: Credentials;
   #hasSeenSecuritySection = false;
@@ -64,7 +65,7 @@ export class CredentialStore {
     const tls = this.#loadMaterial(undefined);
     this.#reportFailure(this.#httpsProblem);
     this.#current = { mode, adminTokenHash, tls };
-    this.#timer = setInterval(() => this.#poll(), pollIntervalMs).unref();
+    this.#stopPolling = startPolling(pollIntervalMs, () => this.#poll());
   }
 
   get current(): Credentials {
@@ -117,7 +118,7 @@ export class CredentialStore {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopPolling();
     this.#listeners.clear();
   }
 

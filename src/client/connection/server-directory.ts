@@ -1,4 +1,5 @@
 import { resolveMemberAddress } from '../../common/addresses.ts';
+import { startPolling } from '../../common/platform/polling.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
@@ -12,6 +13,8 @@ import { type ServerAddress, ServerConnection } from './server-connection.ts';
 
 /** Interval between membership polls. Each poll goes to one server. */
 const pollIntervalMs = 1000;
+/** Inside a server, which learns of changes by gossip, only one poll in this many is always sent. */
+const localPollPeriod = 10;
 const pollTimeoutMs = 1000;
 /** Time that a removed connection stays open, so that requests in flight can finish. */
 const closeGraceMs = 5000;
@@ -36,7 +39,7 @@ export class ServerDirectory {
   /** Polls since the last one that got a response. */
   #failedPollCount = 0;
   #clusterIdLookup: Promise<void> | undefined;
-  #pollTimer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
   #isClosed = false;
   readonly #streams = new Set<{ close(): void }>();
 
@@ -123,16 +126,18 @@ export class ServerDirectory {
   /** Starts polling the membership until `close` is called. */
   start(): void {
     this.identify().catch(() => undefined);
-    this.#pollTimer = setInterval(() => {
-      this.#pollNext().catch(() => undefined);
-    }, pollIntervalMs);
-    this.#pollTimer.unref();
+    let turn = 0;
+    this.#stopPolling = startPolling(pollIntervalMs, () => {
+      turn += 1;
+      if (turn % localPollPeriod === 0 || !this.#agreesWithLocalServer())
+        this.#pollNext().catch(() => undefined);
+    });
   }
 
   close(): void {
     this.#isClosed = true;
     for (const stream of this.#streams) stream.close();
-    clearInterval(this.#pollTimer);
+    this.#stopPolling?.();
     this.credentials?.store.close();
     for (const { connection } of this.#entries) connection.close();
   }
@@ -177,6 +182,15 @@ export class ServerDirectory {
         ? { ...address, isNonVoter: true }
         : address;
     });
+  }
+
+  #agreesWithLocalServer(): boolean {
+    const [config, localConfig] = [this.#config, this.#localServer?.getConfig()];
+    if (config === undefined || localConfig === undefined) return false;
+    return (
+      config.clusterId === localConfig.clusterId &&
+      compareConfigIds(config.id, localConfig.id) === 0
+    );
   }
 
   async #pollNext(): Promise<void> {

@@ -1,3 +1,4 @@
+import { startPolling } from '../platform/polling.ts';
 import { type ActiveCondition, identifyCondition } from './condition.ts';
 
 type WriteLine = (level: 'error' | 'warn' | 'info', text: string) => void;
@@ -41,6 +42,5 @@ export function logConditions(
   write: WriteLine,
 ): () => void {
   const log = new ConditionLog(write);
-  const timer = setInterval(() => log.update(list(), performance.now()), pollIntervalMs).unref();
-  return () => clearInterval(timer);
+  return startPolling(pollIntervalMs, () => log.update(list(), performance.now()));
 }

@@ -13,6 +13,7 @@ export function createLocalServer(context: ServerContext): LocalServer {
   const { implementation } = protectService(context.access, service);
   return {
     id: context.nodeId,
+    getConfig: () => context.host.view().config,
     call(method, { metadata, security }, request) {
       const { mode, tls } = context.credentials.current;
       if (security.isTls ? tls === undefined : mode === 'require') return undefined;

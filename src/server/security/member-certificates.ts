@@ -2,6 +2,7 @@ import { assert } from '../../common/assert.ts';
 import { cacheLast } from '../../common/collections/cache-last.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { startPolling } from '../../common/platform/polling.ts';
 import type { Config, Envelope, NodeId } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
@@ -52,7 +53,7 @@ export class MemberCertificates implements PeerSecurity {
   readonly #presentedCertificates = new Map<NodeId, CertificateUse>();
   readonly #refusedMembers = new RefusedMembers();
   #startedContext: HostContext | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
   #lastProposal = { key: '', atMs: 0 };
   #presentedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -63,11 +64,11 @@ export class MemberCertificates implements PeerSecurity {
 
   start(context: HostContext): void {
     this.#startedContext = context;
-    this.#timer = setInterval(() => this.#reconcile(), pollIntervalMs).unref();
+    this.#stopPolling = startPolling(pollIntervalMs, () => this.#reconcile());
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
   }
 
   findRevocation({ serial, identity }: CertificateInfo, sender?: PeerSender): string | undefined {

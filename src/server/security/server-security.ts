@@ -6,6 +6,7 @@ import {
   type PeerAddress,
 } from '../../common/addresses.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { startPolling } from '../../common/platform/polling.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { RecordContext } from '../../host/auth/propose-record.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
@@ -51,7 +52,7 @@ export class ServerSecurity {
   readonly #denialLog = new DenialLog(line => this.#eventLog.log('warn', line));
   readonly #denialCounts = { unauthenticated: 0, permissionDenied: 0 };
   #tokenUses: TokenUseTracker | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
 
   /** Throws a StartupError if the credentials are missing or invalid. Writes nothing. */
   constructor(options: SecurityOptions, endpoint: Endpoint, eventLog: EventLog) {
@@ -78,10 +79,10 @@ export class ServerSecurity {
       () => context.host.now(),
       uses => reportTokenUses(context, this.members, listPeers(), uses),
     );
-    this.#timer = setInterval(() => {
+    this.#stopPolling = startPolling(pollIntervalMs, () => {
       this.callers.closeRevoked(serial => isSerialRevoked(context.applyLoop.state.states, serial));
       void this.#tokenUses?.poll();
-    }, pollIntervalMs).unref();
+    });
   }
 
   /** Records a request that was served without a token or certificate. */
@@ -122,7 +123,7 @@ export class ServerSecurity {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
     this.#denialLog.flush();
     this.members.stop();
     this.credentials.close();

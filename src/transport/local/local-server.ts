@@ -1,4 +1,5 @@
 import type { Metadata } from '@grpc/grpc-js';
+import type { Config } from '../../consensus/state/types.ts';
 import type { CallSecurity } from '../grpc/call-security.ts';
 import type { LocalClientCall } from './local-call.ts';
 
@@ -8,6 +9,8 @@ export type LocalMethod = 'PutEntries' | 'AckEntries' | 'Queries';
 /** A server in the client's own process, which the client can call without a socket. */
 export type LocalServer = {
   readonly id: string;
+  /** Returns the newest membership that the server knows. */
+  getConfig(): Config | undefined;
   /**
    * Starts a call with the identity that a connection would have. Returns undefined if the server's
    * security mode would not admit such a connection.

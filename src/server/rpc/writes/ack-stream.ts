@@ -1,4 +1,5 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
+import { startPolling } from '../../../common/platform/polling.ts';
 import { mebibyte } from '../../../common/types.ts';
 import type { AckEntriesReply } from '../../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AckEntriesRequest__Output as AckRequest } from '../../../transport/generated/gossipraft/AckEntriesRequest.ts';
@@ -25,7 +26,7 @@ const ackOverheadBytes = 64;
 export class AckStream {
   readonly #call: ServerWritableStream<AckRequest, AckEntriesReply>;
   readonly #writer: CountedWriter<AckEntriesReply>;
-  readonly #keepAliveTimer: NodeJS.Timeout;
+  readonly #stopKeepAlives: () => void;
   #pendingAcks: AckMessage[] = [];
   #hasWrittenRecently = false;
 
@@ -35,10 +36,10 @@ export class AckStream {
   ) {
     this.#call = call;
     this.#writer = new CountedWriter(call, new CallBuffers(call, 'AckEntries').open('response'));
-    this.#keepAliveTimer = setInterval(() => {
+    this.#stopKeepAlives = startPolling(options.intervalMs, () => {
       if (!this.#hasWrittenRecently && options.isBusy()) this.#write([]);
       this.#hasWrittenRecently = false;
-    }, options.intervalMs);
+    });
     // The initial empty message confirms the subscription: no later acknowledgement is missed.
     this.#write([]);
   }
@@ -55,7 +56,7 @@ export class AckStream {
   }
 
   stop(): void {
-    clearInterval(this.#keepAliveTimer);
+    this.#stopKeepAlives();
   }
 
   #flush(): void {

@@ -1,0 +1,51 @@
+import { realTimers } from './real-timers.ts';
+
+/*
+ * One timer for the periodic checks of a process. Waking an idle process costs more than most checks
+ * do, so they run at multiples of their intervals, where many of them coincide.
+ */
+
+type Poll = { readonly intervalMs: number; readonly run: () => void; dueAtMs: number };
+
+const polls = new Set<Poll>();
+let timer: NodeJS.Timeout | undefined;
+let timerDueAtMs = Number.POSITIVE_INFINITY;
+
+/** A late run is followed by at least half an interval. */
+const findNextMultipleMs = (intervalMs: number): number =>
+  intervalMs * Math.ceil(performance.now() / intervalMs + 0.5);
+
+/**
+ * Calls `run` every `intervalMs`, first after half to one and a half intervals. It does not keep the
+ * process alive. Returns a function that stops it.
+ */
+export function startPolling(intervalMs: number, run: () => void): () => void {
+  const poll = { intervalMs, run, dueAtMs: findNextMultipleMs(intervalMs) };
+  polls.add(poll);
+  if (poll.dueAtMs < timerDueAtMs) setTimer(poll.dueAtMs);
+  return () => void polls.delete(poll);
+}
+
+function setTimer(dueAtMs: number): void {
+  realTimers.clearTimeout(timer);
+  timerDueAtMs = dueAtMs;
+  if (dueAtMs === Number.POSITIVE_INFINITY) return;
+  const delayMs = Math.max(1, Math.ceil(dueAtMs - performance.now()));
+  timer = realTimers.setTimeout(runDuePolls, delayMs).unref();
+}
+
+function runDuePolls(): void {
+  // A timer can fire a millisecond early.
+  const nowMs = Math.max(timerDueAtMs, performance.now());
+  let nextDueAtMs = Number.POSITIVE_INFINITY;
+  const duePolls: Poll[] = [];
+  for (const poll of polls) {
+    if (poll.dueAtMs <= nowMs) {
+      duePolls.push(poll);
+      poll.dueAtMs = findNextMultipleMs(poll.intervalMs);
+    }
+    nextDueAtMs = Math.min(nextDueAtMs, poll.dueAtMs);
+  }
+  setTimer(nextDueAtMs);
+  for (const poll of duePolls) if (polls.has(poll)) poll.run();
+}
