@@ -45,6 +45,8 @@ export type TransactOptions = {
   readonly idempotency?: Idempotency | undefined;
 };
 
+/** The key of a getter for this package's own code. */
+export const clusterIdKey = Symbol('clusterId');
 /** The key of an option for this package's own code. See `EncodedWrite.onBulk`. */
 export const onBulkKey = Symbol('onBulk');
 export type InternalTransactOptions = TransactOptions & {
@@ -158,6 +160,11 @@ export class ClusterClient {
     const { directory } = this.#selectedLink;
     await directory.identify();
     return directory.cluster.clusterId || undefined;
+  }
+
+  /** Empty until a server has responded. */
+  get [clusterIdKey](): string {
+    return this.#links.main.directory.cluster.clusterId;
   }
 
   /** Replaces the seed servers, for example after the configuration file has changed. */

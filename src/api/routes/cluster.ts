@@ -170,6 +170,7 @@ export const clusterGroup = {
       summary: 'Check that the gateway is running',
       permission: 'public',
       responses: () => ({ 200: z.object({ status: z.literal('alive') }) }),
+      responseHeaders: ['X-Raft-Gateway'],
     },
     'GET /readyz': {
       id: 'checkReadiness',

@@ -109,6 +109,7 @@ export const workersGroup = {
           'The worker sends results next. The claim waits up to 5 ms to be replicated with them.',
       },
       responses: ({ claimedJob }) => ({ 200: z.object({ jobs: z.array(claimedJob) }) }),
+      responseHeaders: ['X-Raft-Gateway'],
     },
     'POST /v1/jobs/{id}/complete': {
       ...settle('complete', 'Complete a job'),

@@ -8,6 +8,10 @@ export const responseHeaders = {
   'X-Request-Id': header('string', "The request ID, as it appears in the gateway's log."),
   'X-Raft-Index': header('integer', "The log index. Pass it as a later read's `minIndex`."),
   'X-Raft-Term': header('integer', 'The Raft term.'),
+  'X-Raft-Gateway': header(
+    'string',
+    "`leader` if the gateway runs in the leader's process, or else `forwarding`; then `; cluster=ID`.",
+  ),
   'X-Raft-Server': header('string', 'The server that served the read.'),
   'X-Raft-Consistency': header('string', 'The consistency level of the read.'),
   'X-Raft-Lease-Remaining-Ms': header('integer', 'The time left on the leader lease.'),
@@ -40,6 +44,7 @@ export const readHeaders: readonly ResponseHeader[] = [
 export const writeHeaders: readonly ResponseHeader[] = [
   'X-Raft-Index',
   'X-Raft-Term',
+  'X-Raft-Gateway',
   'Idempotent-Replayed',
   'Idempotency-Window-Seconds',
 ];

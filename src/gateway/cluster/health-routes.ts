@@ -3,13 +3,15 @@ import { addConditions, fetchClusterView } from '../../client/cluster/cluster-vi
 import { processSlices } from '../../common/platform/slice-queue.ts';
 import type { GatewayContext } from '../http/context.ts';
 import { readServiceHealth } from '../http/metrics/service-metrics.ts';
+import { setRoleHeader } from '../http/role-header.ts';
 import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { assertReady, withoutServices } from './readiness.ts';
 import { shareReport, statusRunsMax } from './shared-report.ts';
 
 /** Liveness probe, readiness probe and Prometheus metrics. */
 export const healthRoutes: readonly Route[] = [
-  route(clusterGroup, 'GET /livez', ctx => {
+  route(clusterGroup, 'GET /livez', (ctx, context) => {
+    setRoleHeader(ctx, context);
     ctx.body = { status: 'alive' };
   }),
   route(clusterGroup, 'GET /readyz', async (ctx, context) => {

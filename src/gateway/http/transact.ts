@@ -9,6 +9,7 @@ import { sendToCluster } from '../../requests/send-transaction.ts';
 import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { takePendingRefusal } from './guards/spare-capacity.ts';
+import { setRoleHeader } from './role-header.ts';
 import type { WriteOptions } from './route.ts';
 
 /** The result of a transaction that was applied without aborting. */
@@ -35,7 +36,7 @@ export async function transact(
 /** Like `transact`, but returns an aborted result so that the caller can build its own error. */
 export async function sendTransaction(
   ctx: Exchange,
-  { client }: RouteContext,
+  context: RouteContext,
   transaction: Transaction,
   { deadlineMs, idempotency }: WriteOptions,
 ): Promise<TransactResponse> {
@@ -46,8 +47,9 @@ export async function sendTransaction(
     idempotency,
     [onBulkKey]: ctx.state.permit?.markBulk,
   };
-  const response = await sendToCluster(client, transaction, options);
+  const response = await sendToCluster(context.client, transaction, options);
   setWriteHeaders(ctx, response);
+  setRoleHeader(ctx, context);
   if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;
 }

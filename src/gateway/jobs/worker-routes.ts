@@ -21,6 +21,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { computeInSlices } from '../http/request/compute.ts';
+import { setRoleHeader } from '../http/role-header.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
@@ -131,12 +132,14 @@ export const jobWorkRoutes: readonly Route[] = [
   route(
     workersGroup,
     'POST /v1/jobs/claim',
-    async (ctx, { claims, client }, { body: { waitMs, leaseMs, ...request }, headers }) => {
+    async (ctx, context, { body: { waitMs, leaseMs, ...request }, headers }) => {
+      const { claims, client } = context;
       const signal = disconnectSignal(ctx, waitMs);
       const settleFollows = headers['X-Settle-Follows'] ?? false;
       const options = { waitMs, signal, client, settleFollows };
       const claim = await claims.claim({ ...request, leaseMs }, options);
       if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
+      setRoleHeader(ctx, context);
       ctx.type = 'application/json';
       ctx.body = `{"jobs":[${claim.map(serializeClaimedJob).join(',')}]}`;
     },

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { GatewayFetch } from './gateway-fetch.ts';
@@ -14,7 +15,11 @@ export type HttpAttempt = {
   readonly send: GatewayFetch;
 };
 
-export type HttpResponse = { readonly status: number; readonly text: string };
+export type HttpResponse = {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly text: string;
+};
 
 /** Settings of a request whose response must not be discarded, such as a claim. */
 export type SlowResponse<Response> = {
@@ -65,7 +70,8 @@ export function exchange(url: string, attempt: HttpAttempt): Promise<HttpRespons
         stopTimer();
         stopTimer = startTimer(timeoutMs, timeOut);
       }
-      return { status: response.status, text: Buffer.concat(chunks).toString() };
+      const { status, headers } = response;
+      return { status, headers, text: Buffer.concat(chunks).toString() };
     };
     read()
       .finally(() => {

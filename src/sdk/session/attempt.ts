@@ -7,6 +7,8 @@ export type Attempt = {
   readonly signal: AbortSignal;
   /** The same for all attempts of a write. */
   readonly idempotencyKey: string | undefined;
+  /** Prefers the leader's gateway. A request that cannot be repeated would fail with that leader. */
+  readonly prefersLeader?: boolean;
   /** Without a response by then, other requests go to the next endpoint. This one runs on. */
   readonly failOverAfterMs?: number;
 };

@@ -1,4 +1,5 @@
 import type { EventSourceMessage } from 'eventsource-parser';
+import { readGatewayRole } from '../../api/core/gateway-role.ts';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
@@ -9,6 +10,7 @@ import { explainWrongPath, toError } from '../http/http-error.ts';
 import { exchange, type HttpResponse, type SlowResponse } from '../http/http-exchange.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
+import { LeaderTracker } from './leader-tracker.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { AbortScope } from './signals.ts';
 
@@ -43,13 +45,20 @@ const gatewayDeadlineMaxMs = 60_000;
 /** A gateway starts a stream within its default deadline of 5 s, and then pings every 10 s. */
 const streamTimeouts = { connectTimeoutMs: 6000, idleTimeoutMs: 15_000 };
 
-/** Sends requests to one of several gateways, and moves on to the next when that one fails. */
+/** A write to a silent leader looks for a successor after these times: an election takes a second. */
+const successorChecksMs = { first: 1000, interval: 400 };
+
+/**
+ * Sends requests to one of several gateways, and moves on to the next when that one fails. Writes
+ * go to the leader's gateway while one of the endpoints is known to be that.
+ */
 export class GatewayPool implements Endpoints {
   /** Each request needs a connection, and a gateway accepts only so many. */
   readonly concurrencyMax = 128;
   readonly retriesItself = false;
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
+  readonly #leader: LeaderTracker;
   #index = 0;
   /** Aborts when the pool moves on, so that streams do not wait for a hung gateway. */
   #current = new AbortController();
@@ -57,6 +66,7 @@ export class GatewayPool implements Endpoints {
   constructor(urls: readonly string[], access: AccessOptions) {
     this.#urls = urls;
     this.#send = createGatewayFetch(access);
+    this.#leader = new LeaderTracker(urls, this.#send);
   }
 
   get endpointCount(): number {
@@ -88,25 +98,51 @@ export class GatewayPool implements Endpoints {
       ...(body !== null && { 'content-type': contentType }),
       ...(idempotencyKey !== undefined && { 'idempotency-key': idempotencyKey }),
     };
-    const [url, current] = [this.#url, this.#current];
+    const leaderUrl = attempt.prefersLeader ? this.#leader.url : undefined;
+    const [url, current] = [leaderUrl ?? this.#url, this.#current];
     const timer = this.#failOverLater(attempt.failOverAfterMs);
+    const slow = request.slowResponse;
+    // A response that must not be discarded is awaited from a former leader too.
+    const watch = leaderUrl && !slow ? this.#abortIfDeposed(leaderUrl, attempt) : undefined;
     try {
-      const slow = request.slowResponse;
       const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(url, late, expects));
       const limits = {
         timeoutMs: waitMs + timeoutMs,
         slowResponse: slow && { ...slow, onLate },
-        signal,
+        signal: watch?.signal ?? signal,
       };
       const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
       const response = await exchange(url, httpAttempt);
-      return { body: parseResponse(url, response, expects), text: response.text };
+      const parsed = parseResponse(url, response, expects);
+      if (attempt.prefersLeader) this.#leader.recordWrite(url, readGatewayRole(response.headers));
+      return { body: parsed, text: response.text };
     } catch (error) {
-      if (!signal.aborted) this.#onFailure(current, error);
+      if (!signal.aborted) this.#onFailure(url, current, error);
       throw error;
     } finally {
       realTimers.clearTimeout(timer);
+      watch?.stop();
     }
+  }
+
+  /** Ends an attempt at a silent leader once another endpoint leads, before its timeout does. */
+  #abortIfDeposed(url: string, { signal, waitMs = 0 }: Attempt) {
+    const scope = new AbortScope(signal);
+    let isStopped = false;
+    const check = async (): Promise<void> => {
+      if (this.#leader.url === url) await this.#leader.searchBeside(url);
+      if (isStopped) return;
+      if (this.#leader.url === url)
+        timer = realTimers.setTimeout(check, successorChecksMs.interval);
+      else if (this.#leader.url !== undefined) scope.abort();
+    };
+    let timer = realTimers.setTimeout(check, waitMs + successorChecksMs.first);
+    const stop = (): void => {
+      isStopped = true;
+      realTimers.clearTimeout(timer);
+      scope.detach();
+    };
+    return { signal: scope.signal, stop };
   }
 
   #failOverLater(delayMs: number | undefined): NodeJS.Timeout | undefined {
@@ -114,7 +150,7 @@ export class GatewayPool implements Endpoints {
     const [url, current] = [this.#url, this.#current];
     return realTimers.setTimeout(() => {
       const message = `no response from the gateway at ${url} within ${Math.round(delayMs)} ms`;
-      this.#onFailure(current, new ClusterError('serverUnreachable', message));
+      this.#onFailure(url, current, new ClusterError('serverUnreachable', message));
     }, delayMs);
   }
 
@@ -154,20 +190,23 @@ export class GatewayPool implements Endpoints {
       );
     } catch (cause) {
       const error = toStreamError(url, explainWrongPath(url, cause));
-      if (!signal.aborted) this.#onFailure(current, error);
+      if (!signal.aborted) this.#onFailure(url, current, error);
       throw error;
     } finally {
       scope.detach();
     }
   }
 
-  /** Does nothing, because idle connections close by themselves. */
-  close(): void {}
+  /** Idle connections close by themselves. */
+  close(): void {
+    this.#leader.close();
+  }
 
   /** Concurrent requests report the same failure, and only the first moves the pool on. */
-  #onFailure(used: AbortController, error: unknown): void {
-    if (this.endpointCount === 1 || used !== this.#current) return;
+  #onFailure(url: string, used: AbortController, error: unknown): void {
     if (!isTransient(error) && !isEndpointFault(error)) return;
+    this.#leader.forget(url);
+    if (this.endpointCount === 1 || used !== this.#current || url !== this.#url) return;
     this.#index = (this.#index + 1) % this.endpointCount;
     this.#current = new AbortController();
     if (error.code !== 'overloaded') used.abort(error);

@@ -120,14 +120,21 @@ class RetryPolicy {
   }
 
   planAttempt(nowMs: number): Attempt {
-    const { signal, idempotencyKey, isRepeatable, isSingleAttempt } = this.#call;
+    const { signal, idempotencyKey, isWrite, isRepeatable, isSingleAttempt } = this.#call;
     const { attemptMaxMs = Number.POSITIVE_INFINITY } = this.#call;
     const waitMs = this.#waitMs;
     const remainingMs = Math.min(this.#getRemainingMs(nowMs), attemptMaxMs);
     // No retry could follow a timeout, so ending the attempt early would only lose its result.
     const isLast = isSingleAttempt === true || !isRepeatable;
     const limitMs = isLast ? remainingMs : Math.min(this.#attemptMs, remainingMs);
-    const attempt = { timeoutMs: Math.max(1, Math.ceil(limitMs)), waitMs, signal, idempotencyKey };
+    const timeoutMs = Math.max(1, Math.ceil(limitMs));
+    const attempt = {
+      timeoutMs,
+      waitMs,
+      signal,
+      idempotencyKey,
+      prefersLeader: isWrite && !isLast,
+    };
     if (this.#attemptMs >= limitMs) return attempt;
     return { ...attempt, failOverAfterMs: waitMs + this.#attemptMs };
   }

@@ -1,0 +1,20 @@
+/** The response header by which the SDK finds the gateway in the leader's process. */
+export const gatewayRoleHeader = 'X-Raft-Gateway';
+
+export type GatewayRole = {
+  /** False for a follower's gateway, and for a standalone one. */
+  readonly isLeader: boolean;
+  readonly clusterId: string;
+};
+
+export const formatGatewayRole = ({ isLeader, clusterId }: GatewayRole): string =>
+  `${isLeader ? 'leader' : 'forwarding'}; cluster=${clusterId}`;
+
+/** Returns undefined for the response of a gateway up to 0.5.0, or of another program. */
+export function readGatewayRole(
+  headers: Readonly<Record<string, unknown>>,
+): GatewayRole | undefined {
+  const header = headers[gatewayRoleHeader.toLowerCase()];
+  const [, role, clusterId] = /^(leader|forwarding); cluster=([\w-]*)/.exec(String(header)) ?? [];
+  return clusterId === undefined ? undefined : { isLeader: role === 'leader', clusterId };
+}

@@ -1,0 +1,13 @@
+import { formatGatewayRole, gatewayRoleHeader } from '../../api/core/gateway-role.ts';
+import { clusterIdKey } from '../../client/cluster-client.ts';
+import type { RouteContext } from './context.ts';
+import type { Exchange } from './exchange.ts';
+
+/** Tells the client whether its writes reach the leader without a further hop. */
+export function setRoleHeader(ctx: Exchange, { gatewayClient, ownServer }: RouteContext): void {
+  const isLeader = ownServer !== undefined && ownServer === gatewayClient.leader;
+  ctx.set(
+    gatewayRoleHeader,
+    formatGatewayRole({ isLeader, clusterId: gatewayClient[clusterIdKey] }),
+  );
+}

@@ -1,0 +1,93 @@
+import { type GatewayRole, readGatewayRole } from '../../api/core/gateway-role.ts';
+import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
+import type { GatewayFetch } from '../http/gateway-fetch.ts';
+
+/** A program that makes one or two writes would gain nothing from a search. */
+const forwardedWritesMin = 3;
+const probeTimeoutMs = 1000;
+/** Limits the searches of a client whose endpoints do not include the leader's gateway. */
+const searchBackoff: BackoffLimits = { firstMs: 500, maxMs: 30_000 };
+
+/**
+ * Finds the endpoint whose gateway runs in the leader's process. It asks the endpoints in the
+ * background, so no write waits for a search or is sent to an endpoint that has not responded.
+ */
+export class LeaderTracker {
+  readonly #urls: readonly string[];
+  readonly #send: GatewayFetch;
+  #url: string | undefined;
+  /** The cluster that the last write reached. An endpoint of another one is never chosen. */
+  #clusterId: string | undefined;
+  #forwardedCount = 0;
+  #searchCount = 0;
+  #searchAtMs = 0;
+  #search: { readonly ended: Promise<void>; readonly controller: AbortController } | undefined;
+
+  constructor(urls: readonly string[], send: GatewayFetch) {
+    this.#urls = urls;
+    this.#send = send;
+  }
+
+  get url(): string | undefined {
+    return this.#url;
+  }
+
+  /** Records the role that an endpoint has reported with a successful write. */
+  recordWrite(url: string, role: GatewayRole | undefined): void {
+    if (role === undefined || this.#urls.length === 1) return;
+    this.#clusterId = role.clusterId;
+    if (role.isLeader) {
+      this.#url = url;
+      this.#searchCount = 0;
+      return;
+    }
+    this.forget(url);
+    this.#forwardedCount += 1;
+    if (this.#url !== undefined || this.#forwardedCount < forwardedWritesMin) return;
+    if (this.#search !== undefined || performance.now() < this.#searchAtMs) return;
+    this.#searchAtMs = performance.now() + computeBackoffMs(this.#searchCount, searchBackoff);
+    this.#searchCount += 1;
+    void this.searchBeside(url);
+  }
+
+  forget(url: string): void {
+    if (this.#url === url) this.#url = undefined;
+  }
+
+  /** Asks all endpoints but `knownUrl`. Resolves once one leads, or all have had their time. */
+  searchBeside(knownUrl: string): Promise<void> {
+    if (this.#search !== undefined) return this.#search.ended;
+    const controller = new AbortController();
+    const timer = realTimers.setTimeout(() => controller.abort(), probeTimeoutMs);
+    const probes = this.#urls
+      .filter(url => url !== knownUrl)
+      .map(async url => {
+        const role = await this.#probe(url, controller.signal).catch(() => undefined);
+        if (!role?.isLeader || role.clusterId !== this.#clusterId) return;
+        this.#url = url;
+        controller.abort();
+      });
+    const ended = Promise.all(probes).then(() => {
+      realTimers.clearTimeout(timer);
+      this.#search = undefined;
+    });
+    this.#search = { ended, controller };
+    return ended;
+  }
+
+  close(): void {
+    this.#search?.controller.abort();
+  }
+
+  async #probe(url: string, signal: AbortSignal): Promise<GatewayRole | undefined> {
+    const response = await this.#send(`${url}/livez`, {
+      headers: {},
+      isSameOriginOnly: true,
+      signal,
+    });
+    // The connection can be reused only once the body is read.
+    for await (const _ of response.body ?? []);
+    return response.ok ? readGatewayRole(response.headers) : undefined;
+  }
+}
