@@ -21,6 +21,7 @@ import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { withAllowListOf } from '../config/restart-settings.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
 import { EventPoller } from '../requests/bullmq/event-poller.ts';
+import { WaitingFetches } from '../requests/bullmq/waiting-fetches.ts';
 import { CredentialStore } from '../security/credential-store.ts';
 import { DenialLog } from '../security/denial-log.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
@@ -250,6 +251,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
   const watches = new WatchHub(streams);
   const lockWaiters = new LockWaiters(client);
   const claims = new JobClaims(client);
+  const eventPoller = new EventPoller();
   const limiter = new ConcurrencyLimiter({
     writesMax: limits.httpConnectionsMax,
     bytesMax: limits.uncommittedMaxBytes,
@@ -270,7 +272,8 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     denials: new DenialLog(line => options.onWarning?.(line)),
     slowRequests,
     watches,
-    eventPoller: new EventPoller(),
+    eventPoller,
+    waitingFetches: new WaitingFetches(eventPoller),
     streams,
     lockWaiters,
     claims,

@@ -1,3 +1,4 @@
+import { settingsEvent } from '../../machines/bullmq/names.ts';
 import type {
   Operation,
   OperationResult,
@@ -36,4 +37,39 @@ export type EventPage = {
   readonly through: number;
   /** Whether the cluster has dropped the events up to `through`. */
   readonly isCompacted: boolean;
+};
+
+/** The events after which a fetch may succeed, by what held back the last one. */
+export const wakingEvents = {
+  none: ['waiting', 'delayed', settingsEvent],
+  pause: ['resumed', 'delayed'],
+  limit: [
+    'waiting',
+    'delayed',
+    'waiting-children',
+    'completed',
+    'failed',
+    'removed',
+    settingsEvent,
+  ],
+};
+
+/** A delayed job only changes when a worker must fetch. */
+export const hasOnlyDelays = ({ events }: EventPage): boolean =>
+  events.length > 0 && events.every(({ fields }) => fields[1] === 'delayed');
+
+/** Makes a fetch wait for a job, from the cursor of the worker's last fetch. */
+export type FetchWait = Pick<EventPoll, 'after' | 'waitMs'>;
+
+/**
+ * Carries a `FetchWait` as `AFTER,WAIT_MS`. It is a header so that all attempts of a fetch have the
+ * same body, and because gateways up to 0.5.0 ignore it and fetch at once.
+ */
+export const fetchWaitHeader = 'X-Fetch-Wait';
+
+export type WaitedFetch = {
+  /** The result of the fetch, if it was made. */
+  readonly outcomes: readonly object[];
+  /** The events that ended the wait. Missing if the gateway does not know how to wait. */
+  readonly page?: EventPage;
 };

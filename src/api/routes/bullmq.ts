@@ -11,6 +11,13 @@ import type { RouteGroup } from './definition.ts';
 
 const callsSchema = (max: number) => z.array(z.unknown()).min(1).max(max);
 
+const createPageSchema = () =>
+  z.object({
+    events: z.array(z.object({ cursor: integer, atMs: integer, fields: z.array(text) })),
+    through: integer.describe('The cursor for the next request.'),
+    isCompacted: flag.describe('The cluster has dropped the events up to `through`.'),
+  });
+
 export const bullmqGroup = {
   tag: 'BullMQ',
   description: 'The protocol of `gossip-raft/bullmq`. Other clients use the job routes.',
@@ -18,6 +25,8 @@ export const bullmqGroup = {
     'POST /v1/bullmq/write': {
       id: 'writeBullmq',
       summary: 'Apply operations of the BullMQ backend',
+      description:
+        'With the header `X-Fetch-Wait: CURSOR,MILLISECONDS`, a single `bullmq.fetch` waits for a job after that event cursor, and `page` has the events that ended the wait. If they only announce delayed jobs, `outcomes` is empty. A wait of 0 returns the result of an earlier request with the same Idempotency-Key, or else cancels it.',
       permission: 'perOperation',
       body: jsonBody(
         z.strictObject({ operations: callsSchema(operationsPerRequestMax) }),
@@ -27,7 +36,9 @@ export const bullmqGroup = {
       isWrite: true,
       retryHint: 'Without an Idempotency-Key, a retry can apply the operations twice.',
       inputs: { operations: 'They run as one transaction.' },
-      responses: ({ outcomes }) => ({ 200: outcomes }),
+      responses: ({ outcomes }) => ({
+        200: outcomes.extend({ page: createPageSchema().optional() }),
+      }),
       errors: ['aborted', 'queueFull'],
     },
     'POST /v1/bullmq/read': {
@@ -87,13 +98,7 @@ export const bullmqGroup = {
         names:
           'Selects events by name, and leaves out their details. With `waiting`, an event about one job goes to only one such request.',
       },
-      responses: () => ({
-        200: z.object({
-          events: z.array(z.object({ cursor: integer, atMs: integer, fields: z.array(text) })),
-          through: integer.describe('The cursor for the next request.'),
-          isCompacted: flag.describe('The cluster has dropped the events up to `through`.'),
-        }),
-      }),
+      responses: () => ({ 200: createPageSchema() }),
     },
   },
 } satisfies RouteGroup;

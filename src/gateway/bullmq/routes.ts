@@ -1,3 +1,4 @@
+import { fetchWaitHeader } from '../../api/bullmq/requests.ts';
 import { toSchedulerBody } from '../../api/bullmq/scheduler-body.ts';
 import { bullmqGroup } from '../../api/routes/bullmq.ts';
 import { parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
@@ -5,23 +6,30 @@ import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { computeInSlices } from '../http/request/compute.ts';
 import { requireTimeLeftMs } from '../http/request-state.ts';
+import { setRoleHeader } from '../http/role-header.ts';
 import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { transact } from '../http/transact.ts';
+import { awaitJob } from './await-job.ts';
 
 /** The routes that `gossip-raft/bullmq` calls, and the list of its schedulers. */
 export const bullmqRoutes: readonly Route[] = [
-  route(
+  gatewayRoute(
     bullmqGroup,
     'POST /v1/bullmq/write',
     async (ctx, context, { body, bytes, idempotency }) => {
-      const transaction = await computeInSlices(
-        ctx,
-        bytes.length,
-        parseOperations(body.operations),
-      );
+      const parsed = await computeInSlices(ctx, bytes.length, parseOperations(body.operations));
+      const { transaction, page } = ctx.get(fetchWaitHeader)
+        ? await awaitJob(ctx, context, parsed)
+        : { transaction: parsed };
+      if (transaction === undefined) {
+        setRoleHeader(ctx, context);
+        ctx.body = { outcomes: [], page };
+        return;
+      }
       const options = { deadlineMs: requireTimeLeftMs(ctx), idempotency };
-      const { answers } = await transact(ctx, context, transaction, options);
-      ctx.body = { outcomes: answers };
+      const applied = transact(ctx, context, transaction, options);
+      context.waitingFetches.announce(transaction);
+      ctx.body = { outcomes: (await applied).answers, page };
     },
   ),
   route(bullmqGroup, 'POST /v1/bullmq/read', async (ctx, { client }, { body, deadlineMs }) => {

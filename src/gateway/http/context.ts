@@ -6,6 +6,7 @@ import type { ConditionMonitor } from '../../common/conditions/monitor.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
 import type { EventPoller } from '../../requests/bullmq/event-poller.ts';
+import type { WaitingFetches } from '../../requests/bullmq/waiting-fetches.ts';
 import type { DenialLog } from '../../security/denial-log.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
@@ -62,6 +63,7 @@ export type GatewayContext = RouteContext & {
   readonly slowRequests: SlowRequestLog;
   readonly watches: WatchHub;
   readonly eventPoller: EventPoller;
+  readonly waitingFetches: WaitingFetches;
   readonly streams: StreamLimiter;
   /** Requests waiting for a lock at this gateway. */
   readonly lockWaiters: LockWaiters;

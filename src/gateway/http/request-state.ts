@@ -28,6 +28,8 @@ export type GatewayState = {
   logIndex?: number | undefined;
   /** The client asked the gateway to wait, so the request's duration is not latency. */
   isLongPoll?: boolean;
+  /** How long a write has waited for a job. It counts towards neither its deadline nor its latency. */
+  heldMs?: number;
   /** The error that was sent as the response. */
   problem?: Problem;
   /** Set once the concurrency limiter admits a write. */

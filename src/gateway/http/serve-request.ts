@@ -52,7 +52,7 @@ export async function serveRequest(
     ctx.method,
     routeName,
     ctx.status,
-    performance.now() - arrivedAtMs,
+    performance.now() - arrivedAtMs - (ctx.state.heldMs ?? 0),
   );
   context.failures.observe(ctx.method, routeName, ctx.state.problem);
   context.slowRequests.observe(ctx, routeName, arrivedAtMs, startedAtMs);

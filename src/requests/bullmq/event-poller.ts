@@ -22,12 +22,20 @@ export class EventPoller {
   readonly #idleWatches = new Map<EventWatch, NodeJS.Timeout>();
   readonly #wakeUps = new WakeUps();
 
-  /** Resolves with the first matching events, or without any after `waitMs` or once `signal` aborts. */
-  async poll(client: WatchingClient, poll: EventPoll, signal: AbortSignal): Promise<EventPage> {
+  /**
+   * Resolves with the first matching events, or without any after `waitMs` or once a signal aborts.
+   * `signal` means that the caller has gone, and `released` that it will poll again.
+   */
+  async poll(
+    client: WatchingClient,
+    poll: EventPoll,
+    signal: AbortSignal,
+    released?: AbortSignal,
+  ): Promise<EventPage> {
     const watch = this.#takeWatch(client, poll) ?? new EventWatch(client, poll);
     const waiter = this.#wakeUps.join(client.token, poll);
     try {
-      return await watch.read(poll, signal, waiter.select);
+      return await watch.read(poll, released ? [signal, released] : [signal], waiter.select);
     } finally {
       waiter.leave();
       if (signal.aborted || this.#idleWatches.size >= idleWatchesMax) watch.close();
@@ -91,14 +99,14 @@ class EventWatch {
 
   read(
     poll: EventPoll,
-    signal: AbortSignal,
+    signals: readonly AbortSignal[],
     select: (events: Events) => Events,
   ): Promise<EventPage> {
     return new Promise((resolve, reject) => {
       const stop = (): void => {
         this.#reader = undefined;
         realTimers.clearTimeout(timer);
-        signal.removeEventListener('abort', giveUp);
+        for (const signal of signals) signal.removeEventListener('abort', giveUp);
       };
       const end = (events: Events): void => {
         stop();
@@ -106,11 +114,12 @@ class EventWatch {
       };
       const giveUp = (): void => end([]);
       const timer = realTimers.setTimeout(giveUp, poll.waitMs);
-      signal.addEventListener('abort', giveUp);
+      for (const signal of signals) signal.addEventListener('abort', giveUp);
       this.#reader = {
         onEvents: () => {
-          const events = signal.aborted ? [] : select(selectEvents(this.#takeEvents(), poll));
-          if (events.length > 0 || signal.aborted) end(events);
+          const isAborted = signals.some(({ aborted }) => aborted);
+          const events = isAborted ? [] : select(selectEvents(this.#takeEvents(), poll));
+          if (events.length > 0 || isAborted) end(events);
         },
         onEnd: error => {
           stop();
@@ -146,8 +155,21 @@ class EventWatch {
   }
 }
 
+/** A job that has started since its event `waiting` needs no further worker. */
+function withoutStartedJobs(events: Events): Events {
+  const startedIds = new Set<string | undefined>();
+  const isNeeded = ({ fields: [, name, , id] }: Events[number]): boolean => {
+    if (name === 'active') startedIds.add(id);
+    return name !== 'waiting' || !startedIds.has(id);
+  };
+  return events.toReversed().filter(isNeeded).reverse();
+}
+
 const selectEvents = (events: Events, { after, names }: EventPoll): Events =>
-  events.flatMap(({ cursor, atMs, fields }) => {
+  (names?.includes('waiting') && !names.includes('active')
+    ? withoutStartedJobs(events)
+    : events
+  ).flatMap(({ cursor, atMs, fields }) => {
     if (cursor <= after) return [];
     if (names === undefined) return { cursor, atMs, fields };
     const [, name = ''] = fields;

@@ -5,7 +5,9 @@ import {
   type BullResult,
   type EventPage,
   type EventPoll,
+  type FetchWait,
   queriesPerRequestMax,
+  type WaitedFetch,
 } from '../../api/bullmq/requests.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { QueueChange } from '../../machines/bullmq/queue-operation.ts';
@@ -134,6 +136,16 @@ export class BackendCalls {
       if (signal.aborted) return undefined;
       throw this.#translateError(error);
     }
+  }
+
+  /** Returns undefined if no job was claimed because of an outage. */
+  fetchWhenReady(
+    input: Omit<Input<'bullmq.fetch'>, 'op' | 'queue'>,
+    wait: FetchWait,
+  ): Promise<WaitedFetch | undefined> {
+    const call = JSON.stringify({ op: 'bullmq.fetch', queue: this.queue, ...input });
+    const fetch = { ...wait, call, interrupted: this.waitSignal };
+    return this.#track(this.channel.fetchWhenReady(fetch, this.#report));
   }
 
   /** Returns the options of calls that wait out an outage until `signal` aborts. */

@@ -1,4 +1,5 @@
 // biome-ignore-all lint/style/noExcessiveLinesPerFile: one class implements BullMQ's interface
+
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
@@ -23,7 +24,7 @@ import {
   type StreamReadRaw,
   type WorkerOptions,
 } from 'bullmq';
-import { type EventPoll, pollMaxMs } from '../../api/bullmq/requests.ts';
+import { pollMaxMs } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { timerMaxMs } from '../../common/types.ts';
@@ -40,11 +41,11 @@ import type { NewBullJob } from '../../machines/bullmq/records.ts';
 import type { ChildStatus } from '../../machines/jobs/bull/bull-links.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { isOutOfRoom } from '../session/patience.ts';
-import { sleep } from '../session/signals.ts';
 import { type AddedListener, addFlow, addJobs, type Entries } from './add-jobs.ts';
 import { BackendCalls } from './backend-calls.ts';
 import type { Channel } from './channel.ts';
-import { isRefusal, requireSuccess, rethrowAsFinal, unsupported } from './errors.ts';
+import { requireSuccess, rethrowAsFinal, unsupported } from './errors.ts';
+import { JobFetcher, type WakeUp } from './job-fetcher.ts';
 import { JobPager } from './job-pager.ts';
 import {
   type Input,
@@ -81,7 +82,6 @@ type Child = { readonly queue: string; readonly id: string; readonly value: stri
 const clientTtlMs = 60_000;
 /** The cluster itself recovers a stalled job only if no BullMQ worker has done so for this long. */
 const graceMinMs = 60_000;
-const refusedFetchDelayMs = 2000;
 const logLineMaxBytes = 4096;
 const defaultChildrenPerPage = 20;
 
@@ -127,21 +127,6 @@ const obliterateRefusals = [
 /** The metadata fields that are settings of the queue, which our own API shares. */
 const settingFields: ReadonlySet<string> = new Set(['paused', 'concurrency', 'max', 'duration']);
 
-/** The events after which a fetch may succeed, by what held back the last one. */
-const wakingEvents = {
-  none: ['waiting', 'delayed', settingsEvent],
-  pause: ['resumed', 'delayed'],
-  limit: [
-    'waiting',
-    'delayed',
-    'waiting-children',
-    'completed',
-    'failed',
-    'removed',
-    settingsEvent,
-  ],
-};
-
 const toEventId = (atMs: number, cursor: number): string => `${atMs}-${cursor}`;
 
 /**
@@ -163,6 +148,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   readonly #clientId = `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
   readonly #lockMs: number;
   readonly #calls: BackendCalls;
+  readonly #fetcher: JobFetcher;
   readonly #sweeper: Sweeper;
   readonly #locks: LockKeeper;
   readonly #pager = new JobPager({
@@ -171,10 +157,6 @@ export class Backend extends EventEmitter implements IQueueBackend {
   });
   #ready: Promise<void> | undefined;
   #listing: { readonly name: string; readonly timer: NodeJS.Timeout } | undefined;
-  /** The outcome of the last fetch. Later events tell a waiting worker when to fetch again. */
-  #lastFetch: Pick<Fetched, 'cursor' | 'blockedBy'> | undefined;
-  /** When to fetch again, if the last fetch could not tell the worker. */
-  #unreportedDueAtMs: number | undefined;
   /** The cursor at which a listener starts, unless it names an event. */
   #start: Promise<number> | undefined;
   #listed: Promise<void> | undefined;
@@ -194,6 +176,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
       const isRunning = this.#listing !== undefined && this.closing === undefined;
       if (isRunning && this.listenerCount('error') > 0) this.emit('error', error);
     });
+    this.#fetcher = new JobFetcher(this.#calls);
     this.#sweeper = new Sweeper(this.#calls);
     this.#lockMs = Math.max(1, toCount(options.lockDuration ?? 30_000, yearMs));
     // BullMQ's last renewal can be half a lock old, and the first one here takes up to two periods.
@@ -843,22 +826,12 @@ export class Backend extends EventEmitter implements IQueueBackend {
   /** Returns the job, its ID, the time to wait for a rate limit, and the time of the next delayed job. */
   async #toNextJob(fetched: Fetched): Promise<unknown[]> {
     const { id, job, waitMs, dueAtMs } = fetched;
-    this.#lastFetch = { cursor: fetched.cursor, blockedBy: fetched.blockedBy };
     const data = job === undefined ? id && (await this.getJobData(id)) : toJobJson(job);
     return [data ?? null, id ?? 0, waitMs, dueAtMs];
   }
 
   async moveToActive(token: string, name?: string): Promise<unknown[]> {
-    const request = this.#toFetchRequest(token, name);
-    const signal = this.#calls.waitSignal;
-    try {
-      const { fetched } = await this.#calls.write('bullmq.fetch', { atMs: Date.now(), request });
-      return await this.#toNextJob(fetched);
-    } catch (error) {
-      // BullMQ fetches again at once after any error but a lost connection.
-      if (isRefusal(error)) await sleep(refusedFetchDelayMs, signal);
-      throw error;
-    }
+    return await this.#toNextJob(await this.#fetcher.fetch(this.#toFetchRequest(token, name)));
   }
 
   async #move(jobId: string, to: Move['to'], options: MoveOptions) {
@@ -868,6 +841,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     const move = { ...lock, atMs, to, failure, next };
     const { code, windowMs, fetched } = await this.#locks.keepDuring(lock, this.#report(move));
     requireSuccess({ code, jobId, command, state: 'active' });
+    if (fetched !== undefined) this.#fetcher.record(fetched);
     const result = fetched === undefined ? [] : await this.#toNextJob(fetched);
     return { code, windowMs, result, finishedOn: atMs };
   }
@@ -929,8 +903,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
     if (result[0]) return result;
     // BullMQ expects nothing here without a job, so the next wait reports the time.
     const [, , waitMs = 0, dueAtMs = 0] = result as (number | undefined)[];
-    if (waitMs > 0) this.#unreportedDueAtMs = Date.now() + waitMs;
-    else if (dueAtMs > 0) this.#unreportedDueAtMs = dueAtMs;
+    if (waitMs > 0) this.#fetcher.fetchAgainAt(Date.now() + waitMs);
+    else if (dueAtMs > 0) this.#fetcher.fetchAgainAt(dueAtMs);
     return [];
   }
 
@@ -987,29 +961,9 @@ export class Backend extends EventEmitter implements IQueueBackend {
 
   /* Waiting for jobs and events */
 
-  /** Returns undefined if the wait was interrupted. */
-  async #poll(poll: Omit<EventPoll, 'queue'>, signal = this.#calls.waitSignal) {
-    return this.closing === undefined ? await this.#calls.poll(poll, signal) : undefined;
-  }
-
-  /** `score` is the time at which the worker should fetch. */
-  async waitForJob(timeoutSeconds: number): Promise<{ member: string; score: number } | null> {
-    const lastFetch = this.#lastFetch;
-    const unreportedDueAtMs = this.#unreportedDueAtMs;
-    this.#unreportedDueAtMs = undefined;
-    if (lastFetch === undefined) return { member: '0', score: 0 };
-    if (unreportedDueAtMs !== undefined) return { member: '1', score: unreportedDueAtMs };
-    const { cursor: after, blockedBy } = lastFetch;
-    const waitMs = toCount(1000 * timeoutSeconds, pollMaxMs);
-    const page = await this.#poll({ after, waitMs, names: wakingEvents[blockedBy ?? 'none'] });
-    if (page === undefined) return { member: '1', score: Number.POSITIVE_INFINITY };
-    if (page.events.length === 0) return null;
-    const onlyDelays =
-      blockedBy !== 'limit' && page.events.every(({ fields }) => fields[1] === 'delayed');
-    if (!onlyDelays) return { member: '0', score: 0 };
-    if (this.#lastFetch === lastFetch) this.#lastFetch = { cursor: page.through, blockedBy };
-    const dueTimesMs = page.events.map(({ fields }) => Number(fields.at(-1)));
-    return { member: '1', score: dueTimesMs.reduce((min, atMs) => Math.min(min, atMs)) };
+  async waitForJob(timeoutSeconds: number): Promise<WakeUp | null> {
+    if (this.closing !== undefined) return { member: '1', score: Number.POSITIVE_INFINITY };
+    return await this.#fetcher.wait(timeoutSeconds);
   }
 
   async readEvents(id: string, timeoutMs: number): Promise<StreamReadRaw> {
@@ -1019,7 +973,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
     const known = this.#position?.id === id ? this.#position.cursor : undefined;
     const after = known ?? (id === '$' ? await (this.#start ?? this.#readCursor()) : Number(named));
     const waitMs = toCount(timeoutMs, pollMaxMs) || pollMaxMs;
-    const page = await this.#poll({ after, waitMs }, signal);
+    if (this.closing !== undefined) return null;
+    const page = await this.#calls.poll({ after, waitMs }, signal);
     if (page === undefined) return null;
     if (page.isCompacted && after > 0) {
       const message = `events of queue "${this.#queue}" may have been missed: the cluster has dropped them`;

@@ -4,8 +4,10 @@ import {
   type BullResult,
   type EventPage,
   type EventPoll,
+  type FetchWait,
   operationsPerRequestMax,
   queriesPerRequestMax,
+  type WaitedFetch,
 } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
@@ -13,9 +15,10 @@ import { mebibyte } from '../../common/types.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isTransient } from '../session/retry.ts';
 import type { RequestOptions, Session } from '../session/session.ts';
-import { onAbort } from '../session/signals.ts';
+import { onAbort, sleep } from '../session/signals.ts';
 import { isRefusal } from './errors.ts';
-import type { BullTransport } from './transport.ts';
+import { type BullTransport, retryWaitMs, type WaitingFetch } from './transport.ts';
+import { sendWaitingFetch } from './waiting-fetch.ts';
 
 /** Lets a call outlast its time limit during an outage. */
 export type Patience = {
@@ -36,9 +39,15 @@ type Call = CallOptions & {
   readonly json: string;
   /** How many ordinary calls it counts as. */
   readonly weight: number;
+  /** Set if the call need not wait for calls with another key: the job of a move, or a fetch's token. */
+  readonly overlapKey: string | undefined;
+  readonly isAdd: boolean;
   resolve(outcome: object): void;
   reject(error: unknown): void;
 };
+
+type Traits = Pick<Call, 'isWrite' | 'weight' | 'overlapKey' | 'isAdd'>;
+const readTraits: Traits = { isWrite: false, weight: 1, overlapKey: undefined, isAdd: false };
 
 /** A request takes no further calls beyond this length. */
 const requestMaxLength = mebibyte;
@@ -49,10 +58,21 @@ const isBulk = (operation: BullOperation): boolean =>
   operation.op === 'bullmq.sweep' ||
   (operation.op === 'bullmq.configure' && operation.change.type === 'trimEvents');
 const waitingMaxLength = 256 * mebibyte;
+/** Further requests would make the batches of a busy worker too small. */
+const requestsInFlightMax = 3;
+/** How long a claimed job waits for the response to an add, which may be its own. */
+const addGraceMs = 10;
+
+/** The claims and outcomes of different jobs have no order that a program could rely on. */
+function getOverlapKey(operation: BullOperation): string | undefined {
+  if (operation.op === 'bullmq.fetch') return `fetch ${operation.request.token}`;
+  return operation.op === 'bullmq.move' ? `move ${operation.queue}/${operation.id}` : undefined;
+}
 
 /**
  * Runs calls in the order they were made, as a Redis connection does. One request is in flight at a
- * time, and the calls that arrive meanwhile share the next.
+ * time, and the calls that arrive meanwhile share the next. Only the claims and outcomes of
+ * different jobs may overtake each other, so that workers do not wait for each other's requests.
  *
  * All backends of a factory share one channel. Lock renewals and long listings have their own.
  */
@@ -62,7 +82,9 @@ export class Channel {
   readonly #main: Channel | undefined;
   #waiting: Call[] = [];
   #waitingLength = 0;
-  #isRunning = false;
+  /** The calls of each request in flight, with the promise of its end. */
+  readonly #inFlight = new Map<readonly Call[], Promise<void>>();
+  #isScheduled = false;
   /** Whether a write may be waiting or in flight. */
   #hasWrites = false;
   #renewals: Channel | undefined;
@@ -88,7 +110,8 @@ export class Channel {
     options: CallOptions = {},
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
     const weight = isBulk(operation) ? bulkWeight : 1;
-    return this.#enqueue(true, operation, weight, options);
+    const traits = { overlapKey: getOverlapKey(operation), isAdd: operation.op === 'bullmq.add' };
+    return this.#enqueue(operation, { isWrite: true, weight, ...traits }, options);
   }
 
   read<Name extends BullQueryName>(
@@ -96,7 +119,7 @@ export class Channel {
     input: QueryFields<Name>,
     options: CallOptions = {},
   ): Promise<QueryResult<Name>> {
-    return this.#enqueue(false, Object.assign({ query }, input), 1, options);
+    return this.#enqueue(Object.assign({ query }, input), readTraits, options);
   }
 
   /** A long poll waits for no other call. */
@@ -105,17 +128,35 @@ export class Channel {
       { signal, isUrgent: true, longPollMs: poll.waitMs },
       (transport, attempt) =>
         transport.poll(
-          { ...poll, waitMs: Math.ceil(attempt.waitMs || Math.min(poll.waitMs, 100)) },
+          { ...poll, waitMs: Math.ceil(attempt.waitMs || Math.min(poll.waitMs, retryWaitMs)) },
           attempt,
         ),
     );
   }
 
+  /** Sends a fetch that waits for a job, beside all other calls. See `sendWaitingFetch`. */
+  async fetchWhenReady(
+    fetch: WaitingFetch & FetchWait,
+    report: Patience['report'],
+  ): Promise<WaitedFetch | undefined> {
+    const waited = await sendWaitingFetch(this.#session, fetch, report);
+    await this.#awaitAdd(fetch.interrupted);
+    return waited;
+  }
+
+  /** The caller of `add` resumes before a worker receives that job. */
+  async #awaitAdd(signal: AbortSignal): Promise<void> {
+    for (const [calls, ended] of [...this.#inFlight]) {
+      if (!calls.some(({ isAdd }) => isAdd)) continue;
+      await Promise.race([ended, sleep(addGraceMs, signal)]);
+      await new Promise(resolve => realTimers.setImmediate(resolve));
+    }
+  }
+
   /** Without a `call`, it resolves once the earlier calls have ended. */
   #enqueue<Outcome>(
-    isWrite: boolean,
     call: object | undefined,
-    weight: number,
+    { isWrite, weight, overlapKey, isAdd }: Traits,
     { abandoned, patience }: CallOptions,
   ): Promise<Outcome> {
     return new Promise<object>((resolve, reject) => {
@@ -127,22 +168,48 @@ export class Channel {
       }
       this.#waitingLength += json.length;
       this.#hasWrites ||= isWrite;
-      this.#waiting.push({ isWrite, json, weight, abandoned, patience, resolve, reject });
-      if (this.#isRunning) return;
-      this.#isRunning = true;
+      this.#waiting.push({
+        isWrite,
+        json,
+        weight,
+        overlapKey,
+        isAdd,
+        abandoned,
+        patience,
+        resolve,
+        reject,
+      });
       this.#sendSoon();
     }) as Promise<Outcome>;
   }
 
   /** The wait lets the callers that a response has just resumed join the next request. */
   #sendSoon(): void {
-    realTimers.setImmediate(async () => {
-      while (this.#waiting[0]?.json === '') this.#waiting.shift()?.resolve({});
-      if (this.#waiting.length > 0) await this.#send(this.#takeBatch());
-      this.#isRunning = this.#waiting.length > 0;
-      this.#hasWrites &&= this.#isRunning;
-      if (this.#isRunning) this.#sendSoon();
+    if (this.#isScheduled || !this.#maySend(this.#waiting[0])) return;
+    this.#isScheduled = true;
+    realTimers.setImmediate(() => {
+      this.#isScheduled = false;
+      while (this.#waiting[0]?.json === '' && this.#inFlight.size === 0)
+        this.#waiting.shift()?.resolve({});
+      const calls = this.#takeBatch();
+      if (calls.length === 0) return;
+      const ended = this.#send(calls).then(() => {
+        this.#inFlight.delete(calls);
+        this.#hasWrites &&= this.#waiting.length + this.#inFlight.size > 0;
+        this.#sendSoon();
+      });
+      this.#inFlight.set(calls, ended);
     });
+  }
+
+  #maySend(call: Call | undefined): boolean {
+    if (call === undefined || this.#inFlight.size >= requestsInFlightMax) return false;
+    for (const calls of this.#inFlight.keys()) {
+      const conflicts = ({ overlapKey }: Call): boolean =>
+        overlapKey === undefined || overlapKey === call.overlapKey;
+      if (call.overlapKey === undefined || calls.some(conflicts)) return false;
+    }
+    return true;
   }
 
   #takeBatch(): readonly Call[] {
@@ -154,7 +221,7 @@ export class Channel {
     for (const call of this.#waiting) {
       const isFull =
         weight >= weightMax || (count > 0 && length + call.json.length > requestMaxLength);
-      if (isFull || call.isWrite !== isWrite || call.json === '') break;
+      if (isFull || call.isWrite !== isWrite || call.json === '' || !this.#maySend(call)) break;
       count += 1;
       weight += call.weight;
       length += call.json.length;
@@ -194,7 +261,7 @@ export class Channel {
   }
 
   async #finishWrites(): Promise<void> {
-    if (this.#hasWrites) await this.#enqueue(false, undefined, 0, {});
+    if (this.#hasWrites) await this.#enqueue(undefined, readTraits, {});
   }
 
   async #handleFailure(calls: readonly Call[], error: unknown): Promise<void> {

@@ -1,13 +1,21 @@
-import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
+import type { EventPage, EventPoll, WaitedFetch } from '../../api/bullmq/requests.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
 import { runToEnd } from '../../common/steps.ts';
+import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import { EventPoller } from '../../requests/bullmq/event-poller.ts';
 import { parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
+import { type FetchOperation, WaitingFetches } from '../../requests/bullmq/waiting-fetches.ts';
 import type { Attempt } from '../session/attempt.ts';
-import type { BullTransport } from './transport.ts';
+import type { BullTransport, WaitingFetch } from './transport.ts';
 
 const parseCalls = (calls: readonly string[]): unknown[] => calls.map(call => JSON.parse(call));
+
+/** The factories of one client share these, so that an add finds the workers of all of them. */
+const waitsByClient = new WeakMap<
+  ClusterClient,
+  { readonly poller: EventPoller; readonly fetches: WaitingFetches }
+>();
 
 /** Does what a gateway would do for each request. */
 export class GrpcBullTransport implements BullTransport {
@@ -15,18 +23,40 @@ export class GrpcBullTransport implements BullTransport {
   readonly concurrencyMax = Number.POSITIVE_INFINITY;
   readonly retriesItself = true;
   readonly #cluster: ClusterClient;
-  readonly #poller = new EventPoller();
+  readonly #poller: EventPoller;
+  readonly #fetches: WaitingFetches;
 
   constructor(cluster: ClusterClient) {
     this.#cluster = uncheckedClient(cluster);
+    const poller = new EventPoller();
+    const waits = waitsByClient.get(cluster) ?? { poller, fetches: new WaitingFetches(poller) };
+    waitsByClient.set(cluster, waits);
+    this.#poller = waits.poller;
+    this.#fetches = waits.fetches;
   }
 
   async write(calls: readonly string[], { timeoutMs }: Attempt): Promise<readonly object[]> {
-    const transaction = runToEnd(parseOperations(parseCalls(calls)));
-    const { result } = await this.#cluster.transact(transaction, {
-      timeoutMs,
-    });
-    return requireApplied(result).answers;
+    return await this.#transact(runToEnd(parseOperations(parseCalls(calls))), timeoutMs);
+  }
+
+  async fetchWhenReady(
+    { call, after, interrupted }: WaitingFetch,
+    { timeoutMs, waitMs = 0 }: Attempt,
+  ): Promise<WaitedFetch> {
+    const [operation] = runToEnd(parseOperations(parseCalls([call]))).success as [FetchOperation];
+    const { page, fetch } = await this.#fetches.wait(
+      this.#cluster,
+      operation,
+      { after, waitMs },
+      interrupted,
+    );
+    return { page, outcomes: fetch ? await this.#transact(singleOperation(fetch), timeoutMs) : [] };
+  }
+
+  async #transact(transaction: Transaction, timeoutMs: number): Promise<readonly object[]> {
+    const response = this.#cluster.transact(transaction, { timeoutMs });
+    this.#fetches.announce(transaction);
+    return requireApplied((await response).result).answers;
   }
 
   async read(calls: readonly string[], { timeoutMs }: Attempt): Promise<readonly object[]> {

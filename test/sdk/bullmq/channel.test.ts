@@ -10,6 +10,7 @@ import { createGate } from '../jobs/queue-fixture.ts';
 type Call = {
   readonly op?: string;
   readonly query?: string;
+  readonly id?: string;
   readonly ids?: string[];
   readonly key?: string;
 };
@@ -111,4 +112,31 @@ test('a worker waits after a refused fetch, until it is closed', async t => {
   t.false(isRejected);
   await worker.disconnectBlocking();
   await fetch;
+});
+
+test('outcomes of different jobs overtake each other, and all other calls keep their order', async t => {
+  const [slow, progress] = [createGate(), createGate()];
+  const { worker, queue, sent } = createBackends(
+    ({ op, id }) => (op === 'bullmq.update' && progress.opened) || (id === 'slow' && slow.opened),
+  );
+  const complete = (id: string) => worker.moveToCompleted({ id }, 'result', false, 'token', false);
+  const listMoves = () => sent('bullmq.move').map(({ id }) => id);
+  const afterTurns = () =>
+    worker.extendLock('other', 'token', 1000).then(() => worker.extendLock('other', 'token', 1000));
+  const calls: Promise<unknown>[] = [complete('slow')];
+  await until('the slow move', () => listMoves().length === 1);
+  await complete('quick');
+  calls.push(complete('slow'), queue.getState('quick'));
+  await afterTurns();
+  t.deepEqual([listMoves(), sent('bullmq.state')], [['slow', 'quick'], []]);
+  slow.open();
+  await Promise.all(calls);
+
+  calls.push(worker.updateProgress('last', 50));
+  await until('the progress', () => sent('bullmq.update').length === 1);
+  calls.push(complete('last'));
+  await afterTurns();
+  t.false(listMoves().includes('last'));
+  progress.open();
+  await Promise.all(calls);
 });

@@ -177,8 +177,8 @@ export class ConcurrencyLimiter {
       const isFull = spare.writes > spareWritesMax || spare.bytes > spareMaxBytes;
       return isFull ? overloadedError : undefined;
     };
-    // A remedy is never a long poll, so it has no reason to release its slot early.
-    state.permit = { suspend: () => hold(0, 0), addBody, release: () => undefined };
+    const release = (): void => hold(0, 0);
+    state.permit = { suspend: release, addBody, release };
     hold(1, 0);
     try {
       await run();
