@@ -67,14 +67,24 @@ export async function sendAll(
 }
 
 /**
- * Returns requests per second, ignoring the first fifth of the responses, during which the clients
- * connect and shake hands, and the last tenth, during which some have already finished.
+ * Returns the rate and the 99th percentile of the latency. It ignores the first fifth of the
+ * responses, during which the clients connect and shake hands, and the last tenth, during which some
+ * have already finished.
  */
-export async function measureSteadyRate(request: HttpRequest, load: HttpLoad): Promise<number> {
+export async function measureSteadyLoad(
+  request: HttpRequest,
+  load: HttpLoad,
+): Promise<{ readonly perSecond: number; readonly p99Ms: number }> {
   const { answered } = await send(request, load);
-  const endsUs = Float64Array.from(answered, ({ beganAt, took }) => beganAt + took).sort();
-  const steady = endsUs.subarray(Math.floor(0.2 * endsUs.length), Math.ceil(0.9 * endsUs.length));
-  return (1e6 * (steady.length - 1)) / ((steady.at(-1) ?? 0) - (steady[0] ?? 0));
+  const ends = answered
+    .map(({ beganAt, took }) => ({ atUs: beganAt + took, took }))
+    .sort((a, b) => a.atUs - b.atUs);
+  const steady = ends.slice(Math.floor(0.2 * ends.length), Math.ceil(0.9 * ends.length));
+  const latenciesUs = Float64Array.from(steady, ({ took }) => took).sort();
+  return {
+    perSecond: (1e6 * (steady.length - 1)) / ((steady.at(-1)?.atUs ?? 0) - (steady[0]?.atUs ?? 0)),
+    p99Ms: (latenciesUs[Math.floor(0.99 * steady.length)] ?? Number.NaN) / 1000,
+  };
 }
 
 /**

@@ -3,7 +3,7 @@ import { buildRelease } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
-import { type HttpRequest, measureSteadyRate } from './http-load.ts';
+import { type HttpRequest, measureSteadyLoad } from './http-load.ts';
 import { formatMedian } from './measure.ts';
 import { deadlineHeaders, value } from './target.ts';
 
@@ -85,7 +85,7 @@ async function measure(clusters: readonly Series[][]): Promise<void> {
     const turnSeconds = (seconds - process.uptime()) / left / order.length;
     for (const { request, rates } of order) {
       const count = Math.max(firstCount, Math.round((rates.at(-1) ?? 0) * turnSeconds));
-      rates.push(await measureSteadyRate(request, { clients, count }));
+      rates.push((await measureSteadyLoad(request, { clients, count })).perSecond);
     }
   }
 }

@@ -14,6 +14,7 @@ import {
   loadClients,
   loadSchedule,
   loneSchedule,
+  onceSchedule,
   type Row,
   time,
 } from './row.ts';
@@ -24,24 +25,43 @@ const lockTtlSeconds = 60;
 
 const readCpuUs = (system: EtcdSystem) => (): number => readCpuTimeUs(system.servers);
 
-/** Puts one key at a time at the endpoint with the given index. */
-const createPutRow = (name: string, index: number, warmUpMs: number): Row<EtcdSystem> => ({
+/** V8 needs this many writes to optimize the code that runs once per log entry. */
+const warmUpPuts = 10_000;
+const coldSchedule = { ...onceSchedule, turnsPerRun: 5 };
+const putsPerColdTurn = 300;
+
+/** Returns a function that times one put at the endpoint with the given index, if there is one. */
+async function connectPutter(system: EtcdSystem, scope: TeardownScope, index: number) {
+  const endpoint = (await system.listEndpoints())[index];
+  const client = endpoint === undefined ? undefined : connectEtcd3(scope, endpoint);
+  return client && (() => time(() => client.put(key).value(value).exec()));
+}
+
+const createPutRow = (name: string, index: number, earlierPuts: number): Row<EtcdSystem> => ({
   name,
   unit: 'ms',
-  schedule: { ...loneSchedule, warmUpMs },
+  schedule: loneSchedule,
   prepare: async (system, scope) => {
-    const endpoint = (await system.listEndpoints())[index];
-    if (endpoint === undefined) return undefined;
-    const client = connectEtcd3(scope, endpoint);
-    return createLatencyTurn(readCpuUs(system), () =>
-      time(() => client.put(key).value(value).exec()),
-    );
+    const put = await connectPutter(system, scope, index);
+    for (let count = 0; count < earlierPuts; count += 1) await put?.();
+    return put && createLatencyTurn(readCpuUs(system), put);
   },
 });
 
-/** Its long warm-up compiles the code that runs once per batch, which all later rows use. */
-export const leaderPutRow = createPutRow('One put at the leader', 0, 6000);
-export const followerPutRow = createPutRow('One put at a follower', 1, loneSchedule.warmUpMs);
+/** It must be the first row of its group. */
+export const coldPutRow: Row<EtcdSystem> = {
+  name: 'One put at the leader, cold',
+  unit: 'ms',
+  schedule: coldSchedule,
+  prepare: async (system, scope) => {
+    const put = await connectPutter(system, scope, 0);
+    return put && createLatencyTurn(readCpuUs(system), put, putsPerColdTurn);
+  },
+};
+
+/** It also warms up the servers for all later rows. */
+export const leaderPutRow = createPutRow('One put at the leader, warm', 0, warmUpPuts);
+export const followerPutRow = createPutRow('One put at a follower', 1, 0);
 
 export const watchRow: Row<EtcdSystem> = {
   name: 'From a put to a watcher on a follower',

@@ -11,6 +11,7 @@ import { hasCloudDelays, rerunWithCloudDelays } from './delays.ts';
 import { type EtcdSystem, startEtcd, startFloor, startGossipRaft } from './etcd-systems.ts';
 import { addToStartRow, createWorkerRow } from './job-rows.ts';
 import {
+  coldPutRow,
   createHttpRow,
   etcd3PutsRow,
   followerPutRow,
@@ -33,6 +34,7 @@ const keyGroup: Group<EtcdSystem> = {
     await startFloor(scope),
   ],
   rows: [
+    coldPutRow,
     ...[leaderPutRow, followerPutRow, watchRow, lockRow, etcd3PutsRow, h2loadPutsRow],
     h2loadRangesRow,
     // No earlier row warms up the gateway.

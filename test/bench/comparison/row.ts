@@ -1,6 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
-import { type HttpRequest, measureSteadyRate } from '../http-load.ts';
+import { type HttpRequest, measureSteadyLoad } from '../http-load.ts';
 import { median } from '../measure.ts';
 import { readCpuTimeUs } from '../queue-targets.ts';
 import { hasCloudDelays } from './delays.ts';
@@ -73,12 +73,12 @@ export async function time(run: () => Promise<unknown>): Promise<number> {
 
 /** Repeats `measureMs`, one call at a time, and reports the median of its results. */
 export const createLatencyTurn =
-  (readCpuUs: () => number, measureMs: () => Promise<number>): Turn =>
+  (readCpuUs: () => number, measureMs: () => Promise<number>, countMin = 1): Turn =>
   async durationMs => {
     const [cpuBeforeUs, endsAt] = [readCpuUs(), performance.now() + durationMs];
     const latenciesMs: number[] = [];
     do latenciesMs.push(await measureMs());
-    while (performance.now() < endsAt);
+    while (latenciesMs.length < countMin || performance.now() < endsAt);
     return { value: median(latenciesMs), cpuUs: (readCpuUs() - cpuBeforeUs) / latenciesMs.length };
   };
 
@@ -117,6 +117,7 @@ export function createCountedTurn(countMin: number, run: (count: number) => Prom
 export const createHttpTurn = (processes: Processes, request: HttpRequest, clients: number): Turn =>
   createCountedTurn(4 * clients, async count => {
     const cpuBeforeUs = readCpuTimeUs(processes);
-    const value = await measureSteadyRate(request, { clients, count });
-    return { value, cpuUs: (readCpuTimeUs(processes) - cpuBeforeUs) / count };
+    const { perSecond, p99Ms } = await measureSteadyLoad(request, { clients, count });
+    const cpuUs = (readCpuTimeUs(processes) - cpuBeforeUs) / count;
+    return { value: perSecond, cpuUs, details: { 'p99, ms': p99Ms } };
   });
