@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import test from 'ava';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { machines } from '../../src/machines/runtime/registry.ts';
+import { generateSamples } from './encodings.ts';
 import { describeOperationRules } from './operation-rules.ts';
 import { listRecordedReleases } from './release-files.ts';
 
@@ -14,6 +16,12 @@ test('every release from 0.5.0 on pins the rules of its operations', t => {
     .filter(release => !existsSync(release.path(name)))
     .map(({ version }) => version);
   t.deepEqual(unpinned, ['0.3.0', '0.4.0']);
+});
+
+test('the rules of every operation of this build can be pinned', t => {
+  const samples = [...generateSamples()];
+  const operationCount = samples.filter(([name]) => name?.startsWith('operation ')).length;
+  t.is(describeOperationRules(samples, supportedFeatureLevel).length, 1 + operationCount);
 });
 
 for (const release of releases) {

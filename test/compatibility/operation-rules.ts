@@ -86,7 +86,7 @@ function createDraft(level: number, isGrown: boolean): Draft {
   const at = { term: 1, index: 1, item: 0, nowMs: 0, wallMs: 0 };
   const draft = new Draft(at, { ...createReplicatedState(), level }, () => undefined);
   if (isGrown) {
-    draft.set<object>(jobsSlot, { table: { queue: () => ({}) } });
+    draft.set<object>(jobsSlot, { table: { queue: () => ({}), find: () => undefined } });
     draft.set<object>(servicesSlot, { instances: { size: 1 } });
   }
   return draft;

@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { killAgent } from '../../src/orchestrator/daemon/state-files.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
 import { writeBullmq } from './bullmq-scenario.ts';
 import { writeAccess, writeExtensions, writeVolume } from './extension-scenario.ts';
 import {
@@ -14,6 +16,7 @@ import {
   writeJobRules,
   writeKeptVolume,
 } from './level-13-scenario.ts';
+import { writeLevel14 } from './level-14-scenario.ts';
 import { createPattern } from './patterns.ts';
 import type { ReleaseFiles } from './release-files.ts';
 import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
@@ -120,6 +123,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     await writeEtcdAccess(cluster, name);
     await writeJobRules(cluster, name);
     await writeBullmq(cluster, name);
+    await writeLevel14(cluster, name);
     const revision = importRevisions[name] + 2;
     await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
     await writeTimedOperations(http, name);
@@ -143,8 +147,14 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   const limits = { historyMaxRevisions: 5000, jobsMaxBytes: 50_000_000 };
   await runServer({ workloads, limits }, () => writeAll('tail'));
   // Run the server without an agent, so that the state of the services stops changing.
+  killAgent(join(cluster.folder, 'data', 'services', 'n0'));
   await runServer({}, async () => {
-    await sleep(5 * settleMs);
+    // The replicas of a stopped server stay assigned for two minutes.
+    const isLost = async () =>
+      JSON.stringify(await http.send('GET /v1/nodes')).includes('"state":"lost"') ||
+      sleep(1000, false);
+    await until('the node to be lost', isLost, 180_000);
+    await sleep(settleMs);
     await runCommand(
       cluster,
       'backup',
