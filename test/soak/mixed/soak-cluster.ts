@@ -22,12 +22,12 @@ export class SoakCluster {
   readonly cluster: TestCluster;
   readonly disks = new Map<string, string>();
   readonly clocks = new Map<string, SteppedClock>();
-  /** The port of the gateway inside n3, which clients use until a fault makes them fail over. */
-  readonly #embeddedPort: number;
+  /** The ports of the gateways inside `restartable`. Clients write to that of the leader. */
+  readonly #embeddedPorts: readonly number[];
 
-  private constructor(cluster: TestCluster, embeddedPort: number) {
+  private constructor(cluster: TestCluster, embeddedPorts: readonly number[]) {
     this.cluster = cluster;
-    this.#embeddedPort = embeddedPort;
+    this.#embeddedPorts = embeddedPorts;
   }
 
   static async start(scope: TeardownScope): Promise<SoakCluster> {
@@ -44,8 +44,7 @@ export class SoakCluster {
       },
       retention: { entriesMaxBytes: 2 * mebibyte },
     });
-    const [embeddedPort = 0] = await freePorts(1);
-    const soak = new SoakCluster(cluster, embeddedPort);
+    const soak = new SoakCluster(cluster, await freePorts(restartable.length));
     mkdirSync(join(cluster.folder, 'data'));
     for (const [index, id] of members.entries()) {
       const disk = disks[index] ?? '';
@@ -64,7 +63,8 @@ export class SoakCluster {
   }
 
   startServer(id: string): void {
-    const gatewayFlags = id === 'n3' ? ['--http', String(this.#embeddedPort)] : [];
+    const port = this.#embeddedPorts[restartable.indexOf(id)];
+    const gatewayFlags = port === undefined ? [] : ['--http', String(port)];
     this.cluster.extraFlags.set(id, ['--machine', machineFile, ...gatewayFlags]);
     this.cluster.startServer(id, this.clocks.get(id)?.execArgv);
   }
@@ -72,7 +72,10 @@ export class SoakCluster {
   createClient(): Client {
     const { url, security } = this.cluster;
     return createClient({
-      endpoints: [`https://127.0.0.1:${this.#embeddedPort}`, url],
+      endpoints: [
+        ...this.#embeddedPorts.toReversed().map(port => `https://127.0.0.1:${port}`),
+        url,
+      ],
       token: security.adminToken,
       ca: security.ca,
       timeoutMs: 120_000,

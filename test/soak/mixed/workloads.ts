@@ -1,33 +1,13 @@
+import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Client } from '../../../src/sdk/client.ts';
-import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
+import { Worker } from 'node:worker_threads';
 import ledger from '../../compatibility/ledger-machine.ts';
 import { until } from '../../fixtures/until.ts';
+import { runBullJobs, runJobs, runSteps } from './job-workloads.ts';
 import { ExactCounter, type Recorder } from './recorder.ts';
-import type { SoakCluster } from './soak-cluster.ts';
-
-/* Each workload runs until `signal` aborts, and checks every result against what it has written. */
-
-export type WorkloadContext = {
-  readonly soak: SoakCluster;
-  readonly client: Client;
-  readonly recorder: Recorder;
-  readonly signal: AbortSignal;
-};
-type Workload = (context: WorkloadContext) => Promise<void>;
+import { repeat, type Workload } from './workload.ts';
 
 const padding = 'x'.repeat(500);
-
-async function repeat(
-  signal: AbortSignal,
-  pauseMs: number,
-  step: (round: number) => Promise<void>,
-): Promise<void> {
-  for (let round = 1; !signal.aborted; round += 1) {
-    await step(round);
-    await wait(pauseMs);
-  }
-}
 
 /** Checks that a stream delivers 1, 2, 3 and so on. Returns a function that awaits a last number. */
 function followNumbers<Item>(
@@ -132,38 +112,16 @@ const abandonLeases: Workload = async ({ client, recorder, signal }) => {
   });
 };
 
-/** Every added job must finish with its result. No attempt may run twice, and no add may repeat. */
-const runJobs: Workload = async ({ client, recorder, signal }) => {
-  const queue = new Queue<number, number>(client, 'soak');
-  const runs = new Map<number, { id: string; token: number }[]>();
-  const worker = new Worker<number, number>(client, 'soak', ({ id, token, data }) => {
-    runs.set(data, [...(runs.get(data) ?? []), { id, token }]);
-    return -data;
+const sendCarelessly: Workload = async ({ soak: { cluster }, recorder, signal }) => {
+  const access = { ca: cluster.security.ca, token: cluster.security.adminToken };
+  const workerData = { access, grpcPort: 0, etcdPort: 0, httpPorts: [cluster.gatewayPort] };
+  const thread = new Worker(new URL('careless-thread.js', import.meta.url), { workerData });
+  thread.on('message', (outcomes: string[]) => {
+    for (const outcome of outcomes) recorder.count(`careless requests: ${outcome}`);
   });
-  worker.on('error', () => recorder.count('worker errors'));
-  const unknownAdds = new Map<number, number>();
-  await repeat(signal, 20, async number => {
-    const { id } = await recorder.persist(
-      'jobs',
-      () => queue.add('negate', number, { maxAttempts: 100, leaseMs: 5000 }),
-      () => unknownAdds.set(number, (unknownAdds.get(number) ?? 0) + 1),
-    );
-    const { state, result } = await until(
-      `job ${id} to finish`,
-      () => queue.finished(id, { waitMs: 10_000 }).catch(() => undefined),
-      180_000,
-    );
-    recorder.check(state === 'done' && result === -number, `job ${id} is ${state} with ${result}`);
-  });
-  await worker.close();
-  await queue.close();
-  for (const [number, attempts] of runs) {
-    const jobCount = new Set(attempts.map(({ id }) => id)).size;
-    recorder.check(jobCount <= 1 + (unknownAdds.get(number) ?? 0), `job ${number} was added twice`);
-    const tokenCount = new Set(attempts.map(({ token }) => token)).size;
-    recorder.check(tokenCount === attempts.length, `an attempt of job ${number} ran twice`);
-    if (attempts.length > jobCount) recorder.count('jobs with a further attempt');
-  }
+  // This rejects if the thread fails.
+  await Promise.race([once(thread, 'exit'), once(signal, 'abort')]);
+  await thread.terminate();
 };
 
 const sampleHealth: Workload = ({ soak, recorder, signal }) =>
@@ -181,5 +139,8 @@ export const workloads: readonly Workload[] = [
   contendForLock,
   abandonLeases,
   runJobs,
+  runBullJobs,
+  runSteps,
+  sendCarelessly,
   sampleHealth,
 ];
