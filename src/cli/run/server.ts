@@ -11,7 +11,7 @@ import type { ServerOptions } from '../../server/core/server-options.ts';
 import { createLocalServer } from '../../server/rpc/local-server.ts';
 import { type RunningServer, runServerWithSource } from '../../server/run-server.ts';
 import { openMachineFiles } from '../machines/machine-files.ts';
-import { disablePretenuring } from '../startup/v8-flags.ts';
+import { disablePretenuring, optimizeEarlier } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
@@ -132,6 +132,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     reloader.stop();
     return stop();
   });
+  optimizeEarlier();
   notifyParent('listening');
 }
 
