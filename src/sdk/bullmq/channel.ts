@@ -34,20 +34,23 @@ export type CallOptions = {
   readonly patience?: Patience | undefined;
 };
 
+/** `subject` is the job of a move, or the token of a fetch. */
+type Work = { readonly queue: string; readonly subject: string };
+
 type Call = CallOptions & {
   readonly isWrite: boolean;
   readonly json: string;
   /** How many ordinary calls it counts as. */
   readonly weight: number;
-  /** Set if the call need not wait for calls with another key: the job of a move, or a fetch's token. */
-  readonly overlapKey: string | undefined;
+  /** Set for a claim or an outcome, which need not wait for those of other jobs. */
+  readonly work: Work | undefined;
   readonly isAdd: boolean;
   resolve(outcome: object): void;
   reject(error: unknown): void;
 };
 
-type Traits = Pick<Call, 'isWrite' | 'weight' | 'overlapKey' | 'isAdd'>;
-const readTraits: Traits = { isWrite: false, weight: 1, overlapKey: undefined, isAdd: false };
+type Traits = Pick<Call, 'isWrite' | 'weight' | 'work' | 'isAdd'>;
+const readTraits: Traits = { isWrite: false, weight: 1, work: undefined, isAdd: false };
 
 /** A request takes no further calls beyond this length. */
 const requestMaxLength = mebibyte;
@@ -58,15 +61,18 @@ const isBulk = (operation: BullOperation): boolean =>
   operation.op === 'bullmq.sweep' ||
   (operation.op === 'bullmq.configure' && operation.change.type === 'trimEvents');
 const waitingMaxLength = 256 * mebibyte;
-/** Further requests would make the batches of a busy worker too small. */
-const requestsInFlightMax = 3;
+const requestsInFlightMax = 4;
+/** With this many calls in flight, a queue gains more from one large batch than from not waiting. */
+const busyQueueCalls = 4;
 /** How long a claimed job waits for the response to an add, which may be its own. */
 const addGraceMs = 10;
 
 /** The claims and outcomes of different jobs have no order that a program could rely on. */
-function getOverlapKey(operation: BullOperation): string | undefined {
-  if (operation.op === 'bullmq.fetch') return `fetch ${operation.request.token}`;
-  return operation.op === 'bullmq.move' ? `move ${operation.queue}/${operation.id}` : undefined;
+function findWork(operation: BullOperation): Work | undefined {
+  if (operation.op === 'bullmq.move')
+    return { queue: operation.queue, subject: `job ${operation.id}` };
+  if (operation.op !== 'bullmq.fetch') return undefined;
+  return { queue: operation.queue, subject: `token ${operation.request.token}` };
 }
 
 /**
@@ -110,7 +116,7 @@ export class Channel {
     options: CallOptions = {},
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
     const weight = isBulk(operation) ? bulkWeight : 1;
-    const traits = { overlapKey: getOverlapKey(operation), isAdd: operation.op === 'bullmq.add' };
+    const traits = { work: findWork(operation), isAdd: operation.op === 'bullmq.add' };
     return this.#enqueue(operation, { isWrite: true, weight, ...traits }, options);
   }
 
@@ -156,7 +162,7 @@ export class Channel {
   /** Without a `call`, it resolves once the earlier calls have ended. */
   #enqueue<Outcome>(
     call: object | undefined,
-    { isWrite, weight, overlapKey, isAdd }: Traits,
+    { isWrite, weight, work, isAdd }: Traits,
     { abandoned, patience }: CallOptions,
   ): Promise<Outcome> {
     return new Promise<object>((resolve, reject) => {
@@ -172,7 +178,7 @@ export class Channel {
         isWrite,
         json,
         weight,
-        overlapKey,
+        work,
         isAdd,
         abandoned,
         patience,
@@ -204,10 +210,14 @@ export class Channel {
 
   #maySend(call: Call | undefined): boolean {
     if (call === undefined || this.#inFlight.size >= requestsInFlightMax) return false;
+    let ownCount = 0;
     for (const calls of this.#inFlight.keys()) {
-      const conflicts = ({ overlapKey }: Call): boolean =>
-        overlapKey === undefined || overlapKey === call.overlapKey;
-      if (call.overlapKey === undefined || calls.some(conflicts)) return false;
+      for (const { work } of calls) {
+        if (work === undefined || call.work === undefined) return false;
+        if (work.queue !== call.work.queue) continue;
+        ownCount += 1;
+        if (work.subject === call.work.subject || ownCount === busyQueueCalls) return false;
+      }
     }
     return true;
   }

@@ -140,3 +140,18 @@ test('outcomes of different jobs overtake each other, and all other calls keep t
   progress.open();
   await Promise.all(calls);
 });
+
+test("a busy queue's outcomes form one batch, for which another queue does not wait", async t => {
+  const gate = createGate();
+  const { worker, sent } = createBackends(({ id }) => id?.startsWith('busy') && gate.opened);
+  const complete = (backend: Backend, id: string) =>
+    backend.moveToCompleted({ id }, 'result', false, 'token', false);
+  const calls = [1, 2, 3, 4].map(number => complete(worker, `busy-${number}`));
+  await until('the batch', () => sent('bullmq.move').length === 4);
+  await complete(worker.forQueue('other'), 'other');
+  calls.push(complete(worker, 'next'));
+  for (const _ of [1, 2]) await worker.extendLock('other', 'token', 1000);
+  t.is(sent('bullmq.move').length, 5);
+  gate.open();
+  await Promise.all(calls);
+});
