@@ -174,8 +174,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     read('audit', /ada@example.org/),
   ],
   cluster: [
-    // The cluster allows an image, and the machine may have no container engine.
-    row('status', /health +(GREEN|YELLOW: n0 cannot use the docker driver;)/),
+    row('status', /health +GREEN/),
     row('doctor', /problems? found/),
     fails('leader transfer n0', /n0 is already the leader/),
     fails('leader transfer n9', /n9/),

@@ -34,7 +34,11 @@ let byConfig: Target;
 let byUrl: Target;
 
 async function startTarget(usesUrl: boolean): Promise<Target> {
-  const workloads = { allow: { commands: [process.execPath], images: ['web'] } };
+  // With the default drivers, health would depend on the machine's container engine.
+  const workloads = {
+    drivers: ['process'],
+    allow: { commands: [process.execPath], images: ['web'] },
+  };
   const options = { count: 1, timing: 'default', security: 'require', workloads } as const;
   const cluster = await TestCluster.start(scope, options);
   const { folder, url, security } = cluster;

@@ -165,7 +165,8 @@ test('doctor names a wrong clock, a slow and nearly full disk, and a differing s
   rmSync(directory, { recursive: true });
   symlinkSync(disk, directory);
   const { bavail, bsize } = statfsSync(disk);
-  writeFileSync(join(disk, 'ballast'), Buffer.alloc(bavail * bsize - 20 * mebibyte));
+  // The reserve and a snapshot of the keys need 20 MiB, below which the disk counts as full.
+  writeFileSync(join(disk, 'ballast'), Buffer.alloc(bavail * bsize - 25 * mebibyte));
   cluster.startServer('n2', [clockAheadFlag, slowSyncFlag]);
   const codes = ['clockSkew', 'diskSlow', 'diskLow', 'settingsDiffer'];
   const report = await expectFindings(
