@@ -10,7 +10,8 @@ import { payload } from './queue-targets.ts';
 /** The label of the share of the CPU time that BullMQ and its backend use in this process. */
 export const clientCpuLabel = 'client CPU';
 
-const schedule = { warmUpMs: 1500, turnsPerRun: 2, turnMs: 400 };
+/** Each row makes V8 optimize other code, which takes a few thousand calls. */
+const schedule = { warmUpMs: 9000, turnsPerRun: 3, turnMs: 700 };
 const opts: JobsOptions = { removeOnComplete: true };
 const job = { name: 'work', data: payload, opts };
 const bulkSize = 1000;
@@ -87,10 +88,10 @@ const createLatencyTurn =
     return { ...(await measure(system, run)), value: median(timesMs) };
   };
 
-const createWorkerRow = (concurrency: number, warmUpMs = schedule.warmUpMs): Row<BullSystem> => ({
+const createWorkerRow = (concurrency: number): Row<BullSystem> => ({
   name: `Processing at concurrency ${concurrency}`,
   unit: 'per second',
-  schedule: { ...schedule, warmUpMs },
+  schedule,
   prepare: (system, scope) => {
     const { createWorker, addBulk } = openQueue(system, scope);
     return createCountedTurn(100 + 20 * concurrency, async count => {
@@ -168,8 +169,7 @@ const flowRow: Row<BullSystem> = {
 };
 
 export const bullmqRows: readonly Row<BullSystem>[] = [
-  // The first row also warms up the code that all rows share.
-  createWorkerRow(50, 5000),
+  createWorkerRow(50),
   createWorkerRow(10),
   createWorkerRow(1),
   addToStartRow,
