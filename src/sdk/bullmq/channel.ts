@@ -210,16 +210,13 @@ export class Channel {
 
   #maySend(call: Call | undefined): boolean {
     if (call === undefined || this.#inFlight.size >= requestsInFlightMax) return false;
-    let ownCount = 0;
-    for (const calls of this.#inFlight.keys()) {
-      for (const { work } of calls) {
-        if (work === undefined || call.work === undefined) return false;
-        if (work.queue !== call.work.queue) continue;
-        ownCount += 1;
-        if (work.subject === call.work.subject || ownCount === busyQueueCalls) return false;
-      }
-    }
-    return true;
+    if (this.#inFlight.size === 0) return true;
+    if (call.work === undefined) return false;
+    const sent = [...this.#inFlight.keys()].flatMap(calls => calls.map(({ work }) => work));
+    if (sent.includes(undefined)) return false;
+    const { queue, subject } = call.work;
+    const own = sent.filter(work => work?.queue === queue);
+    return own.length < busyQueueCalls && !own.some(work => work?.subject === subject);
   }
 
   #takeBatch(): readonly Call[] {

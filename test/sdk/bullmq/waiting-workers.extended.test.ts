@@ -45,7 +45,7 @@ both('a job costs two log entries, however many workers wait', async (t, fixture
     counts.push((await untilQuiet()) - before);
   }
   // The cluster's own timers add an entry now and then.
-  t.is(counts.toSorted()[3], 2, `entries per job: ${counts}`);
+  t.is(counts.toSorted((a, b) => a - b)[3], 2, `entries per job: ${counts}`);
 });
 
 both('a waiting worker gets delayed jobs in time, and jobs of our own API', async (t, fixture) => {

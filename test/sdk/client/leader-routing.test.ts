@@ -5,7 +5,7 @@ import { until } from '../../fixtures/until.ts';
 import { type MockGateway, respond, respondWithResult, withMockGateways } from './mock-gateways.ts';
 
 /** `hung` never responds, `old` sends no role, and a URL redirects there. */
-function respondAs(role: string, url: string, response: ServerResponse): void {
+function respondAs(role: string, url: string, response: ServerResponse) {
   if (role === 'hung') return;
   if (role === 'failing') return respond(response, { code: 'noLeader', detail: '' }, 503);
   if (role.startsWith('http'))
