@@ -185,7 +185,7 @@ export class ServerDirectory {
   }
 
   #agreesWithLocalServer(): boolean {
-    const [config, localConfig] = [this.#config, this.#localServer?.getConfig()];
+    const [config, localConfig] = [this.#config, this.#localServer?.getConfig?.()];
     if (config === undefined || localConfig === undefined) return false;
     return (
       config.clusterId === localConfig.clusterId &&
