@@ -21,6 +21,8 @@ const faultPattern = new RegExp(process.argv[5] ?? '');
 /** In a shorter run, caches and tables are still filling when the measurement starts. */
 const flatnessMinutesMin = 30;
 const recoveryMaxMs = 120_000;
+/** The last checkpoint waits for the end of a period, which grows to minutes on busy cores. */
+const checkpointMaxMs = 600_000;
 const quietSeconds = 10;
 const logDirectory = 'results/soak';
 
@@ -64,7 +66,7 @@ async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promis
   const lastIndex = Math.max(...views.map(member => member.applied_index ?? 0));
   const haveAgreed = async (): Promise<boolean> =>
     (await readHashFigure(cluster, 'verified_index')).every(index => index >= lastIndex);
-  await until('equal state hashes', haveAgreed, recoveryMaxMs);
+  await until('equal state hashes', haveAgreed, checkpointMaxMs);
   recorder.log(`the state hashes are equal at or after index ${lastIndex}`);
   const repairCount = members
     .map(id => cluster.output(id).split('repair finished').length - 1)
@@ -87,8 +89,8 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   stopper.abort();
   await Promise.all(running);
   await client.close();
-  await checkHashes(soak, recorder);
   resources.report(recorder, minutes >= flatnessMinutesMin);
+  await checkHashes(soak, recorder);
 }
 
 const scope = new TeardownScope();
