@@ -49,6 +49,14 @@ export const queryRows: QueryRows = {
     skip: scaled(40_000),
     ...longPage,
   })),
+  'bullmq.ranges': load('bullFlow', ({ scaled }) => ({
+    queue: 'flow',
+    pages: times(10, () => ({ skip: scaled(40_000), ...longPage })),
+  })),
+  'bullmq.childPages': load('bullFlow', ({ scaled }) => ({
+    queue: 'flow',
+    pages: times(10, () => ({ id: 'root', skip: scaled(40_000), ...longPage })),
+  })),
   'bullmq.scheduler': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, constant),
   'bullmq.schedulers': load('bullSchedulers', { queue: 'schedulers', ...longPage }),
 

@@ -96,7 +96,7 @@ export const bullmqGroup = {
         after: 'The cursor after which to start.',
         waitMs: 'How long to wait for an event.',
         names:
-          'Selects events by name, and leaves out their details. With `waiting`, an event about one job goes to only one such request.',
+          'Selects events by name, and leaves out their details. With `waiting`, an event about one job goes to only one such request, and to none if the job has already started and `active` is not selected.',
       },
       responses: () => ({ 200: createPageSchema() }),
     },

@@ -33,12 +33,12 @@ export async function awaitJob(
     return { transaction: noOperations, page: { events: [], through: after, isCompacted: false } };
   const startedAtMs = performance.now();
   const signal = disconnectSignal(ctx, waitMs);
-  const atMs = operation.atMs + Math.floor(startedAtMs - getArrivalTimeMs(ctx.req));
   const { page, fetch } = await waitingFetches.wait(
     client,
-    { ...operation, atMs },
+    operation,
     { after, waitMs },
     signal,
+    getArrivalTimeMs(ctx.req),
   );
   ctx.state.heldMs = performance.now() - startedAtMs;
   ctx.state.endsAtMs = (ctx.state.endsAtMs ?? 0) + ctx.state.heldMs;

@@ -123,6 +123,36 @@ function takePage<Item>(
   return page;
 }
 
+/** Enough for every state of a job, with BullMQ's aliases. */
+const pagesPerReadMax = 10;
+
+/**
+ * Defines a query for a page of one list, and one for pages of several lists at the same instant.
+ * Those pages share the limit on items, except for one each: an empty page means the end of a list.
+ */
+function listQueries<
+  Input extends FieldCodecs & typeof pageFields,
+  Output extends FieldCodecs & { readonly items: unknown },
+>(...[input, output, cost, execute]: Parameters<typeof queueQuery<Input, Output>>) {
+  const many = queueQuery(
+    { pages: list(fields(input), { max: pagesPerReadMax }) },
+    { pages: list(fields(output)) },
+    (tables, { queue, pages }) =>
+      pages.reduce((sum, page) => sum + cost(tables, { ...page, queue }), 0),
+    (source, { queue, pages }) => {
+      let room = pageMaxItems;
+      const read = (page: ValuesOf<Input>): ValuesOf<Output> => {
+        const limit = Math.min(page.limit as number, Math.max(1, room));
+        const result = execute(source, { ...page, queue, limit });
+        room -= (result.items as readonly unknown[]).length;
+        return result;
+      };
+      return { pages: pages.map(read) };
+    },
+  );
+  return [queueQuery(input, output, cost, execute), many] as const;
+}
+
 const job = queueQuery(
   { id },
   { found: optional(jobViewCodec) },
@@ -199,7 +229,7 @@ const delayed = queueQuery(
   }),
 );
 
-const range = queueQuery(
+const [range, ranges] = listQueries(
   { state: bullStateCodec, isAscending: flag, ...pageFields },
   { items: list(id), total: count() },
   ({ jobs }, { queue, state, limit }) => {
@@ -236,7 +266,7 @@ function listOwnChildren(table: JobTable, { flow }: JobRecord, status: ChildStat
   });
 }
 
-const children = queueQuery(
+const [children, childPages] = listQueries(
   { id, status: childStatusCodec, ...pageFields },
   { items: list(fields({ ...bullJobRefFields, value: optional(resultCodec) })), total: count() },
   ({ state, jobs }, { limit, ...ref }) =>
@@ -369,7 +399,9 @@ export const queries = {
   priorities,
   delayed,
   range,
+  ranges,
   children,
+  childPages,
   logs,
   metrics,
   clients,

@@ -39,9 +39,9 @@ export class WaitingFetches {
     operation: FetchOperation,
     wait: FetchWait,
     signal: AbortSignal,
+    arrivedAtMs = performance.now(),
   ): Promise<{ readonly page: EventPage; readonly fetch?: FetchOperation }> {
     const { queue } = operation;
-    const startedAtMs = performance.now();
     const released = new AbortController();
     let addedAtMs = 0;
     const release: Release = atMs => {
@@ -54,7 +54,7 @@ export class WaitingFetches {
       const poll = { ...wait, queue, names: wakingEvents.none };
       const page = await this.#poller.poll(client, poll, signal, released.signal);
       if (signal.aborted || hasOnlyDelays(page)) return { page };
-      const nowMs = operation.atMs + Math.floor(performance.now() - startedAtMs);
+      const nowMs = operation.atMs + Math.floor(performance.now() - arrivedAtMs);
       // A job must not appear to start before it was added.
       addedAtMs ||= page.events.at(-1)?.atMs ?? 0;
       const atMs = Math.max(nowMs, Math.min(addedAtMs, nowMs + transitMaxMs));

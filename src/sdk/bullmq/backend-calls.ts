@@ -29,6 +29,15 @@ const isPeriodic = (operation: BullOperation): boolean =>
 /** An object's reads beyond this many at a time, or of more items, count as a listing. */
 const ordinaryReadsMax = queriesPerRequestMax;
 
+type ReadSize = {
+  readonly limit?: number;
+  readonly ids?: unknown;
+  readonly pages?: readonly ReadSize[];
+};
+
+const isLongRead = ({ limit = 0, ids, pages = [] }: ReadSize): boolean =>
+  limit > ordinaryReadsMax || ids !== undefined || pages.some(isLongRead);
+
 /**
  * Sends the calls of one backend. It chooses the channel of each call, decides whether the call
  * waits out an outage or full storage, and translates its errors for BullMQ.
@@ -109,9 +118,8 @@ export class BackendCalls {
     input: WithoutQueue<QueryFields<Name>>,
     queue = this.queue,
   ): Promise<QueryResult<Name>> {
-    const { limit = 0, ids } = input as { readonly limit?: number; readonly ids?: unknown };
     let { channel } = this;
-    if (this.isListing || limit > ordinaryReadsMax || ids !== undefined) {
+    if (this.isListing || isLongRead(input as ReadSize)) {
       this.#listingChannel ??= channel.createListingChannel();
       channel = this.#listingChannel;
     }

@@ -40,6 +40,7 @@ import {
 import type { NewBullJob } from '../../machines/bullmq/records.ts';
 import type { ChildStatus } from '../../machines/jobs/bull/bull-links.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
+import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { isOutOfRoom } from '../session/patience.ts';
 import { type AddedListener, addFlow, addJobs, type Entries } from './add-jobs.ts';
 import { BackendCalls } from './backend-calls.ts';
@@ -58,7 +59,7 @@ import {
   yearMs,
 } from './jobs.ts';
 import { type Lock, LockKeeper } from './lock-keeper.ts';
-import { readRange, sliceRange } from './pages.ts';
+import { combinePages, readRange, sliceRange } from './pages.ts';
 import { shorten } from './shorten.ts';
 import { jobsPerActionMax, Sweeper } from './sweeper.ts';
 
@@ -76,6 +77,7 @@ type MoveOptions = {
 type Removal = boolean | number | KeepJobs | undefined;
 type Finished = Awaited<ReturnType<IQueueBackend['moveToCompleted']>>;
 type Dependencies = Awaited<ReturnType<IQueueBackend['getDependencies']>>;
+type ListPage<Name extends 'bullmq.range' | 'bullmq.children'> = Omit<QueryFields<Name>, 'queue'>;
 type Child = { readonly queue: string; readonly id: string; readonly value: string | undefined };
 
 /** A crashed client stays in `getWorkers()` for this long. */
@@ -337,11 +339,15 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async getRanges(types: JobType[], start = 0, end = 1, isAscending = false): Promise<[string][]> {
+    const readPage = combinePages(
+      (page: ListPage<'bullmq.range'>) => this.#calls.read('bullmq.range', page),
+      pages => this.#calls.read('bullmq.ranges', { pages }),
+    );
     const ranges = types.map(async type => {
       const state = type === 'repeat' ? undefined : toState(type);
       if (state === undefined) return [];
       const { items } = await readRange(
-        page => this.#calls.read('bullmq.range', { state, isAscending, ...page }),
+        page => readPage({ state, isAscending, ...page }),
         start,
         end,
       );
@@ -369,30 +375,35 @@ export class Backend extends EventEmitter implements IQueueBackend {
     return (await this.#calls.read('bullmq.key', { id: String(id) })).jobId ?? null;
   }
 
-  #readChildren(id: string, status: ChildStatus, start = 0, end = -1) {
-    return readRange(
-      page => this.#calls.read('bullmq.children', { id, status, ...page }),
-      start,
-      end,
+  /** Returns a function that reads a range of children. Its concurrent calls see the same instant. */
+  #createChildReader(id: string) {
+    const readPage = combinePages(
+      (page: ListPage<'bullmq.children'>) => this.#calls.read('bullmq.children', page),
+      pages => this.#calls.read('bullmq.childPages', { pages }),
     );
+    return (status: ChildStatus, start = 0, end = -1) =>
+      readRange(page => readPage({ id, status, ...page }), start, end);
+  }
+
+  #readChildren(id: string, status: ChildStatus, start = 0, end = -1) {
+    return this.#createChildReader(id)(status, start, end);
   }
 
   getDependencyCounts(id: string, types: string[]): Promise<number[]> {
-    const counts = types.map(async type => {
-      const query = { id, status: type as ChildStatus, skip: 0, limit: 0 };
-      return (await this.#calls.read('bullmq.children', query)).total;
-    });
-    return Promise.all(counts);
+    const read = this.#createChildReader(id);
+    // This range is empty.
+    return Promise.all(types.map(async type => (await read(type as ChildStatus, 1, 0)).total));
   }
 
   async getDependencies(id: string, options: DependenciesOpts = {}): Promise<Dependencies> {
     const isPaged = childLists.some(({ status }) => options[status]);
+    const read = this.#createChildReader(id);
     const parts = childLists.map(async ({ status, cursorName, convert }) => {
-      if (!isPaged) return { [status]: convert((await this.#readChildren(id, status)).items) };
+      if (!isPaged) return { [status]: convert((await read(status)).items) };
       if (!options[status]) return {};
       const { cursor = 0, count = defaultChildrenPerPage } = options[status];
       const end = cursor + Math.max(1, count) - 1;
-      const { items, total } = await this.#readChildren(id, status, cursor, end);
+      const { items, total } = await read(status, cursor, end);
       const next = cursor + items.length;
       return { [status]: convert(items), [cursorName]: next < total ? next : 0 };
     });

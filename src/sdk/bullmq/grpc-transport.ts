@@ -11,11 +11,15 @@ import type { BullTransport, WaitingFetch } from './transport.ts';
 
 const parseCalls = (calls: readonly string[]): unknown[] => calls.map(call => JSON.parse(call));
 
+type Waits = { readonly poller: EventPoller; readonly fetches: WaitingFetches };
+
 /** The factories of one client share these, so that an add finds the workers of all of them. */
-const waitsByClient = new WeakMap<
-  ClusterClient,
-  { readonly poller: EventPoller; readonly fetches: WaitingFetches }
->();
+const waitsByClient = new WeakMap<ClusterClient, Waits>();
+
+function createWaits(): Waits {
+  const poller = new EventPoller();
+  return { poller, fetches: new WaitingFetches(poller) };
+}
 
 /** Does what a gateway would do for each request. */
 export class GrpcBullTransport implements BullTransport {
@@ -28,8 +32,7 @@ export class GrpcBullTransport implements BullTransport {
 
   constructor(cluster: ClusterClient) {
     this.#cluster = uncheckedClient(cluster);
-    const poller = new EventPoller();
-    const waits = waitsByClient.get(cluster) ?? { poller, fetches: new WaitingFetches(poller) };
+    const waits = waitsByClient.get(cluster) ?? createWaits();
     waitsByClient.set(cluster, waits);
     this.#poller = waits.poller;
     this.#fetches = waits.fetches;

@@ -208,6 +208,7 @@ export const permissionTable = {
       'bullmq.job bullmq.state bullmq.queue bullmq.priorities bullmq.delayed bullmq.range',
       'bullmq.children bullmq.logs bullmq.metrics bullmq.clients bullmq.key',
       'bullmq.scheduler bullmq.schedulers bullmq.schedulerPage bullmq.jobs',
+      'bullmq.ranges bullmq.childPages',
     ].map(names => row(names, readers, ['queues:read:app/'])),
     row('services.list services.get services.instances', `${readers} server`, ['services:read']),
     row('services.decisions services.volumes services.routes', `${readers} server`, [

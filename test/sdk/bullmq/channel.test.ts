@@ -1,4 +1,5 @@
 import test from 'ava';
+import { RequestProblem } from '../../../src/api/core/problem.ts';
 import { ClusterError, type ClusterErrorCode } from '../../../src/common/errors/cluster-error.ts';
 import { Backend } from '../../../src/sdk/bullmq/backend.ts';
 import { Channel } from '../../../src/sdk/bullmq/channel.ts';
@@ -12,6 +13,7 @@ type Call = {
   readonly query?: string;
   readonly id?: string;
   readonly ids?: string[];
+  readonly pages?: object[];
   readonly key?: string;
 };
 
@@ -26,7 +28,8 @@ function createBackends(answer: (call: Call) => unknown) {
         const call = { ...JSON.parse(text), key };
         calls.push(call);
         await answer(call);
-        return { ...outcome, items: call.ids?.map(() => ({})) };
+        const page = { items: call.ids?.map(() => ({})) ?? [], total: 0 };
+        return { ...outcome, ...page, pages: call.pages?.map(() => page) };
       }),
     );
   const transport = {
@@ -96,6 +99,20 @@ test('a listing is read in pages, after earlier writes, and no later call waits 
   t.is((await listing).length, 2000);
   t.true(sent('bullmq.jobs').length <= 5);
 });
+
+for (const isOlder of [false, true]) {
+  test(`several lists are read ${isOlder ? 'singly from an older release' : 'in one query'}`, async t => {
+    const { queue, sent } = createBackends(({ pages }) => {
+      if (isOlder && pages) throw new RequestProblem('wrongShape', 'unknown query', 'Upgrade.');
+    });
+    t.deepEqual(await queue.getRanges(['waiting', 'active'], 0, -1), [[], []]);
+    t.deepEqual(await queue.getDependencyCounts('1', ['processed', 'unprocessed']), [0, 0]);
+    const counts = ['ranges', 'childPages', 'range', 'children'].map(
+      name => sent(`bullmq.${name}`).length,
+    );
+    t.deepEqual(counts, isOlder ? [1, 1, 2, 2] : [1, 1, 0, 0]);
+  });
+}
 
 test('a worker waits after a refused fetch, until it is closed', async t => {
   const { worker, sent } = createBackends(

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import test from 'ava';
 import { DelayedError, type Job, UnrecoverableError, WaitingChildrenError } from 'bullmq';
 import { until } from '../../fixtures/until.ts';
-import { namesOf, useCluster } from './fixture.ts';
+import { BullFixture, namesOf, useCluster } from './fixture.ts';
 
 /* The npm package `bullmq`, unmodified, on our backend. */
 
@@ -298,6 +298,7 @@ overHttp(
     await queue.add('later', {}, { delay: hourMs });
 
     t.is((await queue.getRanges(['waiting'], 0, -1, true)).at(-1), '10503');
+    t.is((await queue.getRanges(['waiting', 'delayed', 'completed'], 0, -1)).length, 10_503);
     t.is((await queue.clean(0, 1200, 'wait')).length, 1200);
     await queue.drain();
     t.like(await queue.getJobCounts(), { waiting: 0, delayed: 1, completed: 2 });
@@ -307,6 +308,27 @@ overHttp(
     t.deepEqual([await queue.count(), await queue.isPaused()], [1, false]);
   },
 );
+
+both('a listing of several states has every job once while the jobs move', async (t, fixture) => {
+  const { name: queueName } = fixture.queue;
+  const children = Array.from({ length: 150 }, () => ({ name: 'child', queueName }));
+  const { job: parent } = await fixture.createFlows().add({ name: 'parent', queueName, children });
+  // Another factory, whose reads are not ordered with the worker's calls.
+  const worker = new BullFixture(t, fixture.cluster).work(async () => 1, {}, fixture.queue);
+  worker.concurrency = 2;
+  const types = ['completed', 'active', 'waiting', 'waiting-children'] as const;
+
+  while (!(await parent.isCompleted())) {
+    const [ids, counts, { processed = {}, unprocessed = [] }] = await Promise.all([
+      fixture.queue.getRanges([...types], 0, -1),
+      parent.getDependenciesCount(),
+      parent.getDependencies(),
+    ]);
+    t.is(ids.length, children.length + 1);
+    t.is(Number(counts.processed) + Number(counts.unprocessed), children.length);
+    t.is(Object.keys(processed).length + unprocessed.length, children.length);
+  }
+});
 
 overHttp('a listener resumes after an event ID', async (t, fixture) => {
   const first = once(await fixture.listen(), 'added');

@@ -219,7 +219,8 @@ export function randomBullmqQuery(random: Random, context: GeneratorContext): Na
   const { ref } = pickJob(source);
   const { queue } = ref;
   const page = { skip: random.below(2), limit: random.pick([0, 2, 100]) };
-  const ordered = { ...page, queue, isAscending: random.chance(0.5) };
+  const isAscending = random.chance(0.5);
+  const ordered = { ...page, queue, isAscending };
   const status = random.pick(['unprocessed', 'processed', 'ignored', 'failed']);
   const parent = pickJob(source, job => listLinks(context.draft, job.number).length > 0).ref;
   return random.pick<NamedQuery>([
@@ -232,6 +233,17 @@ export function randomBullmqQuery(random: Random, context: GeneratorContext): Na
     { name: 'bullmq.range', query: { ...ordered, state: random.pick(states) } },
     { name: 'bullmq.range', query: { ...ordered, state: random.pick(['waiting', 'delayed']) } },
     { name: 'bullmq.children', query: { ...parent, ...page, status } },
+    {
+      name: 'bullmq.ranges',
+      query: { queue, pages: states.map(state => ({ ...page, isAscending, state })) },
+    },
+    {
+      name: 'bullmq.childPages',
+      query: {
+        queue: parent.queue,
+        pages: [status, 'unprocessed'].map(status => ({ ...page, id: parent.id, status })),
+      },
+    },
     { name: 'bullmq.metrics', query: { queue, kind: random.pick(['completed', 'failed']) } },
     { name: 'bullmq.scheduler', query: { queue, id: random.pick(schedulerIds) } },
     { name: 'bullmq.schedulers', query: ordered },

@@ -51,6 +51,27 @@ const listOwnChildren = (draft: ModelDraft, { flow }: JobRecord) =>
         : { ...ref, status: 'unprocessed', value: undefined };
     });
 
+type RangePage = Page & { readonly state: BullState };
+type ChildPage = Page & JobRef & { readonly status: ChildStatus };
+
+const readRange = (draft: ModelDraft, page: RangePage) =>
+  toPage(
+    listInState(draft, page.queue, page.state).map(job => getId(draft, job)),
+    page,
+  );
+
+function readChildren(draft: ModelDraft, page: ChildPage) {
+  const parent = findJob(draft, page);
+  const children = [
+    ...(parent === undefined ? [] : listOwnChildren(draft, parent)),
+    ...listLinks(draft, parent?.number ?? 0),
+  ].filter(({ status }) => status === page.status);
+  return toPage(
+    children.map(({ queue, id, value }) => ({ queue, id, value })),
+    page,
+  );
+}
+
 export const bullmqQueries: MachineModel<'bullmq'>['queries'] = {
   'bullmq.job': (draft, ref: JobRef) => {
     const job = findJob(draft, ref);
@@ -84,22 +105,14 @@ export const bullmqQueries: MachineModel<'bullmq'>['queries'] = {
   'bullmq.delayed': (draft, { queue, beforeMs }: InQueue<{ beforeMs: number }>) => ({
     count: listDelayedJobs(draft, queue).filter(job => job.startsAtMs < beforeMs).length,
   }),
-  'bullmq.range': (draft, page: Page & { readonly state: BullState }) =>
-    toPage(
-      listInState(draft, page.queue, page.state).map(job => getId(draft, job)),
-      page,
-    ),
-  'bullmq.children': (draft, page: Page & JobRef & { readonly status: ChildStatus }) => {
-    const parent = findJob(draft, page);
-    const children = [
-      ...(parent === undefined ? [] : listOwnChildren(draft, parent)),
-      ...listLinks(draft, parent?.number ?? 0),
-    ].filter(({ status }) => status === page.status);
-    return toPage(
-      children.map(({ queue, id, value }) => ({ queue, id, value })),
-      page,
-    );
-  },
+  'bullmq.range': readRange,
+  'bullmq.ranges': (draft, { queue, pages }: InQueue<{ pages: RangePage[] }>) => ({
+    pages: pages.map(page => readRange(draft, { ...page, queue })),
+  }),
+  'bullmq.children': readChildren,
+  'bullmq.childPages': (draft, { queue, pages }: InQueue<{ pages: ChildPage[] }>) => ({
+    pages: pages.map(page => readChildren(draft, { ...page, queue })),
+  }),
   'bullmq.jobs': (draft, { queue, ids }: InQueue<{ ids: string[] }>) => ({
     items: ids
       .map(id => findJob(draft, { queue, id }))
