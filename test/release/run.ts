@@ -1,7 +1,7 @@
 /* Implements `npm run release -- VERSION`. See "Releasing" in CONTRIBUTING.md. */
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { makeRelease, type ReleaseSteps } from './make-release.ts';
 import { ReleaseError } from './release-edits.ts';
@@ -16,7 +16,10 @@ function run(program: string, ...args: readonly string[]): void {
 
 const steps: ReleaseSteps = {
   record: () => run(process.execPath, 'dist/test/compatibility/record-release.js'),
-  test: () => run('.ci/run', 'full'),
+  test() {
+    const commit = execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' }).trim();
+    run('env', `PASSED_STEPS=${resolve(`results/passed-${commit}.txt`)}`, '.ci/run', 'full');
+  },
   pack(tarball) {
     mkdirSync(dirname(tarball), { recursive: true });
     run('npm', 'pack', '--pack-destination', dirname(tarball));

@@ -6,10 +6,14 @@
  *   npm test -- FILE...                 the named test files
  *   npm run test:extended               every other stage
  *   npm run test:extended -- STAGE...   the named stages; `gate` is the gate's share of them
+ *
+ * With PASSED_STEPS=FILE, a run skips the stages and steps that an earlier one has recorded there.
  */
+
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { recordDurations } from './durations.ts';
+import { PassedSteps } from './passed-steps.ts';
 import {
   findStage,
   isExclusive,
@@ -28,7 +32,10 @@ const isRecording = process.env['RECORD_DURATIONS'] === '1';
 const gateSeedCount = 100;
 const freshSeedCount = 200;
 
-const runner = new StepRunner('results/test-logs', text => process.stdout.write(text));
+const passed = new PassedSteps(process.env['PASSED_STEPS']);
+// A test that runs a stage itself must not share the record.
+delete process.env['PASSED_STEPS'];
+const runner = new StepRunner('results/test-logs', text => process.stdout.write(text), passed);
 const listFiles = (stage: Stage): string[] =>
   listTestFiles().filter(file => findStage(file) === stage);
 
@@ -100,13 +107,22 @@ const runs: Readonly<Record<Stage | 'quick' | 'gate', () => Promise<void> | void
 };
 const isRunName = (word: string): word is keyof typeof runs => Object.hasOwn(runs, word);
 
+async function runStage(name: keyof typeof runs): Promise<void> {
+  if (passed.has(name)) {
+    process.stdout.write(`passed   before  ${name}\n`);
+    return;
+  }
+  await runs[name]();
+  if (!process.exitCode && runner.failureLogs.length === 0) passed.add(name);
+}
+
 const args = process.argv.slice(2);
 const words = args.filter(arg => arg !== '--extended');
 const defaults = args.includes('--extended')
   ? stages.filter(stage => stage !== 'fast')
   : (['quick'] as const);
 if (words.every(isRunName)) {
-  for (const name of words.length > 0 ? words : defaults) await runs[name]();
+  for (const name of words.length > 0 ? words : defaults) await runStage(name);
 } else {
   runAva(words);
 }

@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import { mutants } from '../mutants/mutants.ts';
 import { gateMutantsMax, selectForGate } from '../mutants/select-mutants.ts';
 import { readDurations } from './durations.ts';
+import { PassedSteps } from './passed-steps.ts';
 import {
   findStage,
   hasPrefix,
@@ -66,6 +67,18 @@ test('StepRunner continues after a failure, and keeps only the log of the failed
   t.is(readdirSync(folder).length, 2);
   t.is(readFileSync(join(folder, 'bad.log'), 'utf8'), 'the cause\n');
   t.regex(printed.join(''), /^FAILED .* bad\nthe cause\n[\s\S]*^passed .* s {2}good \(2 tests/m);
+});
+
+test('a second run with the same record repeats only the steps that failed', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const steps = ['true', 'false'].map(name => ({
+    name,
+    command: ['sh', '-c', `echo ${name} >> "$0"; ${name}`, join(folder, 'runs')] as const,
+  }));
+  for (const record of ['first', 'first', 'second'])
+    await new StepRunner(folder, () => undefined, new PassedSteps(join(folder, record))).run(steps);
+  t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'true\nfalse\nfalse\ntrue\nfalse\n');
 });
 
 test('StepRunner counts the CPU time of the processes that a step starts', async t => {

@@ -6,6 +6,7 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import pLimit from 'p-limit';
 import type { Duration } from './durations.ts';
+import { PassedSteps } from './passed-steps.ts';
 
 /** One process, usually AVA with one test file. */
 export type Step = {
@@ -32,8 +33,10 @@ export class StepRunner {
   readonly durations = new Map<string, Duration>();
   readonly #logDirectory: string;
   readonly #print: (text: string) => void;
+  readonly #passed: PassedSteps;
 
-  constructor(logDirectory: string, print: (text: string) => void) {
+  constructor(logDirectory: string, print: (text: string) => void, passed = new PassedSteps()) {
+    this.#passed = passed;
     this.#logDirectory = logDirectory;
     this.#print = print;
   }
@@ -44,6 +47,10 @@ export class StepRunner {
   }
 
   async #runStep({ name, command, env }: Step): Promise<void> {
+    if (this.#passed.has(name)) {
+      this.#print(`passed   before  ${name}\n`);
+      return;
+    }
     mkdirSync(this.#logDirectory, { recursive: true });
     const path = join(this.#logDirectory, `${name.replaceAll(/[^\w.]+/g, '-')}.log`);
     // A process that outlives its test would hold a pipe open, so the output goes to a file.
@@ -62,6 +69,7 @@ export class StepRunner {
       const counts = output.match(/\d+ tests? (passed|skipped)/g)?.join(', ');
       this.#print(`passed ${seconds}  ${name}${counts === undefined ? '' : ` (${counts})`}\n`);
       rmSync(path);
+      this.#passed.add(name);
       this.durations.set(name, { seconds: elapsedSeconds, cpuSeconds: sumTimes(await times) });
     } else {
       this.#print(`FAILED ${seconds}  ${name}\n${output}\n`);

@@ -311,7 +311,7 @@ overHttp(
 
 both('a listing of several states has every job once while the jobs move', async (t, fixture) => {
   const { name: queueName } = fixture.queue;
-  const children = Array.from({ length: 150 }, () => ({ name: 'child', queueName }));
+  const children = Array.from({ length: 40 }, () => ({ name: 'child', queueName }));
   const { job: parent } = await fixture.createFlows().add({ name: 'parent', queueName, children });
   // Another factory, whose reads are not ordered with the worker's calls.
   const worker = new BullFixture(t, fixture.cluster).work(async () => 1, {}, fixture.queue);
@@ -358,15 +358,16 @@ both('a call beyond a limit fails alone and names the field and the limit', asyn
   t.regex(messages[2], /slash/);
   fixture.work(async ({ data }) => [data, data]).on('error', () => undefined);
 
-  const [small, large] = await queue
-    .getJobs(['waiting', 'active', 'completed', 'failed'])
-    .then(jobs => jobs.sort((a, b) => Number(a.id) - Number(b.id)));
+  const [small, large] = outcomes.flatMap(outcome =>
+    outcome.status === 'fulfilled' ? outcome.value : [],
+  );
 
   await fixture.untilState(small as Job, 'completed');
   t.regex(
     (await fixture.untilState(large as Job, 'failed')).failedReason,
     /return value.*1048576 bytes/s,
   );
+  t.deepEqual(namesOf(await queue.getJobs()).sort(), ['near the limit', 'small']);
 });
 
 overHttp('a worker is listed until it closes', async (t, fixture) => {

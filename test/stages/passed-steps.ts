@@ -1,0 +1,28 @@
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+
+/**
+ * Remembers in a file which steps have passed, so that an interrupted or failed run can continue.
+ * The file must belong to one commit. Without a file, every step runs.
+ */
+export class PassedSteps {
+  readonly #path: string | undefined;
+
+  constructor(path?: string) {
+    this.#path = path;
+  }
+
+  has(name: string): boolean {
+    if (this.#path === undefined || !existsSync(this.#path)) return false;
+    return readFileSync(this.#path, 'utf8').split('\n').includes(toLine(name));
+  }
+
+  add(name: string): void {
+    if (this.#path === undefined) return;
+    mkdirSync(dirname(this.#path), { recursive: true });
+    appendFileSync(this.#path, `${toLine(name)}\n`);
+  }
+}
+
+/** The fast stage runs on two versions of Node.js. */
+const toLine = (name: string): string => `${name} on Node.js ${process.version}`;
