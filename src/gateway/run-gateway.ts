@@ -138,7 +138,7 @@ export async function runInternalGateway(
   const { limits } = configuration;
   const { credentials, publicClient } = connectAsGateway(options, localServer);
   const client = uncheckedClient(publicClient);
-  const context = createContext({ ...options, host }, client);
+  const context = createContext({ ...options, host }, client, localServer);
   const { streams, claims } = context;
   const syncSecurityMode = (): void => {
     const { mode } = credentials.current;
@@ -244,7 +244,11 @@ function connectAsGateway(
   return { credentials, publicClient };
 }
 
-function createContext(options: GatewayOptions, client: ClusterClient): GatewayContext {
+function createContext(
+  options: GatewayOptions,
+  client: ClusterClient,
+  localServer: LocalServer | undefined,
+): GatewayContext {
   const { configuration, host } = options;
   const { limits } = configuration;
   const streams = new StreamLimiter(resolveStreamsMax(limits));
@@ -290,6 +294,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     workloads: configuration.workloads && { ...configuration.workloads },
     nodes: configuration.nodes,
     ownServer: options.ownServer,
+    isLeader: () => localServer?.isLeader?.() === true,
     onError: options.onError ?? ((_, error) => process.emitWarning(error)),
   };
 }

@@ -35,6 +35,7 @@ export const createLocalContext = (
   workloads: configuration.workloads,
   nodes: configuration.nodes,
   ownServer: undefined,
+  isLeader: () => false,
 });
 
 /** Returns the body of the response as text. Throws the handler's error. */

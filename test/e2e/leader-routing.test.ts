@@ -1,6 +1,8 @@
 import test from 'ava';
 import { createClient } from '../../src/sdk/client.ts';
 import { startCluster } from '../../src/testing/index.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /** Reads how many transactions a gateway has served. */
@@ -34,4 +36,32 @@ test("a client's writes reach the leader's gateway, also after that leader is ki
   await writeUntilAt(firstUrl);
   await cluster.killLeader();
   await writeUntilAt(await getLeaderUrl());
+});
+
+test("a new leader's gateway reports its role before any write has passed through it", async t => {
+  const cluster = await TestCluster.create(t);
+  const ports = await freePorts(cluster.ids.length);
+  for (const [index, id] of cluster.ids.entries()) {
+    cluster.extraFlags.set(id, ['--http', String(ports[index])]);
+    cluster.startServer(id);
+  }
+  cluster.startGateway();
+  const leader = await cluster.leader();
+  const others = ports
+    .filter((_, index) => cluster.ids[index] !== leader)
+    .map(port => `http://127.0.0.1:${port}`);
+  for (const url of others) {
+    const put = () => fetch(`${url}/v1/kv/key`, { method: 'PUT', body: 'value' });
+    await until(`a write at ${url}`, async () => (await put().catch(() => undefined))?.ok === true);
+  }
+  const leads = async (url: string) =>
+    (await fetch(`${url}/livez`)).headers.get('x-raft-gateway')?.startsWith('leader');
+
+  // Unlike a kill, this leaves the connections of the other gateways open.
+  cluster.signal(leader, 'SIGSTOP');
+
+  await t.notThrowsAsync(
+    until('a successor', async () => (await Promise.all(others.map(leads))).includes(true)),
+  );
+  cluster.signal(leader, 'SIGCONT');
 });

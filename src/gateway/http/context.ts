@@ -53,6 +53,8 @@ export type RouteContext = {
   >;
   /** The server whose process hosts this gateway. Undefined for a standalone gateway. */
   readonly ownServer: string | undefined;
+  /** Whether that server leads. The client learns of a new leader only with its next write. */
+  readonly isLeader: () => boolean;
 };
 
 /** The dependencies of a gateway's handlers. */

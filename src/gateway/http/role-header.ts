@@ -4,10 +4,9 @@ import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 
 /** Tells the client whether its writes reach the leader without a further hop. */
-export function setRoleHeader(ctx: Exchange, { gatewayClient, ownServer }: RouteContext): void {
-  const isLeader = ownServer !== undefined && ownServer === gatewayClient.leader;
+export function setRoleHeader(ctx: Exchange, { gatewayClient, isLeader }: RouteContext): void {
   ctx.set(
     gatewayRoleHeader,
-    formatGatewayRole({ isLeader, clusterId: gatewayClient[clusterIdKey] }),
+    formatGatewayRole({ isLeader: isLeader(), clusterId: gatewayClient[clusterIdKey] }),
   );
 }

@@ -5,28 +5,40 @@ import {
   hasOnlyDelays,
   wakingEvents,
 } from '../../api/bullmq/requests.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import type { EventPoller, WatchingClient } from './event-poller.ts';
 
 export type FetchOperation = Extract<BullOperation, { readonly op: 'bullmq.fetch' }>;
 
-/** Receives the time of the add on its client's clock. */
-type Release = (addedAtMs: number) => void;
+type Waiter = {
+  /** Aborts when an add releases the fetch. */
+  readonly released: AbortController;
+  /** The time of that add on its client's clock. */
+  addedAtMs: number;
+  /** Ends the wait for a turn to watch. */
+  wake?: () => void;
+};
+
+/** The waiters of one queue, each in the order of arrival. */
+type Line = { readonly watching: Set<Waiter>; readonly standingBy: Set<Waiter> };
 
 /** How far an add's time may advance that of its fetch, which the fetch's own transit has delayed. */
 const transitMaxMs = 50;
+/** Each event is sent once per watch, so a job must not cost a message per idle worker. */
+const watchesPerQueueMax = 8;
 
 /**
  * Holds the fetches of idle workers until a job may be ready. An add that passes through the same
  * gateway or client releases a fetch at once, so that both share a log entry. Any other job
- * releases one with its event.
+ * releases one with its event. Only the first fetches of a queue watch its events. The others take
+ * over in turn, each from its own cursor, and so miss none.
  */
 export class WaitingFetches {
-  readonly #poller: EventPoller;
-  /** In the order of arrival. */
-  readonly #releasesByQueue = new Map<string, Set<Release>>();
+  readonly #poller: Pick<EventPoller, 'poll'>;
+  readonly #lines = new Map<string, Line>();
 
-  constructor(poller: EventPoller) {
+  constructor(poller: Pick<EventPoller, 'poll'>) {
     this.#poller = poller;
   }
 
@@ -37,50 +49,76 @@ export class WaitingFetches {
   async wait(
     client: WatchingClient,
     operation: FetchOperation,
-    wait: FetchWait,
+    { after, waitMs }: FetchWait,
     signal: AbortSignal,
     arrivedAtMs = performance.now(),
   ): Promise<{ readonly page: EventPage; readonly fetch?: FetchOperation }> {
     const { queue } = operation;
-    const released = new AbortController();
-    let addedAtMs = 0;
-    const release: Release = atMs => {
-      addedAtMs = atMs;
-      released.abort(null);
-    };
-    const releases = this.#releasesByQueue.get(queue) ?? new Set();
-    this.#releasesByQueue.set(queue, releases.add(release));
+    const waiter: Waiter = { released: new AbortController(), addedAtMs: 0 };
+    const line = this.#lines.get(queue) ?? { watching: new Set(), standingBy: new Set() };
+    this.#lines.set(queue, line);
+    const mayWatch = line.watching.size < watchesPerQueueMax;
+    (mayWatch ? line.watching : line.standingBy).add(waiter);
     try {
-      const poll = { ...wait, queue, names: wakingEvents.none };
-      const page = await this.#poller.poll(client, poll, signal, released.signal);
+      const leftMs = mayWatch ? waitMs : await standBy(waiter, waitMs, signal);
+      const poll = { after, waitMs: leftMs, queue, names: wakingEvents.none };
+      const page = line.watching.has(waiter)
+        ? await this.#poller.poll(client, poll, signal, waiter.released.signal)
+        : { events: [], through: after, isCompacted: false };
       if (signal.aborted || hasOnlyDelays(page)) return { page };
       const nowMs = operation.atMs + Math.floor(performance.now() - arrivedAtMs);
       // A job must not appear to start before it was added.
-      addedAtMs ||= page.events.at(-1)?.atMs ?? 0;
+      const addedAtMs = waiter.addedAtMs || (page.events.at(-1)?.atMs ?? 0);
       const atMs = Math.max(nowMs, Math.min(addedAtMs, nowMs + transitMaxMs));
       return { page, fetch: { ...operation, atMs } };
     } finally {
-      this.#remove(queue, release);
+      this.#remove(queue, waiter);
     }
   }
 
   /** Releases a fetch for each ready job that a transaction adds. Call it right after sending that. */
   announce({ success }: Transaction): void {
-    if (this.#releasesByQueue.size === 0) return;
+    if (this.#lines.size === 0) return;
     for (const operation of success) {
       if (operation.op !== 'bullmq.add') continue;
       for (const { queue, delayMs, hasChildren } of operation.jobs) {
-        const [release] = this.#releasesByQueue.get(queue) ?? [];
-        if (release === undefined || delayMs > 0 || hasChildren) continue;
-        this.#remove(queue, release);
-        release(operation.atMs);
+        const line = this.#lines.get(queue);
+        if (line === undefined || delayMs > 0 || hasChildren) continue;
+        // Replacing one that watches would open another watch.
+        const [waiter] = line.standingBy.size > 0 ? line.standingBy : line.watching;
+        if (waiter === undefined) continue;
+        this.#remove(queue, waiter);
+        waiter.addedAtMs = operation.atMs;
+        waiter.released.abort(null);
+        waiter.wake?.();
       }
     }
   }
 
-  #remove(queue: string, release: Release): void {
-    const releases = this.#releasesByQueue.get(queue);
-    releases?.delete(release);
-    if (releases?.size === 0) this.#releasesByQueue.delete(queue);
+  #remove(queue: string, waiter: Waiter): void {
+    const line = this.#lines.get(queue);
+    if (line === undefined || line.standingBy.delete(waiter) || !line.watching.delete(waiter))
+      return;
+    const [next] = line.standingBy;
+    if (next !== undefined) {
+      line.standingBy.delete(next);
+      line.watching.add(next);
+      next.wake?.();
+    } else if (line.watching.size === 0) this.#lines.delete(queue);
   }
+}
+
+/** Resolves to the rest of `waitMs` once the waiter is woken, the time is up or `signal` aborts. */
+function standBy(waiter: Waiter, waitMs: number, signal: AbortSignal): Promise<number> {
+  const endsAtMs = performance.now() + waitMs;
+  return new Promise(resolve => {
+    const wake = (): void => {
+      realTimers.clearTimeout(timer);
+      signal.removeEventListener('abort', wake);
+      resolve(Math.max(0, Math.ceil(endsAtMs - performance.now())));
+    };
+    const timer = realTimers.setTimeout(wake, signal.aborted ? 0 : waitMs);
+    signal.addEventListener('abort', wake);
+    waiter.wake = wake;
+  });
 }

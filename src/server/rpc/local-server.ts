@@ -14,6 +14,7 @@ export function createLocalServer(context: ServerContext): LocalServer {
   return {
     id: context.nodeId,
     getConfig: () => context.host.view().config,
+    isLeader: () => context.host.view().leader === context.nodeId,
     call(method, { metadata, security }, request) {
       const { mode, tls } = context.credentials.current;
       if (security.isTls ? tls === undefined : mode === 'require') return undefined;

@@ -11,6 +11,7 @@ export type LocalServer = {
   readonly id: string;
   /** Returns the newest membership that the server knows. */
   getConfig?(): Config | undefined;
+  isLeader?(): boolean;
   /**
    * Starts a call with the identity that a connection would have. Returns undefined if the server's
    * security mode would not admit such a connection.

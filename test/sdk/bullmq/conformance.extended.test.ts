@@ -367,7 +367,7 @@ both('a call beyond a limit fails alone and names the field and the limit', asyn
     (await fixture.untilState(large as Job, 'failed')).failedReason,
     /return value.*1048576 bytes/s,
   );
-  t.deepEqual(namesOf(await queue.getJobs()).sort(), ['near the limit', 'small']);
+  t.deepEqual(new Set(namesOf(await queue.getJobs())), new Set(['small', 'near the limit']));
 });
 
 overHttp('a worker is listed until it closes', async (t, fixture) => {

@@ -5,6 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import type { Job, Worker } from 'bullmq';
 import { until } from '../../fixtures/until.ts';
+import { createGate } from '../jobs/queue-fixture.ts';
 import { BullFixture, useCluster } from './fixture.ts';
 
 const { both, overHttp, getCluster } = useCluster(test);
@@ -59,6 +60,31 @@ both('a waiting worker gets delayed jobs in time, and jobs of our own API', asyn
   await getCluster().put({ queue: fixture.queue.name, type: 'native', payload: 1 }, {}, '/v1/jobs');
   await until('the second job', () => names.length === 2);
   t.deepEqual(names, ['delayed', 'native']);
+});
+
+both('jobs wake more workers than watch the queue', async (t, fixture) => {
+  const count = 12;
+  const gate = createGate();
+  t.teardown(gate.open);
+  const startTimesMs: number[] = [];
+  const run = async () => {
+    startTimesMs.push(performance.now());
+    await gate.opened;
+  };
+  const startedAtMs = performance.now();
+  await Promise.all(Array.from({ length: count }, () => once(fixture.work(run, idle), 'drained')));
+  await untilQuiet();
+
+  // No fetch is released by an add of our own API.
+  const jobs = Array.from({ length: count }, () => ({
+    queue: fixture.queue.name,
+    type: 'native',
+    payload: 1,
+  }));
+  await Promise.all(jobs.map(job => getCluster().put(job, {}, '/v1/jobs')));
+
+  await until('all jobs to start', () => startTimesMs.length === count);
+  t.true(Math.max(...startTimesMs) - startedAtMs < 1000 * idle.drainDelay, 'a wait timed out');
 });
 
 both('a paused or closed worker claims no further job', async (t, fixture) => {
