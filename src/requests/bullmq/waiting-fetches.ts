@@ -81,18 +81,20 @@ export class WaitingFetches {
     if (this.#lines.size === 0) return;
     for (const operation of success) {
       if (operation.op !== 'bullmq.add') continue;
-      for (const { queue, delayMs, hasChildren } of operation.jobs) {
-        const line = this.#lines.get(queue);
-        if (line === undefined || delayMs > 0 || hasChildren) continue;
-        // Replacing one that watches would open another watch.
-        const [waiter] = line.standingBy.size > 0 ? line.standingBy : line.watching;
-        if (waiter === undefined) continue;
-        this.#remove(queue, waiter);
-        waiter.addedAtMs = operation.atMs;
-        waiter.released.abort(null);
-        waiter.wake?.();
-      }
+      for (const { queue, delayMs, hasChildren } of operation.jobs)
+        if (!(delayMs > 0 || hasChildren)) this.#release(queue, operation.atMs);
     }
+  }
+
+  #release(queue: string, addedAtMs: number): void {
+    const line = this.#lines.get(queue);
+    // Replacing one that watches would open another watch.
+    const [waiter] = (line?.standingBy.size ? line.standingBy : line?.watching) ?? [];
+    if (waiter === undefined) return;
+    this.#remove(queue, waiter);
+    waiter.addedAtMs = addedAtMs;
+    waiter.released.abort(null);
+    waiter.wake?.();
   }
 
   #remove(queue: string, waiter: Waiter): void {
