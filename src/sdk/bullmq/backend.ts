@@ -45,6 +45,7 @@ import { isOutOfRoom } from '../session/patience.ts';
 import { type AddedListener, addFlow, addJobs, type Entries } from './add-jobs.ts';
 import { BackendCalls } from './backend-calls.ts';
 import type { Channel } from './channel.ts';
+import { combinePages } from './combine-pages.ts';
 import { requireSuccess, rethrowAsFinal, unsupported } from './errors.ts';
 import { JobFetcher, type WakeUp } from './job-fetcher.ts';
 import { JobPager } from './job-pager.ts';
@@ -59,7 +60,7 @@ import {
   yearMs,
 } from './jobs.ts';
 import { type Lock, LockKeeper } from './lock-keeper.ts';
-import { combinePages, readRange, sliceRange } from './pages.ts';
+import { readRange, sliceRange } from './pages.ts';
 import { shorten } from './shorten.ts';
 import { jobsPerActionMax, Sweeper } from './sweeper.ts';
 
