@@ -48,6 +48,7 @@ export class InMemoryGateway {
     this.listener = create({
       client,
       gatewayClient: client,
+      isLeader: () => false,
       jobWaiters: new CompletionWaiters(client),
       claims: {
         waitingCount: 0,

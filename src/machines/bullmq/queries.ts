@@ -125,10 +125,12 @@ function takePage<Item>(
 
 /** Enough for every state of a job, with BullMQ's aliases. */
 const pagesPerReadMax = 10;
+/** With the cost of finding each list, this is no more work than one full page. */
+const sharedItemsMax = 9000;
 
 /**
  * Defines a query for a page of one list, and one for pages of several lists at the same instant.
- * Those pages share the limit on items, except for one each: an empty page means the end of a list.
+ * Those pages share a limit on items, except for one each: an empty page means the end of a list.
  */
 function listQueries<
   Input extends FieldCodecs & typeof pageFields,
@@ -140,7 +142,7 @@ function listQueries<
     (tables, { queue, pages }) =>
       pages.reduce((sum, page) => sum + cost(tables, { ...page, queue }), 0),
     (source, { queue, pages }) => {
-      let room = pageMaxItems;
+      let room = sharedItemsMax;
       const read = (page: ValuesOf<Input>): ValuesOf<Output> => {
         const limit = Math.min(page.limit as number, Math.max(1, room));
         const result = execute(source, { ...page, queue, limit });
