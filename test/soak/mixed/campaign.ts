@@ -5,6 +5,7 @@ import { readHashFigure } from '../../fixtures/hash-figures.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 import { type FaultContext, faults } from './faults.ts';
+import { fillTables } from './fill-tables.ts';
 import { Recorder } from './recorder.ts';
 import { ResourceTracker } from './resources.ts';
 import { members, SoakCluster } from './soak-cluster.ts';
@@ -19,7 +20,7 @@ import { workloads } from './workloads.ts';
 const [minutes = 45, seed = 1] = process.argv.slice(3, 5).map(Number);
 const faultPattern = new RegExp(process.argv[5] ?? '');
 /** In a shorter run, caches and tables are still filling when the measurement starts. */
-const flatnessMinutesMin = 30;
+const requiresFlatness = minutes >= 30;
 const recoveryMaxMs = 120_000;
 /** The last checkpoint waits for the end of a period, which grows to minutes on busy cores. */
 const checkpointMaxMs = 600_000;
@@ -77,6 +78,7 @@ async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promis
 
 async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void> {
   const client = soak.createClient();
+  if (requiresFlatness) await fillTables(client);
   const stopper = new AbortController();
   const running = workloads.map(run =>
     run({ soak, client, recorder, signal: stopper.signal }).catch(error =>
@@ -89,7 +91,7 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   stopper.abort();
   await Promise.all(running);
   await client.close();
-  resources.report(recorder, minutes >= flatnessMinutesMin);
+  resources.report(recorder, requiresFlatness);
   await checkHashes(soak, recorder);
 }
 

@@ -29,7 +29,10 @@ for (;;) {
   for (const [route, input, readsResponses] of volleys) {
     await wait(pauseMs);
     const send = prepare(loads.find(({ title }) => title === `http ${route}`) as NamedLoad, input);
-    const signal = AbortSignal.timeout(volleyMs);
+    // Neither `AbortSignal.timeout` nor an unread socket would keep this thread alive.
+    const stopper = new AbortController();
+    setTimeout(() => stopper.abort(), volleyMs);
+    const { signal } = stopper;
     setMaxListeners(0, signal);
     const volley = {
       target: workerData as Target,

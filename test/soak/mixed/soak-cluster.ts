@@ -36,7 +36,7 @@ export class SoakCluster {
       count: members.length,
       nonVoters: members.length - voters.length,
       security: 'require',
-      // Small limits make every bounded structure reach its size in the first third of the run.
+      // Small limits make these structures reach their size in the first third of the run.
       limits: {
         snapshotIntervalBytes: 2 * mebibyte,
         tailMaxBytes: mebibyte,

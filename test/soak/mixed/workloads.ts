@@ -9,14 +9,15 @@ import { repeat, type Workload } from './workload.ts';
 
 const padding = 'x'.repeat(500);
 
-/** Checks that a stream delivers 1, 2, 3 and so on. Returns a function that awaits a last number. */
+/** Checks that a stream counts up from `start` + 1. Returns a function that awaits a last number. */
 function followNumbers<Item>(
   name: string,
   stream: AsyncIterable<Item> & { close(): unknown },
   toNumber: (item: Item) => number,
   recorder: Recorder,
+  start = 0,
 ): (last: number) => Promise<void> {
-  let seen = 0;
+  let seen = start;
   const reading = (async () => {
     for await (const item of stream) {
       recorder.check(toNumber(item) === seen + 1, `${name} gave ${toNumber(item)} after ${seen}`);
@@ -54,8 +55,15 @@ const overwriteKeys: Workload = async ({ client, recorder, signal }) => {
 
 const appendAndTail: Workload = async ({ client, recorder, signal }) => {
   const counter = new ExactCounter('journal appends', recorder);
-  const tail = client.log.tail({ from: 1 });
-  const awaitLast = followNumbers('tailed entries', tail, ({ seq }) => seq, recorder);
+  counter.value = (await client.log.read({ limit: 1 })).last;
+  const tail = client.log.tail({ from: counter.value + 1 });
+  const awaitLast = followNumbers(
+    'tailed entries',
+    tail,
+    ({ seq }) => seq,
+    recorder,
+    counter.value,
+  );
   const append = async () => (await client.log.append([{ padding }])).last;
   await repeat(signal, 25, () => counter.increment(append));
   await awaitLast(counter.value);
@@ -117,10 +125,12 @@ const sendCarelessly: Workload = async ({ soak: { cluster }, recorder, signal })
   const workerData = { access, grpcPort: 0, etcdPort: 0, httpPorts: [cluster.gatewayPort] };
   const thread = new Worker(new URL('careless-thread.js', import.meta.url), { workerData });
   thread.on('message', (outcomes: string[]) => {
+    recorder.count('careless volleys');
     for (const outcome of outcomes) recorder.count(`careless requests: ${outcome}`);
   });
   // This rejects if the thread fails.
   await Promise.race([once(thread, 'exit'), once(signal, 'abort')]);
+  recorder.check(signal.aborted, 'the careless client stopped early');
   await thread.terminate();
 };
 
