@@ -8,7 +8,7 @@ import { type FaultContext, faults } from './faults.ts';
 import { fillTables } from './fill-tables.ts';
 import { Recorder } from './recorder.ts';
 import { ResourceTracker } from './resources.ts';
-import { members, SoakCluster } from './soak-cluster.ts';
+import { checkpointMaxMs, members, SoakCluster } from './soak-cluster.ts';
 import { workloads } from './workloads.ts';
 
 /*
@@ -22,8 +22,6 @@ const faultPattern = new RegExp(process.argv[5] ?? '');
 /** In a shorter run, caches and tables are still filling when the measurement starts. */
 const requiresFlatness = minutes >= 30;
 const recoveryMaxMs = 120_000;
-/** The last checkpoint waits for the end of a period, which grows to minutes on busy cores. */
-const checkpointMaxMs = 600_000;
 const quietSeconds = 10;
 const logDirectory = 'results/soak';
 

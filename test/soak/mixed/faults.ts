@@ -7,7 +7,7 @@ import { plantDivergence } from '../../fixtures/plant-divergence.ts';
 import { fillDisk } from '../../fixtures/small-disk.ts';
 import { until } from '../../fixtures/until.ts';
 import type { Recorder } from './recorder.ts';
-import { members, restartable, type SoakCluster, voters } from './soak-cluster.ts';
+import { checkpointMaxMs, members, restartable, type SoakCluster, voters } from './soak-cluster.ts';
 
 /* Each fault ends by undoing itself. The campaign then requires health to return to GREEN. */
 
@@ -110,7 +110,7 @@ async function plantWrongValue({ soak, recorder }: FaultContext, id: string): Pr
   await planting.finally(() => soak.startServer(id));
   const countRepairs = (): number => cluster.output(id).split('repair finished').length;
   const repairCount = countRepairs();
-  await until(`${id} to repair itself`, () => countRepairs() > repairCount, waitMaxMs);
+  await until(`${id} to repair itself`, () => countRepairs() > repairCount, checkpointMaxMs);
   await until(`${id} to serve the right value`, hasRightValue);
   recorder.count('repairs');
   // An operator deletes the evidence after examining it.

@@ -13,6 +13,8 @@ export const longLived = ['n0', 'n4', 'client'];
 export const restartable = ['n1', 'n2', 'n3'];
 export const voters = ['n0', 'n1', 'n2'];
 export const members = [...voters, 'n3', 'n4'];
+/** A checkpoint waits for the end of a period, which grows to minutes on busy cores. */
+export const checkpointMaxMs = 600_000;
 
 const diskMiB = 192;
 const machineFile = resolve('dist/test/compatibility/ledger-machine.js');
