@@ -16,7 +16,7 @@ import { writeReport } from './write-report.ts';
  * suite.
  */
 
-const defaultDirectory = 'docs/benchmarks/latest';
+const defaultDirectory = 'results/report';
 const scaleDirectory = 'results/scale';
 const defaultRuns = 5;
 

@@ -9,7 +9,7 @@ import { formatRow, type Result, renderReport } from './report.ts';
 import { type Scenario, scenarios } from './scenarios.ts';
 
 /*
- * `npm run --silent cuts > docs/benchmarks/cuts.md`: applies the same network partitions to real
+ * `npm run --silent cuts > cuts.md`: applies the same network partitions to real
  * Gossip-Raft and etcd clusters and prints a Markdown report. `-- --servers 3`, `-- --seconds 10`
  * and `-- --only chain` shorten the run. `-- --at-once 2` runs scenarios in parallel, which needs
  * an idle machine. Server logs are kept in `results/cuts`.

@@ -6,7 +6,7 @@ import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
 import { linkSpec, objectBytes, serversPerZone, type ZoneMetrics } from './plan.ts';
 
 /*
- * `npm run --silent bench -- zones > docs/benchmarks/zones.md`: measures the traffic on slow links
+ * `npm run --silent bench -- zones > zones.md`: measures the traffic on slow links
  * between three zones, when followers pull from each other and when all pull from the leader.
  */
 
