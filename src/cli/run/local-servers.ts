@@ -65,11 +65,16 @@ export class LocalServers {
     if (this.#isStopping) return;
     const previousServers = this.#configuredNames;
     this.#configuredNames = names;
+    for (const [name, server] of this.#servers) {
+      // Polling can miss the version of the file that removed the server.
+      const wasUnlisted = server.isRelisted || server.isRemoved || !previousServers.includes(name);
+      server.isRelisted = server.process !== undefined && wasUnlisted && names.includes(name);
+    }
     for (const name of names) {
       const server = this.#servers.get(name);
       if (server === undefined) this.#start(name, createServerState());
-      else if (server.process !== undefined) server.isRelisted = !previousServers.includes(name);
-      else if (server.restart === undefined) this.#start(name, { ...server, crashTimesMs: [] });
+      else if (server.process === undefined && server.restart === undefined)
+        this.#start(name, { ...server, crashTimesMs: [] });
     }
   }
 
