@@ -38,7 +38,8 @@ const catchUpsMax = 32;
 export class SharedWatch<Name extends WatchName> {
   readonly #openWatch: OpenWatch<Name>;
   readonly #subject: WatchSubject<Name>;
-  readonly #upstream: PacedWatch<Name>;
+  readonly #owner: BufferOwner;
+  #upstream: PacedWatch<Name>;
   readonly #bufferHolder: BufferHolder;
   readonly #onClose: () => void;
   readonly #getBufferShare: (readerCount: number) => number;
@@ -67,21 +68,14 @@ export class SharedWatch<Name extends WatchName> {
     const { open, subject, after, owner, onClose } = options;
     this.#openWatch = open;
     this.#subject = subject;
+    this.#owner = owner;
     this.#bufferStartRevision = after;
     this.#lastRevision = after;
     this.#onClose = onClose;
     this.#getBufferShare = options.bufferShare ?? (() => 1);
     const evict = (): void => this.#evictOldest(0);
     this.#bufferHolder = getBufferBudget().open({ ...owner, evict }, 'changes');
-    this.#upstream = new PacedWatch({
-      open,
-      subject,
-      after,
-      owner,
-      isReady: () => this.#readers.size > 0,
-      onMessage: message => this.#onMessage(message),
-      onEnd: error => this.#end(error),
-    });
+    this.#upstream = this.#openUpstream();
   }
 
   /** The number of open upstream watches, including catch-up watches. */
@@ -112,6 +106,18 @@ export class SharedWatch<Name extends WatchName> {
     this.#upstream.close();
     this.#bufferHolder.close();
     this.#onClose();
+  }
+
+  #openUpstream(): PacedWatch<Name> {
+    return new PacedWatch({
+      open: this.#openWatch,
+      subject: this.#subject,
+      after: this.#lastRevision,
+      owner: this.#owner,
+      isReady: () => this.#readers.size > 0,
+      onMessage: message => this.#onMessage(message),
+      onEnd: error => this.#onUpstreamEnd(error),
+    });
   }
 
   #onMessage(message: WatchMessage): void {
@@ -268,16 +274,31 @@ export class SharedWatch<Name extends WatchName> {
     if (this.#catchUpWatches.delete(reader)) this.#startQueuedCatchUps();
   }
 
-  #end(error: ClusterError): void {
+  /**
+   * Ends the readers that the error concerns. The upstream watch may be far behind a reader, if it
+   * started on a server that was replaying its log. Such a reader loses nothing to a compaction.
+   */
+  #onUpstreamEnd(error: ClusterError): void {
+    const { code, oldest = 0 } = error;
+    const canSkip = code === 'forgotten' && oldest > this.#lastRevision;
     const readers = [
       ...this.#readers,
       ...this.#parkedReaders,
       ...this.#catchUpQueue,
       ...this.#catchUpWatches.keys(),
     ];
-    for (const reader of readers) {
+    const affectedReaders = readers.filter(({ seen }) => !canSkip || seen < oldest);
+    if (affectedReaders.length < readers.length) this.#skipTo(oldest);
+    for (const reader of affectedReaders) {
       this.leave(reader);
-      reader.end(error.code, error.message, oldestRevisionField(error));
+      reader.end(code, error.message, oldestRevisionField(error));
     }
+  }
+
+  #skipTo(revision: number): void {
+    for (const message of this.#buffer.splice(0)) this.#release(message);
+    this.#bufferStartRevision = revision;
+    this.#lastRevision = revision;
+    this.#upstream = this.#openUpstream();
   }
 }

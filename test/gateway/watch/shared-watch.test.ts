@@ -391,3 +391,27 @@ test.serial(
     t.true(isClosed);
   },
 );
+
+test.serial(
+  'a compaction that overtakes the upstream watch ends only the readers that it has overtaken too',
+  async t => {
+    const cluster = new FakeCluster();
+    let end: ((error: ClusterError) => void) | undefined;
+    const open: OpenWatch<'keys'> = options => {
+      if (end !== undefined) return cluster.open(options);
+      end = options.onEnd;
+      return { close: () => undefined };
+    };
+    const watch = new SharedWatch({ open, subject, after: 10, owner, onClose: () => undefined });
+    const [behind, atOldest, ahead] = [new Reader(49), new Reader(50), new Reader(90)];
+    for (const reader of [behind, atOldest, ahead]) watch.join(reader);
+    cluster.advance(100);
+    end?.(new ClusterError('forgotten', 'no longer kept', { oldest: 50 }));
+    await until('the readers have caught up', () => ahead.seen === 100 && atOldest.seen === 100);
+    t.deepEqual([behind.ended, atOldest.ended, ahead.ended], ['forgotten', undefined, undefined]);
+    t.deepEqual(atOldest.revisions, expectedRevisions(50, 100));
+    t.deepEqual(ahead.revisions, expectedRevisions(90, 100));
+    for (const reader of [atOldest, ahead]) watch.leave(reader);
+    t.is(cluster.watchCount, 0);
+  },
+);
