@@ -12,6 +12,11 @@ import type { Timers } from './environment.ts';
 const readMaxBytes = 256 * 1024;
 /** Maximum time spent applying entries before yielding, so that peer messages are handled. */
 const timeSliceMaxMs = 5;
+/**
+ * A server that is this many entries behind, as after a restart, uses longer slices. Its clients
+ * retry until it has caught up, and their retries would otherwise take most of its time.
+ */
+const catchUp = { entriesMin: 500, timeSliceMaxMs: 25 };
 /** The time for which one entry runs before it pauses. Reads wait for an entry that has paused. */
 const entrySliceMaxMs = 10;
 const emptyReadsMax = 100;
@@ -130,7 +135,8 @@ export class ApplyLoop {
 
   /** Applies `entries` from `startOffset` for one time slice. Returns the offset to resume at. */
   #applySlice(entries: readonly Entry[], startOffset: number): number {
-    this.#isSliceOver = this.#timers.slice(timeSliceMaxMs);
+    const isCatchingUp = this.#targetIndex - this.state.appliedIndex >= catchUp.entriesMin;
+    this.#isSliceOver = this.#timers.slice(isCatchingUp ? catchUp.timeSliceMaxMs : timeSliceMaxMs);
     for (let offset = startOffset; offset < entries.length; offset += 1) {
       const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.

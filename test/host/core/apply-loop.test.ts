@@ -50,6 +50,27 @@ test('the apply loop yields to the event loop after each log entry that takes lo
   t.deepEqual(order, ['1', 'turn', '2', 'turn', '3', 'turn', '4', 'turn']);
 });
 
+test('the apply loop uses longer time slices only while it is far behind', async t => {
+  let appliedCount = 0;
+  // Each entry takes one millisecond of virtual time.
+  const slice = (maxMs: number) => {
+    const endsAt = appliedCount + maxMs;
+    return () => appliedCount >= endsAt;
+  };
+  const sliceEnds: number[] = [];
+  const timers = { ...systemTimers, slice };
+  const loop = new ApplyLoop(createReplicatedState(), createLog(560), timers, {
+    failed: rethrow,
+    applied: () => {
+      appliedCount += 1;
+    },
+    advanced: index => sliceEnds.push(index),
+  });
+  loop.applyUpTo(560 as LogIndex);
+  await until('all entries are applied', () => appliedCount === 560);
+  t.deepEqual(sliceEnds.slice(0, 5), [25, 50, 75, 80, 85]);
+});
+
 test('the apply loop skips log entries covered by a snapshot that was installed while it yielded to the event loop', async t => {
   const appliedIndexes: number[] = [];
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
