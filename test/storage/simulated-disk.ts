@@ -48,6 +48,7 @@ export class SimulatedDisk implements FileSystem {
   operationCount = 0;
   /** Number of open files. */
   openCount = 0;
+  readCount = 0;
   /** The power fails when `operationCount` reaches this value. */
   failsAfter = Number.POSITIVE_INFINITY;
   /** The operation with this number fails with `errorCode`, while the power stays on. */
@@ -144,6 +145,7 @@ export class SimulatedDisk implements FileSystem {
       },
       read: async (buffer, offset) => {
         if (!isOpen) throw new Error('file closed');
+        this.readCount += 1;
         const part = inode.cached.subarray(offset, offset + buffer.length);
         buffer.set(part);
         return part.length;

@@ -218,15 +218,10 @@ export async function findTruncationPoint(
   segment: Segment,
   fromIndex: number,
 ): Promise<{ offset: number; previousCrc: number } | undefined> {
+  const reader = new RecordReader(segment);
   let offset = findScanOffset(segment, fromIndex);
   while (offset < segment.endOffset) {
-    const header = Buffer.alloc(48);
-    await segment.file.read(header, offset);
-    const sizeBytes = recordBytesAt(header, 0);
-    if (sizeBytes === undefined) return undefined;
-    const buffer = Buffer.alloc(Math.min(sizeBytes, segment.endOffset - offset));
-    await segment.file.read(buffer, offset);
-    const record = decodeRecord(buffer, 0);
+    const record = await reader.at(offset);
     if (record === undefined) return undefined;
     if (record.type === 'entry' && record.entry.index === fromIndex) {
       return { offset, previousCrc: record.previousCrc };

@@ -53,6 +53,28 @@ test('the write-ahead log batches 50 back-to-back appends into fewer than five f
   t.true(log.syncCount < 5, `${log.syncCount} syncs for 50 appends`);
 });
 
+// Each read waits for a turn of the event loop, and later writes wait for the truncation.
+test('truncating the write-ahead log finds the entry with one read, however many records precede it', async t => {
+  const disk = new SimulatedDisk();
+  let durableIndex = 0;
+  const { log } = await openLog(disk, {
+    persisted: (_: number, index: number) => {
+      durableIndex = index;
+    },
+    failed: error => t.fail(error.message),
+  });
+  log.append(
+    Array.from({ length: 200 }, (_, offset) => entry(offset + 1, 1, 1)),
+    0,
+  );
+  await until('all entries are durable', () => durableIndex === 200);
+  disk.readCount = 0;
+  log.truncate(200 as LogIndex, 1);
+  await until('the truncation is durable', () => durableIndex === 199);
+  t.is(disk.readCount, 1);
+  await log.close();
+});
+
 test('opening a write-ahead log with a flipped bit either recovers every entry or reports that entries were lost', async t => {
   t.deepEqual(await checkBitFlips(), []);
 });
