@@ -125,6 +125,10 @@ export const livenessMutants: readonly Mutant[] = [
     inFile('consensus/tick.ts', 'write.appendedAt + tickDelayMs', 'write.appendedAt'),
   ),
   mutant(
+    'a new configuration hides a pause of the process',
+    inFile('consensus/state/time.ts', 'if (now < replica.heartbeatDeadline) ', ''),
+  ),
+  mutant(
     'every pause of the process restarts the detection of a stalled disk',
     inFile('consensus/tick.ts', 'write.appendedAt + tickDelayMs', 'step.now'),
   ),

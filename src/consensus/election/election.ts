@@ -9,7 +9,7 @@ import { findMember, isQuorum } from '../state/quorum.ts';
 import { nextRandomBetween } from '../state/random.ts';
 import { mayLead, mayVote, type Replica, usesTree } from '../state/replica.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
-import { addMs, restartElectionTimer } from '../state/time.ts';
+import { addMs, expediteHeartbeat, restartElectionTimer } from '../state/time.ts';
 import { baseFanOut, getRank } from '../state/topology.ts';
 import type { Fact, KnownFact, MonotonicMs, NodeId, WallMs } from '../state/types.ts';
 import {
@@ -246,5 +246,5 @@ function becomeLeader(replica: Replica, step: StepContext): void {
   // Append a no-op: entries of older terms commit only through one of our term (Raft §5.4.2, §8).
   appendAsLeader(replica, step, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);
   startRound(replica, step);
-  replica.heartbeatDeadline = step.now;
+  expediteHeartbeat(replica, step.now);
 }

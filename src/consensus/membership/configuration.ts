@@ -6,7 +6,7 @@ import { findMember } from '../state/quorum.ts';
 import { type Replica, syncPeers } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { emitThrottled } from '../state/throttle-event.ts';
-import { restartElectionTimer } from '../state/time.ts';
+import { expediteHeartbeat, restartElectionTimer } from '../state/time.ts';
 import type { Config } from '../state/types.ts';
 import { mayJoin, waitToBeAdded } from './join.ts';
 import { clearRemoval } from './removal.ts';
@@ -44,7 +44,7 @@ export function adoptConfig(
   installConfig(replica, step, lacksClusterId ? { ...config, clusterId } : config);
   const memberIds = config.members.map(({ id }) => id);
   if (isJoining) emit(step, { type: 'clusterFounded', members: memberIds });
-  replica.heartbeatDeadline = step.now;
+  expediteHeartbeat(replica, step.now);
 }
 
 function verifyConfig(

@@ -12,3 +12,8 @@ export function restartElectionTimer(replica: Replica, from: MonotonicMs): void 
   const timeoutMs = nextRandomBetween(replica.random, electionTimeoutMs, 2 * electionTimeoutMs);
   replica.election.deadline = addMs(from, timeoutMs);
 }
+
+/** Makes the heartbeat timer due. An overdue deadline is kept, because it measures a process pause. */
+export function expediteHeartbeat(replica: Replica, now: MonotonicMs): void {
+  if (now < replica.heartbeatDeadline) replica.heartbeatDeadline = now;
+}

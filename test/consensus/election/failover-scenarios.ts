@@ -10,6 +10,7 @@ import type {
 import {
   at,
   directoryIdFor,
+  emittedTypes,
   fact,
   fireElectionTimer,
   makeLeader,
@@ -19,6 +20,7 @@ import {
   nodeId,
   ofType,
   persistAll,
+  receiveConfig,
   receiveFacts,
   replica,
   stepAt,
@@ -277,6 +279,15 @@ export const failoverScenarios: readonly Scenario[] = [
     holds: () => listDiskEvents([1100, 1800, 1900]) === 'processPaused 1800',
   },
   {
+    title: 'a pause is reported as such when a new configuration arrives before the overdue tick',
+    holds: () => {
+      const server = createLeaderWithPendingWrite();
+      receiveConfig(server, 5000, { ...threeServers, id: { term: 3 as Term, version: 9 } });
+      const types = emittedTypes(stepAt(server, 5000, { type: 'tick' }));
+      return server.term === 3 && types.includes('processPaused') && !types.includes('diskStalled');
+    },
+  },
+  {
     title: 'a slow startup is not reported as a pause of the process',
     holds: () =>
       ofType(stepAt(replica({ term: 1 }), 5000, { type: 'tick' }), 'tell').every(
@@ -370,14 +381,19 @@ function runStalledLeader({
   return { server, endedAtMs: 6000 };
 }
 
-/** Ticks a leader whose write of time 1010 never completes. Lists its events with their times. */
-function listDiskEvents(tickTimesMs: readonly number[]): string {
+function createLeaderWithPendingWrite(): Replica {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   stepAt(server, 1000, { type: 'tick' });
   persistAll(server, 1001);
   const proposals = [{ id: 1, payload: new Uint8Array(1) }];
   stepAt(server, 1010, { type: 'propose', proposals, wallMs: 5 as never });
+  return server;
+}
+
+/** Ticks a leader whose write of time 1010 never completes. Lists its events with their times. */
+function listDiskEvents(tickTimesMs: readonly number[]): string {
+  const server = createLeaderWithPendingWrite();
   const listEvents = (nowMs: number): string[] => {
     const seen = { term: server.term, round: server.leadership?.round ?? 0 };
     const known = { term: server.term, sequence: nowMs, leader: nodeId('n0'), seen };
