@@ -4,6 +4,7 @@ export const releases = {
   '0.3.0': { commit: '3bcb60c751bc8fa0e2d8769fb2f443d8b2f75be1', featureLevel: 3 },
   '0.4.0': { commit: '8c7466733855a25ef0ef0f1ec77f79bf6f2057dc', featureLevel: 8 },
   '0.5.0': { commit: '19fb2ccb80026d90e063abc978151b1628d387ee', featureLevel: 13 },
+  '0.6.0': { commit: 'eb3d9fade5e928fad870506050e6c4fad016c234', featureLevel: 14 },
 } as const;
 
 export type Release = keyof typeof releases;
