@@ -8,7 +8,7 @@ import { embeddedThreadSource } from './lease-renewer-source.ts';
 export type ThreadRequest = { readonly channel: number } & (
   | { readonly type: 'open'; readonly address: BackendAddress }
   | { readonly type: 'command'; readonly command: RenewerCommand }
-  | { readonly type: 'close' }
+  | { readonly type: 'close' | 'exit' }
 );
 export type ThreadReply = { readonly channel: number } & (
   | { readonly message: RenewerMessage }
@@ -57,7 +57,11 @@ async function closeChannel(running: Running, channel: number): Promise<void> {
   if (listeners.size > 0)
     return thread.postMessage({ channel, type: 'close' } satisfies ThreadRequest);
   if (shared === running) shared = undefined;
-  await thread.terminate();
+  // Node.js 20 can abort the whole process if a thread is terminated while it requires an ES module.
+  await new Promise(resolve => {
+    thread.once('exit', resolve);
+    thread.postMessage({ channel, type: 'exit' } satisfies ThreadRequest);
+  });
 }
 
 function start(): Running {

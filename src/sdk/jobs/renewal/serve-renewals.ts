@@ -32,6 +32,8 @@ export function serveRenewals(openBackend: (address: BackendAddress) => JobBacke
     const existing = channels.get(request.channel);
     if (request.type === 'open') open(request.channel, request.address);
     else if (request.type === 'command') existing?.renewer.handle(request.command);
+    // In a thread, this ends only the thread.
+    else if (request.type === 'exit') process.exit(0);
     else if (existing !== undefined) {
       channels.delete(request.channel);
       existing.renewer.close();
