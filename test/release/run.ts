@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import { checkTypes } from './check-types.ts';
 import { makeRelease, type ReleaseSteps } from './make-release.ts';
 import { ReleaseError } from './release-edits.ts';
 
@@ -24,7 +25,7 @@ const steps: ReleaseSteps = {
     mkdirSync(dirname(tarball), { recursive: true });
     run('npm', 'pack', '--pack-destination', dirname(tarball));
     run('npx', '--yes', 'publint', tarball);
-    run('npx', '--yes', '@arethetypeswrong/cli', '--profile', 'esm-only', tarball);
+    checkTypes(tarball);
   },
 };
 
