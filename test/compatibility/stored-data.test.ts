@@ -23,22 +23,10 @@ const corrections: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** The term of the probe's own entries depends on how often the server was elected meanwhile. */
-function allowAnyTermInNewEntries(patterns: readonly Exchange[]): void {
-  const listEntries = (request: string) => {
-    const body = patterns.find(pattern => pattern.request === request)?.body;
-    return (body as { entries: { term: unknown }[] } | undefined)?.entries ?? [];
-  };
-  const storedCount = listEntries('GET /v1/entries').length;
-  for (const entry of listEntries('GET /v1/entries?from=1').slice(storedCount))
-    entry.term = '<number>';
-}
-
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   await startFrom(cluster, release, source);
   const actual = await probeRelease(cluster, release);
   const patterns = release.readJsonLines<Exchange>(`${source}-responses.jsonl`);
-  allowAnyTermInNewEntries(patterns);
   return patterns.flatMap((pattern, index) =>
     findMismatches(pattern, actual[index], `${pattern.request} `),
   );

@@ -2,7 +2,7 @@ import { assert } from '../../common/assert.ts';
 import { recordLeaderLease } from '../reads/leader-lease.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { compareRounds } from '../state/position.ts';
-import { reachedByQuorum } from '../state/quorum.ts';
+import { isQuorum, reachedByQuorum } from '../state/quorum.ts';
 import { type Replica, usesTree } from '../state/replica.ts';
 import type { LeaderState } from '../state/replica-state.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
@@ -152,7 +152,8 @@ export function checkQuorum(replica: Replica, step: StepContext): void {
   // In a tree, a relayed acknowledgement waits for up to a heartbeat interval at each hop.
   const relayMs = usesTree(replica) ? replica.limits.depthMax * timings.heartbeatIntervalMs : 0;
   const unconfirmedForMs = step.now - leadership.confirmedAt - relayMs;
-  if (unconfirmedForMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
-    becomeFollower(replica, step, 'noQuorum');
-  }
+  if (unconfirmedForMs <= Math.max(timings.leaseMs, timings.electionTimeoutMs)) return;
+  // A sole voter has only been paused, and its next round confirms itself.
+  const isSoleVoter = isQuorum(replica.config, new Set([replica.identity.id]));
+  if (!isSoleVoter || replica.disk.isStalled) becomeFollower(replica, step, 'noQuorum');
 }

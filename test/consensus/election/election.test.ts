@@ -8,6 +8,7 @@ import {
   monotonicMs,
   nodeId,
   ofType,
+  persistAll,
   receive,
   receiveFacts,
   replica,
@@ -177,6 +178,18 @@ test('a leader steps down when it learns of a higher term through gossip', t => 
   t.is(server.role, 'follower');
   t.is(server.term, term(7));
   t.is(ofType(effects, 'deposed').length, 1);
+});
+
+test('a sole voter keeps its term through a pause of its process', t => {
+  const members = threeServers.members.map(member => ({ ...member, isVoter: member.id === 'n0' }));
+  const server = replica({ terms: [1], config: { ...threeServers, members } });
+  fireElectionTimer(server, 1500);
+  persistAll(server, 1500);
+  t.deepEqual([server.role, server.term], ['leader', term(2)]);
+
+  t.deepEqual(ofType(stepAt(server, 30_000, { type: 'tick' }), 'deposed'), []);
+  t.deepEqual([server.role, server.term], ['leader', term(2)]);
+  t.is(server.leadership?.confirmedAt, monotonicMs(30_000));
 });
 
 test('an isolated leader steps down (check-quorum), but a leader whose heartbeat acknowledgements are relayed by a peer does not', t => {
