@@ -1,3 +1,5 @@
+import { processSlices, type SliceQueue } from '../platform/slice-queue.ts';
+import type { Steps } from '../steps.ts';
 import { mebibyte } from '../types.ts';
 import { type BufferHolder, sharedMinBytes } from './buffer-holder.ts';
 
@@ -21,6 +23,7 @@ export const isBacklogFull = ({ bytes, budget }: BufferHolder, maxBytes: number)
 export class Outbox {
   readonly #output: Output;
   readonly #holder: BufferHolder;
+  readonly #slices: SliceQueue;
   #queue: Uint8Array[] = [];
   /** The part of the first queued chunk that has been written. */
   #offset = 0;
@@ -29,7 +32,8 @@ export class Outbox {
   #finish: (() => void) | undefined;
 
   /** Closes the holder when the output closes. */
-  constructor(output: Output, holder: BufferHolder) {
+  constructor(output: Output, holder: BufferHolder, slices = processSlices) {
+    this.#slices = slices;
     this.#output = output;
     this.#holder = holder;
     holder.setState('awaitsClient');
@@ -86,6 +90,11 @@ export class Outbox {
     finish?.();
   }
 
+  // biome-ignore lint/correctness/useYield: it is a single step.
+  *#flushInStep(): Steps<void> {
+    this.#flush();
+  }
+
   #writePiece(chunk: Uint8Array): void {
     const start = this.#offset;
     const piece = chunk.length <= pieceBytes ? chunk : chunk.subarray(start, start + pieceBytes);
@@ -97,7 +106,8 @@ export class Outbox {
       this.#bytesInFlight -= piece.length;
       this.#holder.setState('awaitsClient');
       if (isLast) this.#holder.releaseBuffer(chunk);
-      this.#flush();
+      // A socket accepts megabytes at once, and then calls back before the event loop continues.
+      if (this.#queue.length > 0) void this.#slices.run('socket writes', this.#flushInStep());
       if (this.#drainListeners.length > 0 && !this.isFull && !this.#holder.isClosed)
         for (const listener of this.#drainListeners.splice(0)) listener();
     });

@@ -8,6 +8,7 @@ import { IncidentLog } from '../../../src/common/memory/incident-log.ts';
 import { Outbox } from '../../../src/common/memory/outbox.ts';
 import { computeBufferBudgetBytes } from '../../../src/common/memory/process-budget.ts';
 import { parseSendQueues } from '../../../src/common/memory/send-queues.ts';
+import { SliceQueue } from '../../../src/common/platform/slice-queue.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { TestBudget } from './test-budget.ts';
@@ -247,6 +248,41 @@ export const bufferBudgetCases: readonly Case[] = [
       await test.sweep(18, () => callbacks.shift()?.());
       assert.deepEqual([test.evicted, output.writableFinished], [[], true]);
       assert.ok(Buffer.concat(pieces).equals(response));
+    },
+  },
+  {
+    title: 'outboxes whose writes complete at once share a time slice',
+    run: async () => {
+      const test = new TestBudget();
+      // Each write takes 1 ms of virtual time.
+      let writeCount = 0;
+      const turnStarts: (() => void)[] = [];
+      const slices = new SliceQueue({
+        nowMs: () => writeCount,
+        atNextTurn: run => turnStarts.push(run),
+        afterCallbacks: run => process.nextTick(run),
+      });
+      const outputs = Array.from({ length: 3 }, () => {
+        const output = new Writable({
+          write: (_piece, _, done) => {
+            writeCount += 1;
+            done();
+          },
+        });
+        const outbox = new Outbox(output, test.open('fast'), slices);
+        outbox.write(Buffer.alloc(4 * mebibyte));
+        outbox.end(() => output.end());
+        return output;
+      });
+      const writesPerTurn: number[] = [];
+      for (let before = 0; !outputs.every(output => output.writableFinished); ) {
+        for (const run of turnStarts.splice(0)) run();
+        await nextTurn();
+        writesPerTurn.push(writeCount - before);
+        before = writeCount;
+      }
+      assert.equal(writeCount, 96);
+      assert.ok(Math.max(...writesPerTurn) <= 10, `${writesPerTurn}`);
     },
   },
   {
