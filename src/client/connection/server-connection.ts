@@ -38,6 +38,7 @@ import { ChannelPool } from './channel-pool.ts';
 import type { ClientCredentials } from './client-credentials.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 import { type Query, QueryStream } from './query-stream.ts';
+import { receiveChangesInTurns } from './receive-in-turns.ts';
 
 export type ServerAddress = Endpoint & {
   readonly id: string;
@@ -171,7 +172,8 @@ export class ServerConnection {
   ): ClientReadableStream<WatchReply> {
     const startField = after === undefined ? {} : { after };
     const request = { ...this.#getCluster(), machine, filter, ...startField, ...writeToken(token) };
-    return this.#pool.openWatch(client => client.watch(request, this.#createMetadata()));
+    const options = { interceptors: [receiveChangesInTurns] };
+    return this.#pool.openWatch(client => client.watch(request, this.#createMetadata(), options));
   }
 
   authorize(
