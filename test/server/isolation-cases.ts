@@ -39,8 +39,13 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
     ...parts,
   } as never);
   const call = Object.assign(new EventEmitter(), {
-    pause: () => undefined,
-    resume: () => undefined,
+    isFlowing: true,
+    pause: () => {
+      call.isFlowing = false;
+    },
+    resume: () => {
+      call.isFlowing = true;
+    },
     request: { ...cluster, ...fields },
     write: (reply: Reply) => replies.push(reply),
     getDeadline: () => Number.POSITIVE_INFINITY,
@@ -57,7 +62,7 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
     (handlers[name] as (call: unknown, callback: unknown) => void)(call, fail);
     call.emit('data', call.request);
   });
-  return { logged, replies, statuses, close: () => call.emit('close') };
+  return { logged, replies, statuses, call, close: () => call.emit('close') };
 }
 
 async function checkQueries(): Promise<void> {
@@ -160,6 +165,27 @@ function checkWork(): void {
   assert.deepEqual([replies[0], statuses], [{ id: 'claim' }, []]);
 }
 
+async function checkWorkDuringEntry(): Promise<void> {
+  const state = { isMidEntry: false };
+  const entryWaiters: (() => void)[] = [];
+  const { call, close } = invoke('Work', {
+    dispatcher: { open: () => ({ close: () => undefined }) },
+    applyLoop: { state, afterEntry: (run: () => void) => entryWaiters.push(run) },
+  });
+  try {
+    await until('the first turn', () => call.isFlowing);
+    state.isMidEntry = true;
+    call.emit('data', call.request);
+    await until('the stream to wait for the entry', () => entryWaiters.length > 0);
+    assert.equal(call.isFlowing, false);
+    state.isMidEntry = false;
+    for (const run of entryWaiters) run();
+    await until('the stream to continue', () => call.isFlowing);
+  } finally {
+    close();
+  }
+}
+
 async function checkRetry(): Promise<void> {
   const owner = new TeardownScope();
   const messages: number[][] = [];
@@ -209,6 +235,10 @@ export const isolationCases: readonly Case[] = [
   {
     title: "a failure to respond to one job claim leaves the worker's stream open",
     run: checkWork,
+  },
+  {
+    title: "a worker's stream is not read further while an entry is half applied",
+    run: checkWorkDuringEntry,
   },
   {
     title:

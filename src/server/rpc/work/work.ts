@@ -3,6 +3,7 @@ import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import { decode } from '../../../common/codec/codec.ts';
 import { systemTimers } from '../../../common/platform/system-timers.ts';
 import { mebibyte } from '../../../common/types.ts';
+import { waitForEntry } from '../../../host/core/whole-state.ts';
 import { needs } from '../../../machines/contract/permission.ts';
 import { claimRequestCodec } from '../../../machines/jobs/operations/worker-operations.ts';
 import { encodeQueryResult, executeQuery } from '../../../machines/runtime/query.ts';
@@ -36,6 +37,12 @@ export const createWorkHandler =
   (context: ServerContext, streams: WorkStreams) =>
   (call: Call): StreamHandler<WorkRequest> => {
     const sender = new RpcCaller(call);
+    const { applyLoop } = context;
+    // All claims that arrive during a half-applied entry are answered at its end, without a pause.
+    const waitForTurn = (): void =>
+      waitToRead(call, 'Work', () =>
+        applyLoop.state.isMidEntry ? waitForEntry(applyLoop) : undefined,
+      );
     const end = (ended: Refused): void => {
       if (call.writableEnded || call.cancelled) return;
       // `call.end(message)` would not send the message.
@@ -56,11 +63,11 @@ export const createWorkHandler =
         const isSlow = systemTimers.slice(inlineMaxMs);
         const problem = handleRequest(connection, request, sender.forward(request.token));
         if (problem !== undefined) end(createRefusal('REFUSAL_INVALID', problem));
-        else if (isSlow()) waitToRead(call, 'Work');
+        else if (isSlow() || applyLoop.state.isMidEntry) waitForTurn();
       },
       reject: (_, refusal) => end(refusal),
     };
-    waitToRead(call, 'Work');
+    waitForTurn();
     return handler;
   };
 
