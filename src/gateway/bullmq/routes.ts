@@ -1,7 +1,9 @@
 import { fetchWaitHeader } from '../../api/bullmq/requests.ts';
 import { toSchedulerBody } from '../../api/bullmq/scheduler-body.ts';
 import { bullmqGroup } from '../../api/routes/bullmq.ts';
-import { parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import { mapInSteps, type Steps } from '../../common/steps.ts';
+import { isPage, parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { computeInSlices } from '../http/request/compute.ts';
@@ -10,6 +12,14 @@ import { setRoleHeader } from '../http/role-header.ts';
 import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { transact } from '../http/transact.ts';
 import { awaitJob } from './await-job.ts';
+
+/** One outcome per step, because the pages of one request can add up to many megabytes. */
+function* serializeOutcomes(outcomes: readonly object[]): Steps<Buffer> {
+  const parts = yield* mapInSteps(outcomes, (outcome, index) =>
+    Buffer.from(`${index > 0 ? ',' : ''}${JSON.stringify(outcome)}`),
+  );
+  return Buffer.concat([Buffer.from('{"outcomes":['), ...parts, Buffer.from(']}')]);
+}
 
 /** The routes that `gossip-raft/bullmq` calls, and the list of its schedulers. */
 export const bullmqRoutes: readonly Route[] = [
@@ -33,7 +43,12 @@ export const bullmqRoutes: readonly Route[] = [
     },
   ),
   route(bullmqGroup, 'POST /v1/bullmq/read', async (ctx, { client }, { body, deadlineMs }) => {
-    ctx.body = { outcomes: await runQueries(client, body.queries, deadlineMs) };
+    const outcomes = await runQueries(client, body.queries, deadlineMs);
+    if (body.queries.filter(isPage).length <= 1) ctx.body = { outcomes };
+    else {
+      ctx.body = await processSlices.run('responses', serializeOutcomes(outcomes));
+      ctx.type = 'application/json; charset=utf-8';
+    }
   }),
   gatewayRoute(
     bullmqGroup,

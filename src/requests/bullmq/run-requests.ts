@@ -1,3 +1,4 @@
+import pLimit from 'p-limit';
 import { z } from 'zod';
 import type { BullOperation, BullQuery } from '../../api/bullmq/requests.ts';
 import { validateWithJobs } from '../../api/core/validate.ts';
@@ -57,16 +58,28 @@ export function* parseOperations(operations: readonly unknown[]): Steps<Transact
   return { compare: [], success, failure: [] };
 }
 
-export const runQueries = (
+/** The pages of one request that are read at once. A page can have thousands of items. */
+const concurrentPagesMax = 4;
+
+/** After a failure, it does not read the pages that are still waiting. */
+export async function runQueries(
   client: Pick<ClusterClient, 'query'>,
   queries: readonly unknown[],
   timeoutMs: number,
-): Promise<readonly object[]> =>
-  Promise.all(
-    queries
-      .map(call => runToEnd(parseQuery(call)))
-      .map(async ({ query, ...input }) => {
-        const { answer } = await client.query(query, input, { consistency: 'lease' }, timeoutMs);
-        return answer;
-      }),
-  );
+): Promise<readonly object[]> {
+  const endsAtMs = performance.now() + timeoutMs;
+  const run = async ({ query, ...input }: BullQuery): Promise<object> => {
+    const leftMs = Math.max(1, Math.ceil(endsAtMs - performance.now()));
+    return (await client.query(query, input, { consistency: 'lease' }, leftMs)).answer;
+  };
+  const parsed = queries.map(call => runToEnd(parseQuery(call)));
+  const limit = pLimit(concurrentPagesMax);
+  try {
+    return await Promise.all(parsed.map(query => (isPage(query) ? limit(run, query) : run(query))));
+  } finally {
+    limit.clearQueue();
+  }
+}
+
+export const isPage = (query: unknown): boolean =>
+  query instanceof Object && ('limit' in query || 'pages' in query || 'ids' in query);

@@ -1,5 +1,7 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { getBufferBudget } from '../../../src/common/memory/process-budget.ts';
 import { createApp } from '../../../src/gateway/app.ts';
 import { createOwner } from '../../common/memory/test-budget.ts';
@@ -61,3 +63,37 @@ for (const path of ['/v1/kv/large', '/v1/kv?prefix=large']) {
     },
   );
 }
+
+test.serial(
+  'POST /v1/bullmq/read reads four pages at a time, and none after a failure',
+  async t => {
+    const counts = { started: 0, running: 0, runningMax: 0, failsFrom: Number.POSITIVE_INFINITY };
+    const gateway = new InMemoryGateway(context => {
+      const query = async (_: string, { skip }: { skip: number }) => {
+        counts.started += 1;
+        counts.running += 1;
+        counts.runningMax = Math.max(counts.runningMax, counts.running);
+        await nextTurn();
+        counts.running -= 1;
+        if (counts.started >= counts.failsFrom) throw new ClusterError('overloaded', 'no turn');
+        return { answer: { items: [`é${skip}`] } };
+      };
+      return createApp({ ...context, client: { ...context.client, query } as never });
+    });
+    const page = { query: 'bullmq.children', queue: 'q', id: 'a', status: 'unprocessed', limit: 9 };
+    const queries = Array.from({ length: 32 }, (_, skip) => ({ ...page, skip }));
+    const read = () => gateway.post('/v1/bullmq/read', JSON.stringify({ queries }));
+
+    const { body, headers } = await read();
+    t.deepEqual(body, { outcomes: queries.map(({ skip }) => ({ items: [`é${skip}`] })) });
+    t.deepEqual(
+      [headers.get('content-type'), counts.runningMax],
+      ['application/json; charset=utf-8', 4],
+    );
+
+    Object.assign(counts, { started: 0, failsFrom: 0 });
+    t.is((await read()).status, 429);
+    await until('the started pages to end', () => counts.running === 0);
+    t.true(counts.started <= 8, `${counts.started}`);
+  },
+);
