@@ -74,14 +74,15 @@ export function listPortConditions(
   const isSettled = ({ state, changedAtMs }: Instance): boolean =>
     state === 'healthy' && wallMs - changedAtMs >= settleMs;
   const runningUnits = new Set(instances.values().filter(isSettled).map(unitKey));
-  return closed
+  const causes = closed
     .filter(port => runningUnits.has(unitKey(port)))
-    .slice(0, namedServicesMax)
-    .map(({ deployment, service, port }) => ({
-      code: 'serviceDegraded',
-      servers: [],
-      cause: `no server listens on port ${port} of the service ${deployment}/${service}; the port is in use, or workloads.allow does not allow its address`,
-    }));
+    .map(
+      ({ deployment, service, port }) =>
+        `no server listens on port ${port} of the service ${deployment}/${service}; the port is in use, or workloads.allow does not allow its address`,
+    );
+  const omitted = causes.splice(namedServicesMax).length;
+  if (omitted > 0) causes.push(`no server listens on ${omitted} more published ports`);
+  return causes.map(cause => ({ code: 'serviceDegraded', servers: [], cause }));
 }
 
 /** Names no deployment, because `/readyz` is public. */

@@ -104,3 +104,14 @@ test('a published port on which no server listens is a condition once its servic
   log.pass(10);
   t.regex(listCauses().join(), /^no server listens on port 8080 of the service shop\/web;/);
 });
+
+test('the conditions name at most 20 ports without a listener and count the others', t => {
+  const log = new Harness();
+  const port = { host: '127.0.0.2', service: 'web', target: 80 };
+  const publishes = Array.from({ length: 23 }, (_, index) => ({ ...port, port: 8000 + index }));
+  log.deploy(1, 'shop', { publishes });
+  log.report('healthy');
+  log.pass(10);
+  const causes = listPortConditions(log.services, log.wallMs).map(({ cause }) => cause);
+  t.deepEqual([causes.length, causes.at(-1)], [21, 'no server listens on 3 more published ports']);
+});
