@@ -138,7 +138,7 @@ async function runRow(
     const earlierDeaths = await cluster.settle();
     const before = await cluster.readStatus();
     await takeReport();
-    cluster.takePausesMs();
+    cluster.takePauses();
     const sent = await sendPhase(row, facts, cluster.getTarget(before), phase, unreadMs);
     if (phase === 'once' && sent.responseBytes <= smallResponseMaxBytes) unreadMs = holdMs.small;
     const deaths = [...earlierDeaths, ...(await cluster.settle())];
@@ -148,7 +148,7 @@ async function runRow(
       title: `${row.title}, ${phase}`,
       outcomes: sent.outcomes,
       expectedOutcome: phase === 'once' ? (row.refusal ?? 'ok') : undefined,
-      pausesMs: cluster.takePausesMs(),
+      pauses: cluster.takePauses(),
       deaths,
       neighbour: await takeReport(),
       elections: after.term - before.term,

@@ -12,6 +12,7 @@ import { type ClusterBody, TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { fill, fillOperation } from '../../requests/fill.ts';
 import { jsonText, type Store } from '../../requests/scenes.ts';
+import { findLongest, type Pause } from './pause.ts';
 
 /** All scenes fit in this quota. docs/operations/tuning.md asks for a heap of four times its size. */
 const quotaBytes = 384 * mebibyte;
@@ -163,11 +164,16 @@ export class NeighbourCluster implements Store {
   }
 
   /** Returns each process's longest pause since the last call. Short ones count as 0. */
-  takePausesMs(): number[] {
+  takePauses(): Pause[] {
     return this.processIds.map(id => {
-      const pausesMs = readFileSync(this.#getProbeFile(id), 'latin1').split('\n').map(Number);
+      const lines = readFileSync(this.#getProbeFile(id), 'latin1').split('\n');
       writeFileSync(this.#getProbeFile(id), '');
-      return Math.max(...pausesMs);
+      return findLongest(
+        lines.map(line => {
+          const [cpuMs = 0, collectingPercent = 0] = line.split(' ').map(Number);
+          return { cpuMs, collectingPercent };
+        }),
+      );
     });
   }
 

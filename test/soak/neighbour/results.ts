@@ -1,4 +1,5 @@
 import type { NeighbourReport } from './neighbour-thread.ts';
+import { findLongest, type Pause } from './pause.ts';
 
 const pauseMaxMs = 100;
 
@@ -8,7 +9,7 @@ export type PhaseResult = {
   /** What the outcome must contain. A row that fails when it comes alone proves nothing. */
   readonly expectedOutcome: string | undefined;
   /** The longest pause of each process. */
-  readonly pausesMs: readonly number[];
+  readonly pauses: readonly Pause[];
   readonly elections: number;
   readonly deaths: readonly string[];
   readonly neighbour: NeighbourReport;
@@ -29,14 +30,14 @@ function tally(items: readonly string[]): string {
 }
 
 export function findProblems(result: PhaseResult): string[] {
-  const { outcomes, expectedOutcome, pausesMs, elections, deaths, neighbour } = result;
+  const { outcomes, expectedOutcome, pauses, elections, deaths, neighbour } = result;
   const { failures, lostLeases, repeatedJobs } = neighbour;
-  const pauseMs = Math.max(...pausesMs);
+  const { cpuMs, collectingPercent } = findLongest(pauses);
   const isExpected = (outcome: string): boolean =>
     expectedOutcome === 'ok' ? outcome === 'ok' : outcome.includes(expectedOutcome ?? '');
   return [
     !outcomes.every(isExpected) && `expected ${expectedOutcome}, got ${tally(outcomes)}`,
-    pauseMs > pauseMaxMs && `a pause of ${pauseMs} ms`,
+    cpuMs > pauseMaxMs && `a pause of ${cpuMs} ms, ${collectingPercent}% of it garbage collection`,
     elections > 0 && `${elections} elections`,
     ...deaths,
     failures.length > 0 && `the second client's calls failed: ${tally(failures)}`,
@@ -46,10 +47,10 @@ export function findProblems(result: PhaseResult): string[] {
 }
 
 export function formatResult(result: PhaseResult, idleP99Ms: number): string {
-  const { title, outcomes, pausesMs, elections, deaths, neighbour } = result;
+  const { title, outcomes, pauses, elections, deaths, neighbour } = result;
   return [
     `${findProblems(result).length === 0 ? 'ok  ' : 'FAIL'} ${title.padEnd(52)}`,
-    `pauses ${pausesMs.map(pauseMs => String(pauseMs || '<20').padStart(4)).join(' ')}`,
+    `pauses ${pauses.map(({ cpuMs }) => String(cpuMs || '<20').padStart(4)).join(' ')}`,
     `elections ${elections}`,
     `deaths ${deaths.length}`,
     `failed ${neighbour.failures.length}`,
