@@ -26,6 +26,10 @@ export class RequestQueue<Request extends QueuedRequest> {
   readonly #urgentRequests: Request[] = [];
   #wasLastUrgent = false;
 
+  get isEmpty(): boolean {
+    return this.#requests.length === this.#head && this.#urgentRequests.length === 0;
+  }
+
   get hasBacklog(): boolean {
     return this.#requests.length - this.#head >= backlogMin;
   }

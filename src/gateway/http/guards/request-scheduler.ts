@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { peekDeadlineMs } from '../request/parameters.ts';
-import { RequestQueue } from './request-queue.ts';
+import { nameLine, RequestLines } from './request-lines.ts';
 import { isRemedyRequest } from './spare-capacity.ts';
 
 /** The time budget for starting requests in one event-loop iteration. */
@@ -43,7 +43,8 @@ export function scheduleRequests(
   handle: RequestListener,
   rejectedSockets: Pick<Set<Socket>, 'has'> = new Set(),
 ): RequestListener {
-  const queue = new RequestQueue<Entry>();
+  const lines = new RequestLines<Entry>();
+  const usedSockets = new WeakSet<Socket>();
   let isScheduled = false;
   let newSocket: Socket | undefined;
   const getTimeSliceMs = (): number => {
@@ -59,7 +60,7 @@ export function scheduleRequests(
     const endsAtMs = nowMs + getTimeSliceMs();
     [isScheduled, newSocket] = [false, undefined];
     do {
-      const next = queue.take(nowMs);
+      const next = lines.take(nowMs);
       if (next === undefined) return;
       const { request, response } = next.request;
       request[isShedKey] = next.isShed;
@@ -76,7 +77,10 @@ export function scheduleRequests(
     const nowMs = performance.now();
     request[arrivalTimeKey] = nowMs;
     const lateAtMs = nowMs + queueTimeFraction * peekDeadlineMs(request);
-    queue.add({ request, response, lateAtMs }, queue.hasBacklog && isRemedyRequest(request));
+    const isNewConnection = !usedSockets.has(request.socket);
+    if (isNewConnection) usedSockets.add(request.socket);
+    const line = nameLine(request, isNewConnection);
+    lines.add(line, { request, response, lateAtMs }, () => isRemedyRequest(request));
     scheduleTimeSlice();
   };
 }
