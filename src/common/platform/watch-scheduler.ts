@@ -1,15 +1,23 @@
 /** The time that all watches of a process may use before the event loop turns. */
 const sliceMs = 5;
 
+/** A task is quick if its last run took less than this, and left no work for later. */
+const quickMaxMs = sliceMs / 2;
+
 type Task = () => void;
 
 /**
  * Shares one time slice per turn of the event loop among watches. A task runs at once while the
- * slice lasts, so ordinary events get no delay. Further tasks wait, and take turns.
+ * slice lasts, so ordinary events get no delay. Further tasks wait, and take turns. Quick ones go
+ * first in every second turn, so a watch that is up to date passes those that replay the history.
  */
 export class WatchScheduler {
   readonly #nowMs: () => number;
-  readonly #queue = new Set<Task>();
+  readonly #quickQueue = new Set<Task>();
+  readonly #slowQueue = new Set<Task>();
+  readonly #quickTasks = new WeakSet<Task>();
+  #doQuickTasksGoFirst = false;
+  #runningTask: Task | undefined;
   /** The tasks that want to read a large revision. Only the first may. */
   readonly #largeReads = new Set<Task>();
   #spentMs = 0;
@@ -29,14 +37,15 @@ export class WatchScheduler {
 
   /** Runs the task now or in a later turn. A task that is already waiting is not added again. */
   run(task: Task): void {
-    const mustWait = this.#queue.size > 0 || this.#startedAtMs !== undefined || this.isOver;
+    const mustWait = this.#hasWaitingTasks || this.#startedAtMs !== undefined || this.isOver;
     if (mustWait) this.defer(task);
     else this.#measure(task);
   }
 
   /** Runs the task in a later turn. */
   defer(task: Task): void {
-    this.#queue.add(task);
+    if (task === this.#runningTask) this.#quickTasks.delete(task);
+    (this.#quickTasks.has(task) ? this.#quickQueue : this.#slowQueue).add(task);
     this.#scheduleTurn();
   }
 
@@ -65,28 +74,44 @@ export class WatchScheduler {
   #runTurn(): void {
     this.#isScheduled = false;
     this.#spentMs = 0;
+    this.#doQuickTasksGoFirst = !this.#doQuickTasksGoFirst;
     // A task that defers itself is not run again in this turn.
-    let count = this.#queue.size;
+    const turns = [this.#slowQueue, this.#quickQueue].map(queue => ({ queue, count: queue.size }));
+    if (this.#doQuickTasksGoFirst) turns.reverse();
     try {
-      for (const task of this.#queue) {
-        if (count === 0 || this.isOver) break;
-        count -= 1;
-        this.#queue.delete(task);
-        this.#measure(task);
-      }
+      for (const { queue, count } of turns) this.#runFirst(queue, count);
     } finally {
-      if (this.#queue.size > 0) this.#scheduleTurn();
+      if (this.#hasWaitingTasks) this.#scheduleTurn();
+    }
+  }
+
+  get #hasWaitingTasks(): boolean {
+    return this.#quickQueue.size > 0 || this.#slowQueue.size > 0;
+  }
+
+  #runFirst(queue: Set<Task>, count: number): void {
+    let remaining = count;
+    for (const task of queue) {
+      if (remaining === 0 || this.isOver) return;
+      remaining -= 1;
+      queue.delete(task);
+      this.#measure(task);
     }
   }
 
   #measure(task: Task): void {
     const startedAtMs = this.#nowMs();
     this.#startedAtMs = startedAtMs;
+    this.#runningTask = task;
+    this.#quickTasks.add(task);
     try {
       task();
     } finally {
       this.#startedAtMs = undefined;
-      this.#spentMs += this.#nowMs() - startedAtMs;
+      this.#runningTask = undefined;
+      const durationMs = this.#nowMs() - startedAtMs;
+      if (durationMs >= quickMaxMs) this.#quickTasks.delete(task);
+      this.#spentMs += durationMs;
       if (this.isOver) this.#scheduleTurn();
     }
   }

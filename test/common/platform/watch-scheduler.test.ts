@@ -34,3 +34,24 @@ test('one watch at a time reads a large revision, and the next runs when it has 
   await nextTurn();
   t.deepEqual(started, ['first', 'third']);
 });
+
+test('a watch that is up to date passes 300 that replay, and quick watches do not starve those', async t => {
+  let nowMs = 0;
+  const scheduler = new WatchScheduler(() => nowMs);
+  const counts = { live: 0, replaying: 0 };
+  const liveTasks = Array.from({ length: 100 }, () => () => {
+    nowMs += 1;
+    counts.live += 1;
+  });
+  for (const task of liveTasks) scheduler.run(task);
+  while (counts.live < 100) await nextTurn();
+  for (let count = 0; count < 300; count += 1)
+    scheduler.defer(() => {
+      nowMs += 5;
+      counts.replaying += 1;
+    });
+
+  for (const task of liveTasks) scheduler.run(task);
+  while (counts.live < 200) await nextTurn();
+  t.true(counts.replaying >= 19 && counts.replaying <= 21, `${counts.replaying}`);
+});
