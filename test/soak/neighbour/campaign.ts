@@ -139,6 +139,7 @@ async function runRow(
     const before = await cluster.readStatus();
     await takeReport();
     cluster.takePauses();
+    const startedAt = new Date();
     const sent = await sendPhase(row, facts, cluster.getTarget(before), phase, unreadMs);
     if (phase === 'once' && sent.responseBytes <= smallResponseMaxBytes) unreadMs = holdMs.small;
     const deaths = [...earlierDeaths, ...(await cluster.settle())];
@@ -154,6 +155,7 @@ async function runRow(
       elections: after.term - before.term,
     };
     console.log(formatResult(result, idleP99Ms));
+    if (result.elections > 0) console.log(cluster.listWarnings(startedAt).join('\n'));
     problems.push(...findProblems(result).map(problem => `${result.title}: ${problem}`));
     if (row.consumes) await scenes[row.scene](cluster, facts);
   }

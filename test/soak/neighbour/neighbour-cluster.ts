@@ -141,6 +141,14 @@ export class NeighbourCluster implements Store {
     });
   }
 
+  /** Returns the warnings that the servers have logged since a time, which explain an election. */
+  listWarnings(since: Date): string[] {
+    return this.#cluster.ids
+      .flatMap(id => this.#cluster.output(id).match(/^\S+Z (?:warn|error) .*$/gm) ?? [])
+      .filter(line => line >= since.toISOString())
+      .sort();
+  }
+
   /** Waits until every server has applied what the load has left in the log. Returns the deaths. */
   async settle(): Promise<string[]> {
     const deaths: string[] = [];
