@@ -173,3 +173,16 @@ test('a caller who may manage all queues is authorized without a walk through th
   );
   t.true(accesses < accessesPerRowMax, `${accesses}`);
 });
+
+test('a caller who may work on all queues is authorized without a walk through a claim', async t => {
+  const log = createLog();
+  await scenes.claimedBatch(toStore(log));
+  const claim = txn(
+    fillOperation({ op: 'jobs.claim', takers: [{ id: 'batch', queues: ['batch'] }] }),
+  );
+  const authContext = { states: log.state.states, wallMs: 0 };
+  const accesses = countAccesses(() =>
+    t.is(authorizeTransaction(authContext, admin, claim), undefined),
+  );
+  t.true(accesses < accessesPerRowMax, `${accesses}`);
+});

@@ -51,11 +51,19 @@ export function needsClaims(
   requests: readonly { readonly id: string; readonly queues: readonly string[] }[],
   states: States,
 ): Permission {
-  const claimedJobs = requests.flatMap(({ id }) => getTable(states).claimed(id));
-  const requestedQueues = requests.flatMap(({ queues }) => queues);
-  const claimedQueues = claimedJobs.map(({ queue }) => queue);
+  const needsClaimedQueues = (): Permission => {
+    const claimedJobs = requests.flatMap(({ id }) => getTable(states).claimed(id));
+    return needsQueues(
+      'work',
+      claimedJobs.map(({ queue }) => queue),
+      needs.hiddenQueue,
+    );
+  };
   return needs.all([
-    needsQueues('work', requestedQueues),
-    needsQueues('work', claimedQueues, needs.hiddenQueue),
+    needsQueues(
+      'work',
+      requests.flatMap(({ queues }) => queues),
+    ),
+    needs.lookedUp(needs.queue('work', ''), needsClaimedQueues),
   ]);
 }
