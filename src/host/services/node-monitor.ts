@@ -22,6 +22,8 @@ export class NodeMonitor {
   #polledAtMs = Number.NEGATIVE_INFINITY;
   /** The sequence number of each server's latest gossip update at the previous poll. */
   #lastSequences: ReadonlyMap<NodeId, number> = new Map();
+  /** The log indexes of this leader's renewals that are not applied yet. */
+  readonly #pendingIndexes = new Set<number>();
   #cancelTimer: (() => void) | undefined;
 
   constructor(context: HostContext) {
@@ -48,6 +50,10 @@ export class NodeMonitor {
     const hasStalled = this.#hasStalled;
     this.#polledAtMs = host.now();
     if (!this.#isActiveLeader) return;
+    // Renewals that take longer than their interval would pile up ahead of every client's write.
+    const isRenewing =
+      applyLoop.isPaused && this.#pendingIndexes.has(applyLoop.state.appliedIndex + 1);
+    if (isRenewing && !hasStalled) return;
     const { instances, nodes } = applyLoop.state.states[servicesSlot.name] as ServicesState;
     const facts = host.view().memberFacts();
     const previousSequences = this.#lastSequences;
@@ -110,8 +116,12 @@ export class NodeMonitor {
     const renewal = { op: 'services.renew', nodes, leader, isFirst: isAfterStall } as const;
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [renewal] } as const;
     requests.propose([encodeCommand(tick)], result => {
-      if (result.type === 'appended') requests.appliedAt(result.position, onDone);
-      else onDone();
+      if (result.type !== 'appended') return onDone();
+      this.#pendingIndexes.add(result.position.index);
+      requests.appliedAt(result.position, () => {
+        this.#pendingIndexes.delete(result.position.index);
+        onDone();
+      });
     });
   }
 }
