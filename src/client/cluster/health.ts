@@ -72,9 +72,10 @@ export function degradeHealth(
 function describeServers(voterCount: number, nonVoterCount: number): string {
   if (nonVoterCount === 0)
     return voterCount === 1 ? 'the server is' : `all ${voterCount} servers are`;
-  const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
   return `${count(voterCount, 'voter')} and ${count(nonVoterCount, 'non-voter')} are`;
 }
+
+const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
 
 /** A voter adds fault tolerance only if it can both vote and persist entries. */
 const canVoteAndStore = ({ isRecovering, isDiskFull, fact }: MemberView): boolean =>
@@ -85,7 +86,8 @@ export function formatHealth({ health, reason, survives }: HealthReport): string
   if (health === 'RED') return `RED: ${reason}`;
   const moreQualifier = health === 'YELLOW' ? 'more ' : '';
   if (survives === 0) return `${health}: ${reason}; no ${moreQualifier}server may fail`;
-  return `${health}: ${reason}; ${survives} ${moreQualifier}may fail`;
+  const subject = health === 'YELLOW' ? count(survives, 'more server') : survives;
+  return `${health}: ${reason}; ${subject} may fail`;
 }
 
 const joinReasons = (first: string, extraReason: string): string =>

@@ -21,7 +21,7 @@ export const memberConditions = {
     severity: 'error',
     summary: 'Ready jobs are held back, because the memory quota leaves no room for their results',
     remedy:
-      'Run `gossip-raft queue clean` on the named queues and limit how many jobs they keep, or give the servers more memory. The results of an unfinished flow stay until the flow is removed. Running jobs can still finish.',
+      'Run `gossip-raft queue clean` on the named queues and limit how many jobs they keep, as with `gossip-raft queue set NAME \'{"keep":{"done":100}}\'`, or give the servers more memory. The results of an unfinished flow stay until the flow is removed. Running jobs can still finish.',
   },
   memberTooSmall: {
     check: 'quota',

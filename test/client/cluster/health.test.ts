@@ -22,6 +22,7 @@ test('formatHealth states how many more server failures the cluster can tolerate
     n2: { factAgeMs: staleAgeMs, isReachable: false },
   });
   t.is(formatHealth(degradedView), 'YELLOW: n2 cannot be reached; no more server may fail');
+  t.regex(formatHealth({ ...degradedView, survives: 1 }), /; 1 more server may fail$/);
 });
 
 test('the health report lists a pending membership change once, even if several servers report it', t => {
