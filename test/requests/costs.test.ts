@@ -14,7 +14,7 @@ import {
 } from '../../src/machines/runtime/query.ts';
 import { bytesToRows } from '../../src/machines/runtime/quota/write-cost.ts';
 import { machines, type QueryName } from '../../src/machines/runtime/registry.ts';
-import { transact, transactionCost } from '../../src/machines/runtime/transaction.ts';
+import { encodeAhead, transact, transactionCost } from '../../src/machines/runtime/transaction.ts';
 import { Fleet } from '../../src/machines/services/fleet.ts';
 import { servicesSlot } from '../../src/machines/services/state.ts';
 import { txn } from '../fixtures/commands.ts';
@@ -22,7 +22,7 @@ import { admin, SecuredLog } from '../machines/auth/secured-log.ts';
 import { followerContext } from '../machines/machine-harness.ts';
 import { countAccesses } from './count-accesses.ts';
 import { fill, fillOperation, toTransaction } from './fill.ts';
-import { createFacts, type SceneName, type Store, scenes, unit } from './scenes.ts';
+import { createFacts, job, type SceneName, type Store, scenes, unit } from './scenes.ts';
 import { loads, type NamedLoad } from './table.ts';
 
 /** One row, such as a job, is in several indexes, and each is read and written. */
@@ -185,4 +185,14 @@ test('a caller who may work on all queues is authorized without a walk through a
     t.is(authorizeTransaction(authContext, admin, claim), undefined),
   );
   t.true(accesses < accessesPerRowMax, `${accesses}`);
+});
+
+test('a transaction that was encoded ahead has the same bytes, and its jobs are not read again', t => {
+  const add = (queue: string) => fillOperation({ op: 'jobs.add', jobs: [job(queue), job(queue)] });
+  const transaction = { compare: [], success: [add('a'), add('b')], failure: [add('c')] };
+  const expected = encodeRequest({ idempotency: undefined, transaction });
+  t.is([...encodeAhead(transaction)].length, 3);
+  for (const operation of [...transaction.success, ...transaction.failure])
+    Object.defineProperty(operation, 'jobs', { get: () => t.fail('the jobs were read') });
+  t.deepEqual(encodeRequest({ idempotency: undefined, transaction }), expected);
 });

@@ -2,13 +2,20 @@ import { expectResult, type ResultFor } from '../../api/core/operation-result.ts
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import { jobsPerAddMax } from '../../machines/jobs/add.ts';
 import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
-import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
+import {
+  encodeAhead,
+  singleOperation,
+  type Transaction,
+} from '../../machines/runtime/transaction.ts';
 import { sendToCluster } from '../../requests/send-transaction.ts';
 import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { takePendingRefusal } from './guards/spare-capacity.ts';
+import { queueTimeoutError } from './request-state.ts';
 import { setRoleHeader } from './role-header.ts';
 import type { WriteOptions } from './route.ts';
 
@@ -42,8 +49,10 @@ export async function sendTransaction(
 ): Promise<TransactResponse> {
   const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
   if (refusal !== undefined) throw refusal;
+  const encodingMs = hasManyJobs(transaction) ? await encodeInTurns(transaction) : 0;
+  if (encodingMs > 0 && encodingMs >= deadlineMs) throw queueTimeoutError;
   const options: InternalTransactOptions = {
-    timeoutMs: deadlineMs,
+    timeoutMs: deadlineMs - encodingMs,
     idempotency,
     [onBulkKey]: ctx.state.permit?.markBulk,
   };
@@ -52,6 +61,20 @@ export async function sendTransaction(
   setRoleHeader(ctx, context);
   if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;
+}
+
+/** Only jobs are so small and numerous that encoding one body's worth takes longer than a batch. */
+function hasManyJobs({ success, failure }: Transaction): boolean {
+  const addJobs = (sum: number, operation: Operation): number =>
+    sum + ('jobs' in operation ? operation.jobs.length : 0);
+  return failure.reduce(addJobs, success.reduce(addJobs, 0)) > jobsPerAddMax;
+}
+
+/** Returns how long it took, in milliseconds. */
+async function encodeInTurns(transaction: Transaction): Promise<number> {
+  const startedAtMs = performance.now();
+  await processSlices.run('transactions', encodeAhead(transaction));
+  return Math.ceil(performance.now() - startedAtMs);
 }
 
 /** Sets the log position and idempotency headers. Clients pass the index as a read's `minIndex`. */

@@ -1,4 +1,4 @@
-import type { Codec, FieldCodecs } from '../../common/codec/codec.ts';
+import { type Codec, encode, type FieldCodecs } from '../../common/codec/codec.ts';
 import {
   count,
   fields,
@@ -118,7 +118,27 @@ const conditionCodec = oneOf<Condition>(
 
 const listLimit = { max: operationsMax };
 const conditionsCodec = list(conditionCodec, listLimit);
-const operationsCodec = list(pausable(operationCodec), listLimit);
+const encodedOperations = new WeakMap<Operation, Buffer>();
+const operationsCodec = list(
+  pausable<Operation>({
+    ...operationCodec,
+    write(writer, operation) {
+      const bytes = encodedOperations.get(operation);
+      if (bytes === undefined) operationCodec.write(writer, operation);
+      else writer.raw(bytes);
+    },
+  }),
+  listLimit,
+);
+
+/** Encodes one operation per step, so that encoding the transaction later only copies bytes. */
+export function* encodeAhead({ success, failure }: Transaction): Steps<void> {
+  for (const operation of [...success, ...failure]) {
+    yield;
+    encodedOperations.set(operation, encode(operationCodec, operation));
+  }
+}
+
 export const transactionCodec: Codec<Transaction> = refined(
   fields({ compare: conditionsCodec, success: operationsCodec, failure: operationsCodec }),
   ({ compare, success, failure }) =>
