@@ -323,7 +323,7 @@ groups:
           severity: critical
         annotations:
           summary: Ready jobs are held back, because the memory quota leaves no room for their results{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Run `gossip-raft queue clean` on the named queues and limit how many jobs they keep, or give the servers more memory. The results of an unfinished flow stay until the flow is removed. Running jobs can still finish.
+          description: Run `gossip-raft queue clean` on the named queues and limit how many jobs they keep, as with `gossip-raft queue set NAME '{"keep":{"done":100}}'`, or give the servers more memory. The results of an unfinished flow stay until the flow is removed. Running jobs can still finish.
       - alert: GossipRaftMemberTooSmall
         expr: max by (job, server) (gossip_raft_condition{code="memberTooSmall"}) == 1
         for: 5m

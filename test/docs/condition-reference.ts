@@ -40,7 +40,8 @@ export function renderAlertsFile(): string {
 }
 
 /** Shows quoted commands and settings as code. */
-const toMarkdown = (text: string): string => text.replaceAll(/"([^"]+)"/g, '`$1`');
+const toMarkdown = (text: string): string =>
+  text.replaceAll(/`[^`]*`|"([^"]+)"/g, (code, quoted) => (quoted ? `\`${quoted}\`` : code));
 
 export function renderConditions(): string[] {
   const rows = conditions.map(condition => [

@@ -83,12 +83,13 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Diagnosis',
   ],
   'describes how other work takes turns, and refuses nothing before its deadline': [
-    'Parsing, encoding, TLS handshakes and backups',
+    'Parsing, encoding, large responses, TLS handshakes and backups',
     '`/metrics`, `/readyz`, `/v1/cluster` and `/v1/diagnostics`',
     '`POST /v1/snapshots`',
     'Custom commands',
     'Compose files',
   ],
+  'describes an order; requests that are shed are reported as `overloaded`': ['HTTP requests'],
   'is reached only by an admin, whose membership change is refused': ['Members'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };

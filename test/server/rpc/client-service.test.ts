@@ -12,6 +12,7 @@ type Reply = { readonly refused?: Refused; readonly ended?: Refused };
  * rejecting the request.
  */
 const context = {
+  applyLoop: { state: { isMidEntry: false } },
   conditions: new ConditionMonitor(undefined),
   cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }),
 };
