@@ -8,8 +8,8 @@ import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts
 type Reply = { readonly refused?: Refused; readonly ended?: Refused };
 
 /**
- * A server context with only the cluster identity and the conditions. A handler throws if it uses anything else before
- * rejecting the request.
+ * A server context with only the cluster identity, the conditions and an idle apply loop. A handler
+ * throws if it uses anything else before rejecting the request.
  */
 const context = {
   applyLoop: { state: { isMidEntry: false } },
