@@ -16,7 +16,8 @@ import { times } from '../../requests/times.ts';
 import { prepare } from './careless-client.ts';
 import { NeighbourCluster, type Target } from './neighbour-cluster.ts';
 import type { NeighbourOptions, NeighbourReport } from './neighbour-thread.ts';
-import { findProblems, formatResult, getP99Ms, type PhaseResult } from './results.ts';
+import { listCauses } from './pause-profile.ts';
+import { findProblems, formatResult, getP99Ms, type PhaseResult, pauseMaxMs } from './results.ts';
 
 /* `npm run soak -- neighbour [PATTERN]`. docs/internals/testing.md describes it and its options. */
 
@@ -53,6 +54,7 @@ const { values, positionals } = parseArgs({
     scene: { type: 'string', multiple: true, default: Object.keys(scenes) },
     servers: { type: 'string', default: '3' },
     fill: { type: 'string', default: '80' },
+    profile: { type: 'boolean', default: false },
   },
 });
 const pattern = new RegExp(positionals[0] ?? '');
@@ -130,8 +132,8 @@ type Run = {
 async function runRow(
   { cluster, facts, takeReport, idleP99Ms }: Run,
   row: NamedLoad,
-): Promise<string[]> {
-  const problems: string[] = [];
+): Promise<PhaseResult[]> {
+  const results: PhaseResult[] = [];
   let unreadMs = holdMs.large;
   if (expiringScenes.has(row.scene)) await scenes[row.scene](cluster, facts);
   for (const phase of values.phase as PhaseName[]) {
@@ -156,10 +158,22 @@ async function runRow(
     };
     console.log(formatResult(result, idleP99Ms));
     if (result.elections > 0) console.log(cluster.listWarnings(startedAt).join('\n'));
-    problems.push(...findProblems(result).map(problem => `${result.title}: ${problem}`));
+    results.push(result);
     if (row.consumes) await scenes[row.scene](cluster, facts);
   }
-  return problems;
+  return results;
+}
+
+async function explainPauses(cluster: NeighbourCluster, results: readonly PhaseResult[]) {
+  for (const [index, id] of cluster.processIds.entries()) {
+    const profile = await cluster.takeProfile(id);
+    for (const { title, pauses } of results) {
+      const pause = pauses[index];
+      if (pause === undefined || pause.cpuMs <= pauseMaxMs) continue;
+      const heading = `${title}: ${id} paused for ${pause.cpuMs} ms`;
+      console.log([heading, ...listCauses(profile, pause)].join('\n  '));
+    }
+  }
 }
 
 async function runCluster(scope: TeardownScope, kind: string): Promise<string[]> {
@@ -169,7 +183,8 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
       pattern.test(title) && values.scene.includes(scene) && (isSecured || scene !== 'accounts'),
   );
   if (rows.length === 0) return [];
-  const cluster = await NeighbourCluster.start(scope, { count: Number(values.servers), isSecured });
+  const options = { count: Number(values.servers), isSecured, isProfiled: values.profile };
+  const cluster = await NeighbourCluster.start(scope, options);
   const takeReport = await startNeighbour(scope, cluster);
   const facts = createFacts(1);
   const build = (scene: SceneName): Promise<unknown> => scenes[scene](cluster, facts);
@@ -188,12 +203,15 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
   const problems = idle.jobs > 0 && idleP99Ms > 0 ? [] : [`${kind}: the second client did no work`];
 
   const ordered = Object.keys(scenes).flatMap(scene => rows.filter(row => row.scene === scene));
+  const results: PhaseResult[] = [];
   for (const [index, row] of ordered.entries()) {
     if (row.scene !== ordered[index - 1]?.scene && !earlyScenes.has(row.scene))
       await build(row.scene);
-    const rowProblems = await runRow({ cluster, facts, takeReport, idleP99Ms }, row);
-    problems.push(...rowProblems.map(problem => `${kind}, ${problem}`));
+    results.push(...(await runRow({ cluster, facts, takeReport, idleP99Ms }, row)));
   }
+  if (values.profile) await explainPauses(cluster, results);
+  for (const result of results)
+    problems.push(...findProblems(result).map(problem => `${kind}, ${result.title}: ${problem}`));
   return problems;
 }
 

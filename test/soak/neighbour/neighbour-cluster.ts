@@ -1,4 +1,5 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import type { Profiler } from 'node:inspector';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
@@ -31,15 +32,27 @@ export type Target = {
   readonly httpPorts: readonly number[];
 };
 
+type ClusterOptions = {
+  readonly count: number;
+  readonly isSecured: boolean;
+  readonly isProfiled: boolean;
+};
+
 /** Servers that each have a gateway and an etcd port, and a standalone gateway, all with a probe. */
 export class NeighbourCluster implements Store {
   readonly access: Access;
   readonly #cluster: TestCluster;
   readonly #ports: readonly number[];
   readonly #client: ClusterClient;
+  readonly #isProfiled: boolean;
   #ballastCount = 0;
 
-  private constructor(cluster: TestCluster, ports: readonly number[], isSecured: boolean) {
+  private constructor(
+    cluster: TestCluster,
+    ports: readonly number[],
+    { isSecured, isProfiled }: ClusterOptions,
+  ) {
+    this.#isProfiled = isProfiled;
     this.#cluster = cluster;
     this.#ports = ports;
     this.access = isSecured
@@ -49,10 +62,8 @@ export class NeighbourCluster implements Store {
     this.#client = createClusterClient(configuration, { connectsAtOnce: true, ...this.access });
   }
 
-  static async start(
-    scope: TeardownScope,
-    { count, isSecured }: { readonly count: number; readonly isSecured: boolean },
-  ): Promise<NeighbourCluster> {
+  static async start(scope: TeardownScope, options: ClusterOptions): Promise<NeighbourCluster> {
+    const { count, isSecured } = options;
     const testCluster = await TestCluster.create(scope, {
       count,
       timing: 'default',
@@ -61,7 +72,7 @@ export class NeighbourCluster implements Store {
       retention: { entriesMaxBytes: 256 * mebibyte },
       ...(isSecured && { security: 'require' }),
     });
-    const cluster = new NeighbourCluster(testCluster, await freePorts(2 * count), isSecured);
+    const cluster = new NeighbourCluster(testCluster, await freePorts(2 * count), options);
     scope.teardown(() => cluster.#client.close());
     for (const id of cluster.processIds) cluster.#startProcess(id);
     await cluster.readStatus();
@@ -178,11 +189,25 @@ export class NeighbourCluster implements Store {
       writeFileSync(this.#getProbeFile(id), '');
       return findLongest(
         lines.map(line => {
-          const [cpuMs = 0, collectingPercent = 0] = line.split(' ').map(Number);
-          return { cpuMs, collectingPercent };
+          const [cpuMs = 0, collectingPercent = 0, fromUs = 0, untilUs = 0] = line
+            .split(' ')
+            .map(Number);
+          return { cpuMs, collectingPercent, fromUs, untilUs };
         }),
       );
     });
+  }
+
+  /** Ends a process's profile, which pauses it for seconds. */
+  async takeProfile(id: string): Promise<Profiler.Profile> {
+    const file = this.#getProfileFile(id);
+    this.#cluster.process(id).kill('SIGUSR2');
+    await until(`the profile of ${id}`, () => existsSync(file), setUpTimeoutMs);
+    return JSON.parse(readFileSync(file, 'utf8'));
+  }
+
+  #getProfileFile(id: string): string {
+    return join(this.#cluster.folder, `${id}.cpuprofile`);
   }
 
   #getProbeFile(id: string): string {
@@ -197,7 +222,8 @@ export class NeighbourCluster implements Store {
   #startProcess(id: string): void {
     const file = this.#getProbeFile(id);
     writeFileSync(file, '', { flag: 'a' });
-    const probe = new URL(`probe.js?${new URLSearchParams({ file })}`, import.meta.url);
+    const query = { file, ...(this.#isProfiled && { profile: this.#getProfileFile(id) }) };
+    const probe = new URL(`probe.js?${new URLSearchParams(query)}`, import.meta.url);
     const nodeFlags = [`--max-old-space-size=${heapMib}`, `--import=${probe}`];
     if (id === 'client') {
       this.#cluster.startGateway(undefined, nodeFlags);

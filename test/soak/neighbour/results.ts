@@ -1,7 +1,7 @@
 import type { NeighbourReport } from './neighbour-thread.ts';
 import { findLongest, type Pause } from './pause.ts';
 
-const pauseMaxMs = 100;
+export const pauseMaxMs = 100;
 
 export type PhaseResult = {
   readonly title: string;
