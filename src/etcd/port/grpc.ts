@@ -29,6 +29,7 @@ import { EtcdError, etcdError, statuses } from '../wire/errors.ts';
 import { type Encoded, encodedBytes } from '../wire/messages.ts';
 import type { CallCounts } from './call-counts.ts';
 import { FrameReader, frameMessage } from './grpc-frames.ts';
+import { type CountBytes, paceConnection } from './pace-connection.ts';
 
 /*
  * gRPC directly on node:http2. etcd clients send one unary call per operation, and the overhead of
@@ -65,9 +66,10 @@ export function serveGrpc(port: GrpcPort, connection: Connection): ServerHttp2Se
   session.on('error', ignoreError);
   drainBeforeResetLimit(session);
   closeAtEnd(connection.socket);
+  const countBytes = paceConnection(connection.socket);
   session.on('stream', (stream, headers) => {
     stream.on('error', ignoreError);
-    serveCall(port, connection, stream, headers);
+    serveCall(port, connection, stream, headers, countBytes);
   });
   session.once('connect', () => {
     if (!session.destroyed) session.setLocalWindowSize(connectionWindowBytes);
@@ -80,6 +82,7 @@ function serveCall(
   connection: Connection,
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
+  countBytes: CountBytes,
 ): void {
   if (!isOpen(stream)) return;
   // A web page cannot send this content type to another origin without a preflight request.
@@ -110,12 +113,13 @@ function serveCall(
     calls.end(path, Number(trailers?.['grpc-status'] ?? cancelledCode));
   });
   if (refusal !== undefined) finish(stream, etcdError('tooManyRequests', refusal));
-  else if ('stream' in method) serveStream(api, method, stream, call);
-  else if (call.caller.check(method.access) === undefined) serveUnary(api, method, stream, call);
+  else if ('stream' in method) serveStream(api, method, stream, call, countBytes);
+  else if (call.caller.check(method.access) === undefined)
+    serveUnary(api, method, stream, call, countBytes);
   else {
     // The request stays unread, so that a client without credentials cannot use up the budget.
     void call.caller.admit(method.access)?.then(
-      () => serveUnary(api, method, stream, call),
+      () => serveUnary(api, method, stream, call, countBytes),
       error => finish(stream, api.toError(error)),
     );
   }
@@ -126,17 +130,21 @@ function serveUnary(
   method: UnaryMethod,
   stream: ServerHttp2Stream,
   call: Call,
+  countBytes: CountBytes,
 ): void {
   let reader: FrameReader | undefined = new FrameReader(call.memory);
   let request: Buffer | undefined;
   let [requestCount, receivedBytes] = [0, 0];
   stream.on('data', (chunk: Buffer) => {
+    countBytes(chunk.length);
     if (reader === undefined) return;
     try {
       receivedBytes += chunk.length;
       if (receivedBytes > (method.requestMaxBytes ?? receivedBytes))
         throw etcdError('requestTooLarge');
       const messages = reader.add(chunk);
+      // Joining the chunks has copied the message.
+      countBytes(messages[0]?.length ?? 0);
       request ??= messages[0];
       requestCount += messages.length;
     } catch (error) {
@@ -180,6 +188,7 @@ function serveStream(
   method: StreamMethod,
   stream: ServerHttp2Stream,
   call: Call,
+  countBytes: CountBytes,
 ): void {
   const responses = new ResponseStream(stream, call.memory, {
     frame: response => {
@@ -188,12 +197,19 @@ function serveStream(
     },
     finish: error => finish(stream, error),
   });
-  void api.stream(method, new FrameReader(call.memory).read(readChunks(stream)), responses, call);
+  const requests = new FrameReader(call.memory).read(readChunks(stream, countBytes));
+  void api.stream(method, requests, responses, call);
 }
 
-async function* readChunks(stream: ServerHttp2Stream): AsyncGenerator<Buffer> {
+async function* readChunks(
+  stream: ServerHttp2Stream,
+  countBytes: CountBytes,
+): AsyncGenerator<Buffer> {
   try {
-    yield* stream.iterator({ destroyOnReturn: false });
+    for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
+      countBytes(chunk.length);
+      yield chunk;
+    }
   } catch {
     // The client has reset the stream, which ends its requests.
   }

@@ -1,6 +1,7 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import getRawBody from 'raw-body';
-import { countUpload, finishUpload } from '../../common/memory/count-upload.ts';
+import { finishUpload } from '../../common/memory/count-upload.ts';
+import { discardUpload, paceUpload } from '../../common/memory/pace-upload.ts';
 import { mebibyte } from '../../common/types.ts';
 import { isAllowedHost } from '../../gateway/http/guards/host-check.ts';
 import { type Call, ResponseStream, requestMaxBytes } from '../core/call.ts';
@@ -44,6 +45,7 @@ export async function serveJson(
     response.setHeader('Allow', 'POST');
     sendJson(response, 405, toErrorBody(new EtcdError('unimplemented', 'Method Not Allowed')));
   } catch (error) {
+    discardUpload(request);
     sendError(response, api.toError(error));
   }
 }
@@ -96,18 +98,15 @@ async function readBody(
 ): Promise<string> {
   const length = Number(request.headers['content-length'] ?? limit);
   if (length > limit) throw etcdError('requestTooLarge');
-  const progress = { receivedBytes: 0, expectedBytes: length };
-  const countBytes = (chunk: Buffer): void => {
-    progress.receivedBytes += chunk.length;
-    if (progress.receivedBytes <= limit) countUpload(memory, request, progress);
-  };
-  request.on('data', countBytes);
-  const body = await getRawBody(request, { limit }).catch(({ status }) => {
-    memory.close();
-    throw status === 413
-      ? etcdError('requestTooLarge')
-      : new EtcdError('invalidArgument', 'the request body is incomplete');
-  });
+  const upload = paceUpload(request, memory, length);
+  const body = await getRawBody(request, { limit })
+    .finally(upload.stop)
+    .catch(({ status }) => {
+      memory.close();
+      throw status === 413
+        ? etcdError('requestTooLarge')
+        : new EtcdError('invalidArgument', 'the request body is incomplete');
+    });
   finishUpload(memory, body.length);
   // Unlike `toString`, it drops the byte order mark that some editors write.
   return new TextDecoder().decode(body);

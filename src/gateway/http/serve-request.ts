@@ -6,6 +6,7 @@ import {
   RequestProblem,
 } from '../../api/core/problem.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
+import { discardUpload } from '../../common/memory/pace-upload.ts';
 import { blameGateway, formatChallenge, logDenial } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -46,6 +47,7 @@ export async function serveRequest(
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
     sendProblem(ctx, problem);
   }
+  discardUpload(ctx.req);
   const routeName = route.routeName();
   const arrivedAtMs = getArrivalTimeMs(ctx.req);
   context.metrics.requests.record(

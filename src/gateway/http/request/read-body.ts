@@ -5,10 +5,11 @@ import rawBody from 'raw-body';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import type { BodyLimit } from '../../../api/core/request-body.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
-import { countUpload, finishUpload } from '../../../common/memory/count-upload.ts';
+import { finishUpload } from '../../../common/memory/count-upload.ts';
+import { paceUpload } from '../../../common/memory/pace-upload.ts';
 import type { Exchange } from '../exchange.ts';
 import { holdForRequest } from '../request-buffers.ts';
-import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
+import { buffersFullError, queueTimeoutError, requireTimeLeftMs } from '../request-state.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
 const discardLimitFactor = 8;
@@ -40,7 +41,7 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
     if (refusal !== undefined) throw refusal;
     return bytes;
   } catch (error) {
-    discardRest(request, discardLimitFactor * maxBytes);
+    limitRest(request, discardLimitFactor * maxBytes);
     throw toBodyError(error, limit);
   }
 }
@@ -52,11 +53,8 @@ function readBuffered(request: IncomingMessage, maxBytes: number): Buffer | unde
   return request.read(request.readableLength) ?? Buffer.alloc(0);
 }
 
-/**
- * Discards the rest of the body. Closing while the client is still sending would reset the
- * connection and lose the error response. Disconnects after `limitBytes`.
- */
-function discardRest(request: IncomingMessage, limitBytes: number): void {
+/** Disconnects once `limitBytes` of the rest of the body have been discarded. */
+function limitRest(request: IncomingMessage, limitBytes: number): void {
   let bytes = 0;
   request.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
@@ -75,15 +73,14 @@ async function readToEnd(
   const ignoreError = (): void => undefined;
   const timeLeftMs = requireTimeLeftMs(ctx);
   const holder = holdForRequest(ctx, 'upload', () => abortRead(bodyStalledError));
-  const progress = { receivedBytes: 0, expectedBytes: Number(options.length ?? options.limit) };
-  const countBytes = ({ length }: Buffer): void => {
-    progress.receivedBytes += length;
-    countUpload(holder, stream, progress);
+  const upload = paceUpload(stream, holder, Number(options.length ?? options.limit));
+  const expire = (): void => {
+    if (holder.isWaiting) abortRead(buffersFullError);
+    else abortRead(upload.isWaiting ? queueTimeoutError : bodyTimeoutError);
   };
-  const expire = (): unknown => abortRead(holder.isWaiting ? buffersFullError : bodyTimeoutError);
   const timer = setTimeout(expire, timeLeftMs);
   ctx.state.permit?.suspend();
-  stream.on('error', ignoreError).on('data', countBytes);
+  stream.on('error', ignoreError);
   try {
     const bytes = await rawBody(stream, options);
     finishUpload(holder, bytes.length);
@@ -93,7 +90,8 @@ async function readToEnd(
     throw error;
   } finally {
     clearTimeout(timer);
-    stream.off('error', ignoreError).off('data', countBytes);
+    stream.off('error', ignoreError);
+    upload.stop();
   }
 }
 

@@ -1,0 +1,67 @@
+import type { Readable } from 'node:stream';
+import { ReadPacer } from '../platform/read-pacer.ts';
+import type { BufferHolder } from './buffer-holder.ts';
+import { countUpload } from './count-upload.ts';
+
+/** An HTTP request, or the stream that decompresses one. */
+type Upload = Readable & { readonly complete?: boolean };
+
+export type PacedUpload = {
+  /** Whether it waits for its turn, which is not the client's fault. */
+  readonly isWaiting: boolean;
+  stop(): void;
+};
+
+/**
+ * Reads a body in turns with the others, and counts it in `holder`. `expectedBytes` is its declared
+ * length, or else its limit. Another listener collects the data. Call `stop` when that ends.
+ */
+export function paceUpload(
+  source: Upload,
+  holder: BufferHolder,
+  expectedBytes: number,
+): PacedUpload {
+  let receivedBytes = 0;
+  let isStopped = false;
+  const pause = (): void => {
+    holder.setState('busy');
+    source.pause();
+  };
+  const resume = (): void => {
+    if (holder.isWaiting) return;
+    if (!isStopped) holder.setState('awaitsClient');
+    source.resume();
+  };
+  // Bodies of similar size share a line, so a short one passes many long ones.
+  const pacer = new ReadPacer({ pause, resume }, String(Math.floor(Math.log2(expectedBytes))));
+  const onData = ({ length }: Buffer): void => {
+    receivedBytes += length;
+    if (receivedBytes > expectedBytes) return;
+    countUpload(holder, source, { receivedBytes, expectedBytes });
+    const isLast = receivedBytes === expectedBytes || (source.complete && !source.readableLength);
+    // The end of the body joins all of its chunks.
+    pacer.count(isLast ? receivedBytes : length);
+  };
+  source.on('data', onData);
+  return {
+    get isWaiting() {
+      return pacer.isWaiting;
+    },
+    stop: () => {
+      isStopped = true;
+      source.off('data', onData);
+    },
+  };
+}
+
+/**
+ * Discards the rest of a body in turns, if there is any. Closing while the client is still sending
+ * would reset the connection and lose the response.
+ */
+export function discardUpload(source: Upload): void {
+  if (source.complete || source.destroyed) return;
+  // Node.js itself discards a request that nobody has read from, and never pauses it.
+  source.read(source.readableLength);
+  const pacer = new ReadPacer(source, 'discarded');
+  source.on('data', ({ length }: Buffer) => pacer.count(length)).resume();
+}
