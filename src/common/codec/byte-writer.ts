@@ -2,6 +2,8 @@ const initialCapacityBytes = 256;
 const emptyPrefix = new Uint8Array();
 /** A reused writer releases its buffer if it has grown beyond this size. */
 const retainedBufferMaxBytes = 1024 * 1024;
+/** Room for the fields after a large value, which would otherwise double the buffer and copy it. */
+const headroomBytes = 4096;
 /** Up to this length, a loop copies a string faster than `Buffer.write` does. */
 const loopCopyMaxLength = 24;
 
@@ -28,9 +30,15 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Returns a copy of the written bytes and resets the writer. */
+  /** Returns the written bytes, which later writes do not change, and resets the writer. */
   take(): Buffer {
-    return this.takeWithPrefix(emptyPrefix);
+    const { length: capacityBytes } = this.#bytes;
+    if (capacityBytes <= retainedBufferMaxBytes || capacityBytes > this.#length + headroomBytes)
+      return this.takeWithPrefix(emptyPrefix);
+    const bytes = this.finish();
+    this.#length = 0;
+    this.#bytes = Buffer.allocUnsafe(initialCapacityBytes);
+    return bytes;
   }
 
   /** Like `take`, but prepends `prefix`. */
@@ -118,7 +126,8 @@ export class ByteWriter {
   #reserve(sizeBytes: number): void {
     const requiredBytes = this.#length + sizeBytes;
     if (requiredBytes <= this.#bytes.length) return;
-    const largerBuffer = Buffer.allocUnsafe(Math.max(requiredBytes, 2 * this.#bytes.length));
+    const wantedBytes = requiredBytes + (sizeBytes > headroomBytes ? headroomBytes : 0);
+    const largerBuffer = Buffer.allocUnsafe(Math.max(wantedBytes, 2 * this.#bytes.length));
     this.#bytes.copy(largerBuffer, 0, 0, this.#length);
     this.#bytes = largerBuffer;
   }

@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import type { Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../consensus/state/types.ts';
 
@@ -53,48 +54,81 @@ type RecordFields = Omit<Entry, 'kind' | 'index' | 'term' | 'wallMs'> & {
   readonly wallMs: number;
 };
 
+type ChainFields = { readonly previousCrc: number; readonly durableBefore: number };
+
+/** Writes all of a record except its payload and its CRC. */
+function encodeFrame(
+  target: Buffer,
+  offset: number,
+  fields: RecordFields,
+  chain: ChainFields,
+): void {
+  const { length } = fields.payload;
+  target.writeUInt32LE(fields.magic, offset);
+  target.writeUInt32LE(length, offset + 4);
+  target.writeUInt32LE(chain.previousCrc, offset + 12);
+  target.writeDoubleLE(fields.index, offset + 16);
+  target.writeDoubleLE(fields.term, offset + 24);
+  target.writeDoubleLE(fields.wallMs, offset + 32);
+  target.writeDoubleLE(chain.durableBefore, offset + 40);
+  target.fill(0, offset + recordHeaderBytes + length, offset + paddedBytes(length));
+}
+
 function encodeRecord(
   target: Buffer,
   offset: number,
   fields: RecordFields,
-  chainFields: { previousCrc: number; durableBefore: number },
+  chain: ChainFields,
 ): number {
   const { payload } = fields;
-  target.writeUInt32LE(fields.magic, offset);
-  target.writeUInt32LE(payload.length, offset + 4);
-  target.writeUInt32LE(chainFields.previousCrc, offset + 12);
-  target.writeDoubleLE(fields.index, offset + 16);
-  target.writeDoubleLE(fields.term, offset + 24);
-  target.writeDoubleLE(fields.wallMs, offset + 32);
-  target.writeDoubleLE(chainFields.durableBefore, offset + 40);
+  encodeFrame(target, offset, fields, chain);
   target.set(payload, offset + recordHeaderBytes);
-  const payloadEnd = offset + recordHeaderBytes + payload.length;
-  const crc = crc32(target.subarray(offset + 12, payloadEnd));
+  const crc = crc32(target.subarray(offset + 12, offset + recordHeaderBytes + payload.length));
   target.writeUInt32LE(crc, offset + 8);
-  target.fill(0, payloadEnd, offset + paddedBytes(payload.length));
   return crc;
 }
 
+const toFields = (entry: Entry): RecordFields => ({
+  magic: entry.kind === 'noop' ? noopMagic : commandMagic,
+  ...entry,
+});
+
 /** Writes the entry's record into `target` and returns its CRC, to chain into the next record. */
-export function encodeEntry(
+export const encodeEntry = (
   target: Buffer,
   offset: number,
   entry: Entry,
-  chainFields: { previousCrc: number; durableBefore: number },
-): number {
-  const magic = entry.kind === 'noop' ? noopMagic : commandMagic;
-  return encodeRecord(target, offset, { magic, ...entry }, chainFields);
+  chain: ChainFields,
+): number => encodeRecord(target, offset, toFields(entry), chain);
+
+/** Copying and checksumming this many bytes takes a few milliseconds. */
+export const encodeStepBytes = 4 * mebibyte;
+
+/** Like `encodeEntry`, for an entry that can be large. */
+export function* encodeEntryInSteps(
+  target: Buffer,
+  offset: number,
+  entry: Entry,
+  chain: ChainFields,
+): Steps<number> {
+  const payloadOffset = offset + recordHeaderBytes;
+  encodeFrame(target, offset, toFields(entry), chain);
+  let crc = crc32(target.subarray(offset + 12, payloadOffset));
+  for (let start = 0; start < entry.payload.length; start += encodeStepBytes) {
+    if (start > 0) yield;
+    const part = entry.payload.subarray(start, start + encodeStepBytes);
+    target.set(part, payloadOffset + start);
+    crc = crc32(part, crc);
+  }
+  target.writeUInt32LE(crc, offset + 8);
+  return crc;
 }
 
 const emptyPayload = new Uint8Array(0);
 
-export function encodeMarker(
-  target: Buffer,
-  offset: number,
-  chainFields: { previousCrc: number; durableBefore: number },
-): number {
+export function encodeMarker(target: Buffer, offset: number, chain: ChainFields): number {
   const fields = { magic: markerMagic, payload: emptyPayload, index: 0, term: 0, wallMs: 0 };
-  return encodeRecord(target, offset, fields, chainFields);
+  return encodeRecord(target, offset, fields, chain);
 }
 
 /** Decodes the record at `offset`. Returns undefined if it is incomplete or corrupt. */

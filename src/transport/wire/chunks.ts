@@ -34,14 +34,17 @@ export function* splitIntoChunks(payload: Uint8Array): Generator<Chunk> {
 export class NoRoomForChunk extends MalformedMessage {}
 
 /**
- * Reassembles a chunked payload. Memory is used only for the bytes received, never for the
- * announced size. A chunk must either continue the current payload or start a new one.
+ * Reassembles a chunked payload. The announced size is allocated only once half of it has
+ * arrived. A chunk must either continue the current payload or start a new one.
  */
 export class ChunkAssembler {
   readonly #holder: BufferHolder | undefined;
   #payloadId = '';
   #totalBytes = 0;
+  /** The chunks that have not been copied to `#payload`. */
   #chunks: Uint8Array[] = [];
+  #payload: Buffer | undefined;
+  #copiedBytes = 0;
   #receivedBytes = 0;
 
   /** A client's chunks count in the buffer budget through `holder`. */
@@ -70,8 +73,16 @@ export class ChunkAssembler {
     this.#chunks.push(bytes);
     this.#receivedBytes += bytes.length;
     this.#holder?.setState('awaitsClient');
-    if (this.#receivedBytes < totalBytes) return undefined;
-    const payload = concatChunks(this.#chunks, totalBytes);
+    if (2 * this.#receivedBytes < totalBytes) return undefined;
+    // In the second half, each chunk copies two, because copying all at the end would be a long pause.
+    const isComplete = this.#receivedBytes === totalBytes;
+    const payload = this.#payload ?? Buffer.allocUnsafeSlow(totalBytes);
+    this.#payload = payload;
+    for (const chunk of this.#chunks.splice(0, isComplete ? this.#chunks.length : 2)) {
+      payload.set(chunk, this.#copiedBytes);
+      this.#copiedBytes += chunk.length;
+    }
+    if (!isComplete) return undefined;
     this.drop();
     return payload;
   }
@@ -85,6 +96,8 @@ export class ChunkAssembler {
   drop(): void {
     this.#holder?.resize(0);
     this.#chunks = [];
+    this.#payload = undefined;
+    this.#copiedBytes = 0;
     this.#receivedBytes = 0;
     this.#totalBytes = 0;
   }
@@ -108,14 +121,4 @@ export class ChunkAssembler {
       throw new NoRoomForChunk('the memory for requests and responses is used up; retry later');
     }
   }
-}
-
-function concatChunks(chunks: readonly Uint8Array[], totalBytes: number): Uint8Array {
-  const payload = Buffer.allocUnsafeSlow(totalBytes);
-  let offset = 0;
-  for (const chunk of chunks) {
-    payload.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return payload;
 }

@@ -29,3 +29,15 @@ test('ByteReader applies the size limit to a repeated string', t => {
   reader.utf8(3);
   t.throws(() => reader.utf8(2), { instanceOf: MalformedBytes });
 });
+
+test('ByteWriter hands over a large value without a copy, and never writes to it again', t => {
+  const writer = new ByteWriter();
+  const value = Buffer.alloc(2_000_000, 'a');
+  writer.raw(value);
+  const { buffer } = writer.finish();
+  writer.utf8('type');
+  const taken = writer.take();
+  writer.raw(Buffer.alloc(2_000_000, 'b'));
+  t.true(taken.buffer === buffer);
+  t.true(taken.equals(Buffer.concat([value, Buffer.from('\x04type')])));
+});

@@ -6,6 +6,7 @@ import test from 'ava';
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
+import { encodeStepBytes } from '../../../src/storage/log/record.ts';
 import { parseSegmentName } from '../../../src/storage/log/segment.ts';
 import { WriteAheadLog } from '../../../src/storage/log/write-ahead-log.ts';
 import { until } from '../../fixtures/until.ts';
@@ -51,6 +52,33 @@ test('the write-ahead log batches 50 back-to-back appends into fewer than five f
   for (let index = 1; index <= 50; index += 1) log.append([entry(index, 1, 1)], 0);
   await log.close();
   t.true(log.syncCount < 5, `${log.syncCount} syncs for 50 appends`);
+});
+
+test('the write-ahead log encodes a large entry over several turns, and recovers it and its neighbours', async t => {
+  const disk = new SimulatedDisk();
+  const { log } = await openLog(disk);
+  let readCount = 0;
+  const payload = Buffer.alloc(2 * encodeStepBytes + 3, 'large');
+  const watchedPayload = Object.assign(payload.subarray(), {
+    subarray(start: number, end: number) {
+      readCount += 1;
+      return payload.subarray(start, end);
+    },
+  });
+  log.append([entry(1, 1, 1), { ...entry(2, 1, 1), payload: watchedPayload }, entry(3, 1, 1)], 0);
+  const seenCounts = new Set<number>();
+  for (let turn = 0; turn < 1000 && readCount < 3; turn += 1) {
+    await yieldToEventLoop();
+    seenCounts.add(readCount);
+  }
+  t.true(seenCounts.has(2), 'the last two parts were encoded in one turn');
+  await until('the last entry', () => log.files.at(-1)?.lastIndex === 3);
+  await log.close();
+  const reopened = await openLog(disk);
+  const entries = await readAll(reopened.log);
+  await reopened.log.close();
+  t.is(entries.length, 3);
+  t.true(payload.equals(entries[1]?.payload ?? Buffer.alloc(0)));
 });
 
 // Each read waits for a turn of the event loop, and later writes wait for the truncation.

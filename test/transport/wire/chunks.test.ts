@@ -82,3 +82,16 @@ test('ChunkAssemblers that share a memory limit reject a chunk above it, and acc
   t.is(last?.add('a', first.bytes, first.piece), undefined);
   t.is(budget.usedBytes, 3 * chunkMaxBytes);
 });
+
+test('ChunkAssembler joins any number of chunks, also after it has dropped most of another payload', t => {
+  const assembler = new ChunkAssembler();
+  for (let count = 2; count <= 9; count += 1) {
+    const whole = Buffer.alloc(count * chunkMaxBytes - 7, `payload ${count}`);
+    const chunks = [...splitIntoChunks(whole)];
+    for (const { bytes, piece } of chunks.slice(0, -1))
+      assembler.add('a', bytes.toReversed(), piece);
+    const results = chunks.map(({ bytes, piece }) => assembler.add('b', bytes, piece));
+    t.true(whole.equals(results.pop() ?? Buffer.alloc(0)));
+    t.true(results.every(result => result === undefined));
+  }
+});
