@@ -1,4 +1,5 @@
 import { type Codec, decode, encode } from '../../src/common/codec/codec.ts';
+import { runToEnd } from '../../src/common/steps.ts';
 import { Aborted, Draft, type States } from '../../src/machines/contract/draft.ts';
 import type {
   DerivedRule,
@@ -47,7 +48,7 @@ export class MachineHarness {
       return result;
     } catch (error) {
       if (error instanceof Aborted) {
-        draft.abort();
+        runToEnd(draft.abortInSteps());
         return error.reason;
       }
       throw error;

@@ -75,11 +75,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'job changes of an aborted transaction are not fully rolled back',
-    inFile(
-      state,
-      'for (const change of appliedChanges.reverse()) table.replace(change.after, change.before);',
-      'for (const change of appliedChanges.slice(1)) table.replace(change.after, change.before);',
-    ),
+    inFile(state, 'appliedChanges.reverse()', 'appliedChanges.slice(1)'),
   ),
   jobMutant(
     'job changes of an aborted transaction are rolled back in the wrong order',

@@ -1,10 +1,22 @@
 import test from 'ava';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
-import { isSteps, type MaybeSteps, type Steps } from '../../src/common/steps.ts';
+import {
+  isSteps,
+  type MaybeSteps,
+  rowsPerStep,
+  runToEnd,
+  type Steps,
+} from '../../src/common/steps.ts';
 import { followJobChanges } from '../../src/machines/bullmq/follow.ts';
 import { getState } from '../../src/machines/contract/draft.ts';
+import { jobsSlot } from '../../src/machines/jobs/state.ts';
 import { authorizeTransaction } from '../../src/machines/runtime/access/authorize.ts';
-import { createDraft } from '../../src/machines/runtime/apply/entry-draft.ts';
+import {
+  commitDraft,
+  createDraft,
+  isSlowToCommit,
+  prepareCommit,
+} from '../../src/machines/runtime/apply/entry-draft.ts';
 import { encodeRequest } from '../../src/machines/runtime/command.ts';
 import {
   executeQuery,
@@ -107,10 +119,11 @@ function measure(log: SecuredLog, { kind, name }: NamedLoad, outline: object) {
   const counts = countPerStep(function* (): Steps<void> {
     const result = yield* transact(draft, transaction);
     if (result.type === 'aborted') abortReason = result.reason.split(' ')[0];
-    else followJobChanges(draft);
+    else while (!followJobChanges(draft, rowsPerStep)) yield;
   });
-  if (abortReason === undefined) draft.abort();
-  return { rows, ...counts, abortReason };
+  const undo = countPerStep(() => abortReason ?? draft.abortInSteps());
+  const stepAccesses = Math.max(counts.stepAccesses, undo.stepAccesses);
+  return { rows, accesses: counts.accesses, stepAccesses, abortReason };
 }
 
 for (const scene of Object.keys(scenes) as SceneName[]) {
@@ -133,6 +146,23 @@ for (const scene of Object.keys(scenes) as SceneName[]) {
     t.deepEqual(problems, []);
   });
 }
+
+test('committing a transaction with many jobs takes short steps, and emits every event', t => {
+  const log = createLog();
+  const countEvents = (): number => getState(log.state.states, jobsSlot).events.end;
+  const earlierCount = countEvents();
+  const jobs = new Array(10_000).fill(job('a'));
+  const transaction = txn(...new Array(3).fill(fillOperation({ op: 'jobs.add', jobs })));
+  const at = { ...log.state.clock, term: 1, index: log.state.appliedIndex + 1, item: 0 };
+  const draft = createDraft(log.state, at);
+  runToEnd(transact(draft, transaction));
+  const { stepAccesses } = countPerStep(function* (): Steps<void> {
+    if (isSlowToCommit(draft)) yield* prepareCommit(draft);
+    commitDraft(log.state, draft);
+  });
+  t.true(stepAccesses <= accessesPerStepMax, `${stepAccesses}`);
+  t.is(countEvents() - earlierCount, 30_000);
+});
 
 test('a renewal scores the nodes once for a unit whose replicas all stay pending', t => {
   const log = createLog();

@@ -1,3 +1,4 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
@@ -49,7 +50,8 @@ export async function sendTransaction(
 ): Promise<TransactResponse> {
   const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
   if (refusal !== undefined) throw refusal;
-  const encodingMs = hasManyJobs(transaction) ? await encodeInTurns(transaction) : 0;
+  const isLarge = hasManyJobs(transaction);
+  const encodingMs = isLarge ? await encodeInTurns(transaction) : 0;
   if (encodingMs > 0 && encodingMs >= deadlineMs) throw queueTimeoutError;
   const options: InternalTransactOptions = {
     timeoutMs: deadlineMs - encodingMs,
@@ -57,6 +59,8 @@ export async function sendTransaction(
     [onBulkKey]: ctx.state.permit?.markBulk,
   };
   const response = await sendToCluster(context.client, transaction, options);
+  // Inside a server, this turn has already committed the transaction and decoded its result.
+  if (isLarge) await yieldToEventLoop();
   setWriteHeaders(ctx, response);
   setRoleHeader(ctx, context);
   if (!response.isReplay) ctx.state.logIndex = response.index;

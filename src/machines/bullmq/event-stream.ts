@@ -1,6 +1,7 @@
 import { count, fields, oneOf, text } from '../../common/codec/codecs.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { persisted } from '../contract/machine.ts';
 import { sumBytes } from '../contract/memory-estimate.ts';
@@ -53,7 +54,7 @@ export function appendEvent(stream: EventStream, event: StreamEvent, level: numb
   if (!exceeds(trimFactor, first)) return { events, archive, length };
   for (; exceeds(1, first); first += 1) length -= measure(events.get(first) ?? event);
   if (level < featureLevels.largeBacklogs) return { events: events.from(first), archive, length };
-  return { ...archiveEvents({ events, archive }, first, toArchivedEvent), length };
+  return { ...runToEnd(archiveEvents({ events, archive }, first, toArchivedEvent)), length };
 }
 
 /** The position of the value in the `completed` and `progress` events of jobs. */

@@ -1,5 +1,5 @@
 import type { FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
-import { isSteps } from '../../common/steps.ts';
+import { isSteps, rowsPerStep } from '../../common/steps.ts';
 import type { Draft } from '../contract/draft.ts';
 import { type OperationRule, stepwiseOperation } from '../contract/machine.ts';
 import type { JobChange } from '../jobs/events/events.ts';
@@ -18,20 +18,21 @@ import { bullmqSlot, changeState, toRefKey } from './state.ts';
 /**
  * Draws BullMQ's consequences from the changes to jobs: events, parents, deduplication keys and
  * retention. The runtime calls it before every commit, so it covers both APIs and the timers. It
- * never aborts.
+ * never aborts. Returns false if it has stopped after `changesMax` changes.
  */
-export function followJobChanges(draft: Draft): void {
+export function followJobChanges(draft: Draft, changesMax = Number.POSITIVE_INFINITY): boolean {
   const changes = findJobChanges(draft) ?? [];
-  if (changes.length === 0 && draft.get(jobsSlot) === draft.before(jobsSlot)) return;
+  if (changes.length === 0 && draft.get(jobsSlot) === draft.before(jobsSlot)) return true;
   const progress = getProgress(draft);
   if (draft.get(bullmqSlot).queues.size === 0) progress.changeCount = changes.length;
   else followSettings(draft);
   // Following a change can append further ones.
-  for (let change = changes[progress.changeCount]; change; change = changes[progress.changeCount]) {
+  for (let count = 0; count < changesMax && progress.changeCount < changes.length; count += 1) {
     progress.changeCount += 1;
-    followChange(draft, change);
+    followChange(draft, changes[progress.changeCount - 1] as JobChange);
   }
   progress.configured = draft.get(jobsSlot).configured;
+  return progress.changeCount >= changes.length;
 }
 
 /** Defines an operation that sees the consequences of all earlier changes, and draws its own. */
@@ -41,12 +42,12 @@ export const followedOperation = <Input extends FieldCodecs, Output extends Fiel
   stepwiseOperation({
     ...rule,
     *apply(draft, input: ValuesOf<Input> & { readonly atMs?: number }) {
-      followJobChanges(draft);
+      while (!followJobChanges(draft, rowsPerStep)) yield;
       const progress = getProgress(draft);
       progress.atMs = input.atMs ?? draft.at.wallMs;
       const applied = rule.apply(draft, input);
       const output = isSteps(applied) ? yield* applied : applied;
-      followJobChanges(draft);
+      while (!followJobChanges(draft, rowsPerStep)) yield;
       progress.atMs = draft.at.wallMs;
       return output;
     },

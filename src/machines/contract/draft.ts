@@ -1,6 +1,16 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import {
+  createRowCounter,
+  isSteps,
+  type MaybeSteps,
+  runToEnd,
+  type Steps,
+} from '../../common/steps.ts';
 import type { TransactionEffects } from './call-effects.ts';
 import type { MachineDefinition } from './definition.ts';
+
+/** Runs when a transaction ends. One that can take long returns its steps. */
+type DraftAction = (draft: Draft) => MaybeSteps<unknown>;
 
 /** The log position and time at which a transaction is applied. */
 export type ApplyPoint = {
@@ -95,8 +105,8 @@ export class Draft {
   readonly #leasesEnded: (draft: Draft, leases: readonly number[]) => void;
   #states: Record<string, object> | undefined;
   #scratch: Record<string, object> | undefined;
-  #commitActions: ((draft: Draft) => void)[] | undefined;
-  #undoActions: (() => void)[] | undefined;
+  #commitActions: DraftAction[] | undefined;
+  #undoActions: DraftAction[] | undefined;
   #lastFencingToken: number;
   #resultBytes = 0;
 
@@ -166,13 +176,13 @@ export class Draft {
   }
 
   /** Defers an irreversible action until commit. Actions run in registration order. */
-  onCommit(run: (draft: Draft) => void): void {
+  onCommit(run: DraftAction): void {
     if (this.#commitActions === undefined) this.#commitActions = [run];
     else this.#commitActions.push(run);
   }
 
   /** Registers an undo action. If the transaction aborts, the actions run in reverse order. */
-  onAbort(run: () => void): void {
+  onAbort(run: DraftAction): void {
     this.#undoActions ??= [];
     this.#undoActions.push(run);
   }
@@ -209,13 +219,27 @@ export class Draft {
   }
 
   /** Rolls back the transaction's in-place mutations. */
-  abort(): void {
-    for (const undo of this.#undoActions?.reverse() ?? []) undo();
+  abortInSteps(): Steps<void> {
+    return this.#runInSteps(this.#undoActions?.reverse() ?? []);
+  }
+
+  /** Runs the deferred actions ahead of `commit`. The transaction can no longer abort. */
+  prepareCommit(): Steps<void> {
+    return this.#runInSteps(this.#commitActions?.splice(0) ?? []);
+  }
+
+  *#runInSteps(actions: readonly DraftAction[]): Steps<void> {
+    const isStepOver = createRowCounter();
+    for (const run of actions) {
+      if (isStepOver()) yield;
+      const steps = run(this);
+      if (isSteps(steps)) yield* steps;
+    }
   }
 
   /** Runs the deferred actions and returns the new states. The transaction can no longer abort. */
   commit(): { readonly states: States; readonly token: number } {
-    for (const run of this.#commitActions ?? []) run(this);
+    for (const run of this.#commitActions ?? []) runToEnd(run(this));
     return { states: this.#states ?? this.#initialStates, token: this.#lastFencingToken };
   }
 }

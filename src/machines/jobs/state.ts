@@ -3,6 +3,7 @@ import type { ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { mapRows, type Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import { type DeduplicationKey, DeduplicationTable } from './deduplication-table.ts';
@@ -70,9 +71,9 @@ export function replaceJob(
   const { table } = draft.get(jobsSlot);
   const changes = draft.scratch<JobChange[]>(jobsSlot, () => {
     const appliedChanges: JobChange[] = [];
-    draft.onAbort(() => {
-      for (const change of appliedChanges.reverse()) table.replace(change.after, change.before);
-    });
+    draft.onAbort(() =>
+      mapRows(appliedChanges.reverse(), ({ before, after }) => table.replace(after, before)),
+    );
     draft.onCommit(() => emitEvents(draft, appliedChanges));
     return appliedChanges;
   });
@@ -128,7 +129,8 @@ export function setRoundRobinPosition(
   table.setTurn(queue, group, turn);
 }
 
-function emitEvents(draft: Draft, changes: readonly JobChange[]): void {
+function* emitEvents(draft: Draft, changes: readonly JobChange[]): Steps<void> {
   const state = draft.get(jobsSlot);
-  draft.set(jobsSlot, { ...state, ...appendEvents(state, changes, draft.at.wallMs) });
+  const log = yield* appendEvents(state, changes, draft.at.wallMs);
+  draft.set(jobsSlot, { ...state, ...log });
 }

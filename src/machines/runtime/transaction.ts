@@ -255,7 +255,7 @@ export function* transact(
     return { type: 'done', succeeded: draft.succeeded, answers: results };
   } catch (error) {
     if (!(error instanceof Aborted)) throw error;
-    draft.abort();
+    yield* draft.abortInSteps();
     return { type: 'aborted', place: operationIndex, reason: error.reason };
   }
 }

@@ -78,6 +78,25 @@ export const midEntryCases: readonly Case[] = [
     },
   },
   {
+    title: 'undoing many jobs takes several steps, and a read sees none of them',
+    run: async () => {
+      const cluster = await startCluster();
+      const jobs = addJob.op === 'jobs.add' ? Array(3 * rowsPerStep).fill(addJob.jobs[0]) : [];
+      let largestSize = 0;
+      await pauseIn(cluster, [{ op: 'jobs.add', jobs }, ...abort], () => {
+        const { size } = getTable(cluster.state);
+        largestSize = Math.max(largestSize, size);
+        return size < largestSize;
+      });
+      assert.equal(getTable(cluster.state).size, 2 * rowsPerStep);
+      const seen: number[] = [];
+      const read = () => seen.push(getTable(cluster.state).size);
+      cluster.process.read({ consistency: 'local', maxStalenessMs: 0 }, read, () => undefined);
+      await finishEntry(cluster);
+      assert.deepEqual(seen, [0]);
+    },
+  },
+  {
     title: 'the keys and the applied index stay those of the previous entry until an entry ends',
     run: async () => {
       const cluster = await startCluster();

@@ -1,5 +1,6 @@
 import { binarySearch } from '../../../common/collections/binary-search.ts';
 import type { PersistentQueue } from '../../../common/collections/persistent-queue.ts';
+import { createRowCounter, type Steps } from '../../../common/steps.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { QueryRefused } from '../../contract/machine.ts';
 import { sumBytes } from '../../contract/memory-estimate.ts';
@@ -64,13 +65,15 @@ const getNewestCursor = ({ events, droppedThrough }: QueueArchive<unknown>): num
   events.at(-1)?.cursor ?? droppedThrough;
 
 /** Moves the events before the cursor `first` to the archive. */
-export function archiveEvents<Event extends QueueEvent>(
+export function* archiveEvents<Event extends QueueEvent>(
   { events, archive = { queues: new Map(), droppedThrough: events.first - 1 } }: EventLog<Event>,
   first: number,
   convert: (cursor: number, event: Event) => ArchivedEvent<Event>,
-): EventLog<Event> {
+): Steps<EventLog<Event>> {
+  const isStepOver = createRowCounter();
   const arrivals = new Map<string, ArchivedEvent<Event>[]>();
   for (let cursor = events.first; cursor < first; cursor += 1) {
+    if (isStepOver()) yield;
     const event = events.get(cursor) as Event;
     // A deleted event has no queue.
     if (event.queue === '') continue;

@@ -1,4 +1,5 @@
 import type { ByteString } from '../../../common/codec/byte-string.ts';
+import { createRowCounter, type Steps } from '../../../common/steps.ts';
 import { mebibyte } from '../../../common/types.ts';
 import type { JobRecord, JobState } from '../job.ts';
 import {
@@ -38,14 +39,16 @@ const retainedProgressBytes = 2 * mebibyte;
 const namesBytes = 100;
 
 /** Appends the events of a transaction's changes, and archives the oldest events. */
-export function appendEvents(
+export function* appendEvents(
   { events: before, archive }: EventLog<JobEvent>,
   changes: readonly JobChange[],
   atMs: number,
-): EventLog<JobEvent> {
+): Steps<EventLog<JobEvent>> {
+  const isStepOver = createRowCounter();
   let events = before;
   let offset = events.get(events.end - 1)?.progressOffset ?? 0;
   for (const change of changes) {
+    if (isStepOver()) yield;
     if (change.before?.state === change.after?.state && change.progress === undefined) continue;
     offset += change.progress?.length ?? 0;
     events = events.with(toEvent(change, atMs, offset));
@@ -58,7 +61,7 @@ export function appendEvents(
   if (bytesAfter(first) > 2 * retainedProgressBytes)
     while (bytesAfter(first) > retainedProgressBytes) first += 1;
   const log = { events, archive };
-  return first === events.first ? log : archiveEvents(log, first, toArchivedEvent);
+  return first === events.first ? log : yield* archiveEvents(log, first, toArchivedEvent);
 }
 
 /** The progress of an archived event whose value was too large to keep. */

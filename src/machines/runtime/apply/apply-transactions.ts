@@ -26,7 +26,13 @@ import {
 } from '../retries/sessions.ts';
 import type { AppliedEntry, AppliedItem, ReplicatedState } from '../state-types.ts';
 import { type Transaction, transact } from '../transaction.ts';
-import { commitDraft, createDraft, toApplyPoint } from './entry-draft.ts';
+import {
+  commitDraft,
+  createDraft,
+  isSlowToCommit,
+  prepareCommit,
+  toApplyPoint,
+} from './entry-draft.ts';
 import { isStale } from './machine-calls.ts';
 
 /** Applies the transactions of a client's command, each at most once. */
@@ -124,9 +130,10 @@ function* transactAndRecord(
   if (isStale(result)) return result;
   if (result.type === 'aborted') return recordResult(state, plan, result, draft);
   if (isResultTooLarge(state, plan, transaction, draft)) {
-    draft.abort();
+    yield* draft.abortInSteps();
     return { type: 'idempotencyFull' };
   }
+  if (isSlowToCommit(draft)) yield* prepareCommit(draft);
   commitDraft(state, draft);
   return recordResult(state, plan, result, draft);
 }

@@ -1,5 +1,7 @@
+import { rowsPerStep, type Steps } from '../../../common/steps.ts';
 import { followJobChanges } from '../../bullmq/follow.ts';
 import { type ApplyPoint, Draft } from '../../contract/draft.ts';
+import { findJobChanges } from '../../jobs/state.ts';
 import { createQuotaMeter } from '../quota/quota-check.ts';
 import { machines } from '../registry.ts';
 import type { AppliedEntry, ReplicatedState } from '../state-types.ts';
@@ -28,6 +30,15 @@ export const createDraft = (
 
 function notifyLeasesEnded(draft: Draft, leases: readonly number[]): void {
   for (const { leasesEnded } of machines) leasesEnded(draft, leases);
+}
+
+export const isSlowToCommit = (draft: Draft): boolean =>
+  (findJobChanges(draft)?.length ?? 0) > rowsPerStep;
+
+/** Does the work of `commitDraft` that grows with the changes. Call that next. */
+export function* prepareCommit(draft: Draft): Steps<void> {
+  while (!followJobChanges(draft, rowsPerStep)) yield;
+  yield* draft.prepareCommit();
 }
 
 export function commitDraft(state: ReplicatedState, draft: Draft): void {
