@@ -150,8 +150,9 @@ export function countObjects(value: unknown): number {
   if (value.length === 0) {
     throw new RequestProblem('wrongShape', 'the array is empty; send at least one object', hint);
   }
-  const index = value.findIndex(element => !isObject(element));
-  if (index >= 0) {
+  // A body can have millions of elements, for which a callback is several times slower.
+  for (let index = 0; index < value.length; index += 1) {
+    if (isObject(value[index])) continue;
     const detail = `element ${index} (counted from 0) is ${describeType(value[index])}, not an object`;
     throw new RequestProblem('wrongShape', detail, hint);
   }

@@ -27,6 +27,7 @@ export class StallExtensions {
 
   /** Moves the deadline past the stalls that it does not include yet. */
   extend(lease: LeaseDeadline, ttlMs: number): void {
+    if ((this.#stalls.at(-1)?.endMs ?? lease.countedUntilMs) <= lease.countedUntilMs) return;
     for (const stall of this.#stalls) {
       if (stall.endMs <= lease.countedUntilMs) continue;
       lease.countedUntilMs = stall.endMs;
