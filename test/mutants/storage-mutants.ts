@@ -117,7 +117,7 @@ export const storageMutants: readonly Mutant[] = [
     inFile(
       log,
       '    const segment = await createSegment(',
-      '    this.#watermark.afterRollover([...this.#segments, { firstIndex }]);\n    const segment = await createSegment(',
+      '    await this.#watermark.afterRollover(firstIndex, () => this.#segments[0]?.firstIndex ?? firstIndex);\n    const segment = await createSegment(',
     ),
   ),
   mutant(
@@ -132,8 +132,8 @@ export const storageMutants: readonly Mutant[] = [
     'the log watermark still requires compacted segments',
     inFile(
       'storage/log/log-watermark.ts',
-      'this.set({ ...watermark, firstIndex });',
-      'this.set(watermark);',
+      'Math.max(watermark.firstIndex, firstIndex)',
+      'watermark.firstIndex',
     ),
   ),
   mutant(
@@ -144,6 +144,22 @@ export const storageMutants: readonly Mutant[] = [
         '    await this.#removeFilesFrom(fromIndex);\n',
       '    await this.#removeFilesFrom(fromIndex);\n' +
         '    this.#durableIndex = Math.min(this.#durableIndex, fromIndex - 1);\n',
+    ),
+  ),
+  mutant(
+    'a background update of the metadata overwrites a later vote',
+    inFile(
+      'storage/metadata/metadata.ts',
+      'isDeepStrictEqual(document, staged)',
+      'staged !== undefined',
+    ),
+  ),
+  mutant(
+    'a background update raises the log watermark after a truncation',
+    inFile(
+      'storage/log/log-watermark.ts',
+      'Math.min(durableIndex, getDurableIndex())',
+      'durableIndex',
     ),
   ),
   mutant(

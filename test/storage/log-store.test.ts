@@ -15,7 +15,11 @@ import { entriesFrom, read, readAll, readFrom, toComparable } from './log-entrie
 /* The conformance suite for every `LogStore` implementation. */
 
 /** Simulates an old data directory whose metadata does not record how far the log extends. */
-const noWatermark: WatermarkStore = { logFloor: undefined, update: () => undefined };
+const noWatermark: WatermarkStore = {
+  logFloor: undefined,
+  update: () => undefined,
+  updateInBackground: async () => undefined,
+};
 
 type Ack = { readonly generation: number; readonly index: number };
 type Fixture = {

@@ -88,7 +88,10 @@ export async function inspectDirectory(
   state.definitions = machines;
   const logTail = await readLog(directory, metadata, loadedState, problems);
   const entries = logTail?.entries() ?? [];
-  const metadataStub = { archiveFloor: metadata?.archiveFloor, update: () => undefined };
+  const metadataStub = {
+    archiveFloor: metadata?.archiveFloor,
+    updateInBackground: () => Promise.resolve(),
+  };
   const archive = await JournalArchive.open(fileSystem, directory, metadataStub);
   if (metadata === undefined && (archive.firstSeq ?? 1) > 1) {
     const gapMessage = `journal entries before ${archive.firstSeq} are missing`;

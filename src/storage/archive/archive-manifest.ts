@@ -1,4 +1,5 @@
-import type { ArchiveManifest, MetadataDocument } from '../metadata/metadata-document.ts';
+import type { GetPatch } from '../metadata/metadata.ts';
+import type { ArchiveManifest } from '../metadata/metadata-document.ts';
 
 /** An inclusive range of journal sequence numbers. */
 export type SeqRange = { readonly firstSeq: number; readonly lastSeq: number };
@@ -6,7 +7,7 @@ export type SeqRange = { readonly firstSeq: number; readonly lastSeq: number };
 /** Persists the range that the archive should contain. Implemented by `Metadata`. */
 export type ArchiveManifestStore = {
   readonly archiveFloor: ArchiveManifest | undefined;
-  update(patch: Partial<Pick<MetadataDocument, 'archiveFloor'>>): void;
+  updateInBackground(getPatch: GetPatch): Promise<void>;
 };
 
 /** Creates an in-memory store, for a write-once archive or one that needs no loss detection. */
@@ -16,8 +17,9 @@ export function createMemoryManifestStore(): ArchiveManifestStore {
     get archiveFloor() {
       return archiveFloor;
     },
-    update: patch => {
-      archiveFloor = patch.archiveFloor;
+    updateInBackground: getPatch => {
+      ({ archiveFloor } = getPatch());
+      return Promise.resolve();
     },
   };
 }

@@ -1,5 +1,4 @@
 import { basename, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { mebibyte } from '../../common/types.ts';
 import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
 import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
@@ -78,17 +77,15 @@ export class JournalArchive {
     const files = foundFiles.filter(({ lastSeq }, at) => lastSeq !== foundFiles[at + 1]?.lastSeq);
     for (const file of foundFiles) if (!files.includes(file)) fileSystem.remove(file.path);
     const archive = new JournalArchive(fileSystem, directory, files, store);
-    if (files.length > 0) archive.#saveManifest(archive.#manifest);
+    if (files.length > 0) await archive.#saveManifest(archive.#manifest);
     // Finish any removal that a crash interrupted.
     await archive.#removeBefore(archive.#manifest.firstSeq);
     return archive;
   }
 
-  #saveManifest(manifest: ArchiveManifest): void {
+  #saveManifest(manifest: ArchiveManifest): Promise<void> {
     this.#manifest = manifest;
-    if (!isDeepStrictEqual(this.#manifestStore.archiveFloor, manifest)) {
-      this.#manifestStore.update({ archiveFloor: manifest });
-    }
+    return this.#manifestStore.updateInBackground(() => ({ archiveFloor: manifest }));
   }
 
   /** Every journal entry up to this log index has been archived or dropped by retention. */
@@ -168,13 +165,13 @@ export class JournalArchive {
     await this.#removeBefore(Number.POSITIVE_INFINITY);
     this.#throughIndex = 0;
     this.#expiredBefore = 1;
-    this.#saveManifest(computeManifest([], undefined));
+    await this.#saveManifest(computeManifest([], undefined));
   }
 
   #enqueue(run: () => Promise<void>): Promise<void> {
-    return this.#serialize(() => {
-      this.#flushManifest();
-      return run();
+    return this.#serialize(async () => {
+      await this.#flushManifest();
+      await run();
     });
   }
 
@@ -191,8 +188,8 @@ export class JournalArchive {
    * Saves the manifest again, in case the last save failed on a full disk. Startup tolerates only
    * one archive file that is missing from the manifest; with two, it would discard the older file.
    */
-  #flushManifest(): void {
-    if (this.lastSeq > 0) this.#saveManifest(this.#manifest);
+  async #flushManifest(): Promise<void> {
+    if (this.lastSeq > 0) await this.#saveManifest(this.#manifest);
   }
 
   async #add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
@@ -233,9 +230,9 @@ export class JournalArchive {
 
   /** Records lost journal entries as a gap, so that archiving and log compaction can continue. */
   skip({ lastSeq, throughIndex }: SeqRange & { readonly throughIndex: number }): Promise<void> {
-    return this.#enqueue(() => {
-      if (lastSeq > this.lastSeq) this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
-      return Promise.resolve();
+    return this.#enqueue(async () => {
+      if (lastSeq > this.lastSeq)
+        await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
     });
   }
 
@@ -251,7 +248,7 @@ export class JournalArchive {
     const followsGap = newFile.firstSeq > lastSeq + 1;
     const { lastSeq: newLastSeq } = newFile;
     const newFirstSeq = followsGap ? newFile.firstSeq : firstSeq;
-    this.#saveManifest({ firstSeq: newFirstSeq, lastSeq: newLastSeq, throughIndex });
+    await this.#saveManifest({ firstSeq: newFirstSeq, lastSeq: newLastSeq, throughIndex });
     if (followsGap) await this.#removeBefore(newFirstSeq);
   }
 
@@ -272,7 +269,7 @@ export class JournalArchive {
       if (gap.firstSeq !== this.lastSeq + 1) return;
       const { lastSeq, throughIndex } = gap;
       this.#files.push(await this.#writeRangeFile(gap, batches, throughIndex));
-      this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
+      await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
     });
   }
 
@@ -365,7 +362,7 @@ export class JournalArchive {
         firstSeq = Math.max(firstSeq, this.#files[index + 1]?.firstSeq ?? 0);
       }
       if (firstSeq > this.#manifest.firstSeq) await this.#dropBefore(firstSeq);
-      this.#flushManifest();
+      await this.#flushManifest();
     });
   }
 
@@ -373,7 +370,7 @@ export class JournalArchive {
     const lastSeq = Math.max(this.lastSeq, firstSeq - 1);
     try {
       // Update the manifest first, so that a crash during removal does not look like data loss.
-      this.#saveManifest({ ...this.#manifest, firstSeq, lastSeq });
+      await this.#saveManifest({ ...this.#manifest, firstSeq, lastSeq });
     } catch (error) {
       // The removal frees the space that the manifest needs.
       if (!isOutOfSpace(error)) throw error;

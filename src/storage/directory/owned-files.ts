@@ -11,6 +11,7 @@ export const metadataName = 'metadata.json';
 
 const temporaryNames = new Set([
   'metadata.json.new',
+  'metadata.json.next',
   'snapshot.new',
   'snapshot.part',
   'entries.new',

@@ -1,10 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { GetPatch } from '../metadata/metadata.ts';
 import type { LogWatermark, MetadataDocument } from '../metadata/metadata-document.ts';
 
 /** Persists the range of entries that the log must contain, which is used to detect data loss. */
 export type WatermarkStore = {
   readonly logFloor: LogWatermark | undefined;
   update(patch: Partial<Pick<MetadataDocument, 'logFloor' | 'isRecovering'>>): void;
+  updateInBackground(getPatch: GetPatch): Promise<void>;
 };
 
 /**
@@ -33,24 +35,30 @@ export class WatermarkTracker {
   }
 
   /** Records a new segment. Call it once the file and all earlier entries are durable. */
-  afterRollover(segments: readonly { readonly firstIndex: number }[]): void {
-    const newestFirstIndex = segments.at(-1)?.firstIndex ?? 0;
-    const firstIndex = segments[0]?.firstIndex ?? 0;
-    this.set({ firstIndex, newestFirstIndex, durableIndex: newestFirstIndex - 1 });
+  afterRollover(newestFirstIndex: number, getFirstIndex: () => number): Promise<void> {
+    return this.#store.updateInBackground(() => {
+      // A concurrent compaction raises the first index before it removes a segment.
+      const firstIndex = Math.max(this.#store.logFloor?.firstIndex ?? 0, getFirstIndex());
+      return { logFloor: { firstIndex, newestFirstIndex, durableIndex: newestFirstIndex - 1 } };
+    });
   }
 
-  /** Records that all entries up to `durableIndex` are durable. */
-  advance(durableIndex: number): void {
-    const watermark = this.#store.logFloor;
-    if (watermark !== undefined && durableIndex > watermark.durableIndex)
-      this.set({ ...watermark, durableIndex });
-  }
-
-  /** Records that the log now starts at `firstIndex`. Call it before deleting older segments. */
-  beforeCompaction(firstIndex: number): void {
-    const watermark = this.#store.logFloor;
-    if (watermark !== undefined && firstIndex > watermark.firstIndex)
-      this.set({ ...watermark, firstIndex });
+  /**
+   * Records that all entries up to a durable index are durable, and that the log starts at
+   * `firstIndex`. Await it before deleting older segments. `getDurableIndex` must follow truncations.
+   */
+  advance(getDurableIndex: () => number, firstIndex = 0): Promise<void> {
+    const durableIndex = getDurableIndex();
+    return this.#store.updateInBackground(() => {
+      const watermark = this.#store.logFloor;
+      if (watermark === undefined) return {};
+      const logFloor = {
+        ...watermark,
+        firstIndex: Math.max(watermark.firstIndex, firstIndex),
+        durableIndex: Math.max(watermark.durableIndex, Math.min(durableIndex, getDurableIndex())),
+      };
+      return { logFloor };
+    });
   }
 
   /** Records that the log ends before `fromIndex`. Call it before truncating the files. */

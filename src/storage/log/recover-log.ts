@@ -68,7 +68,8 @@ export async function recoverLog(
   // Record the loss before any repair, so that a crash cannot erase the evidence of it.
   if (corruption !== undefined) beginRecovery(options, corruption);
   if (needsReset) watermark.beforeClear(base.index);
-  else if (logFiles.obsolete.length > 0) watermark.beforeCompaction(firstIndex ?? base.index + 1);
+  else if (logFiles.obsolete.length > 0)
+    await watermark.advance(() => 0, firstIndex ?? base.index + 1);
   const quarantineDirectory = await quarantineSegments(options, logFiles, needsReset);
   if (needsReset) await resetToSnapshot(base, logFiles, options, openFiles);
   // The corrupt segment has been copied to quarantine, so continue with its valid prefix.

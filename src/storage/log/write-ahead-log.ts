@@ -171,19 +171,15 @@ export class WriteAheadLog implements LogStore {
     const { fileSystem, directory } = this.#options;
     const { remove, syncDirectory } = fileSystem.inBackground;
     const baseIndex = this.#resetIndex;
-    let [oldestSegment, nextSegment] = this.#segments;
-    this.#watermark.advance(this.#durableIndex);
-    // Segments from before a reset are already being removed.
-    const predatesReset = (oldestSegment?.firstIndex ?? 0) <= this.#resetIndex;
-    if (predatesReset || nextSegment === undefined || nextSegment.firstIndex > index)
+    const firstIndex = this.#findFirstKeptIndex(index);
+    await this.#advanceWatermark(firstIndex);
+    if (firstIndex === undefined || this.#findFirstKeptIndex(firstIndex) === undefined)
       return undefined;
-    this.#watermark.beforeCompaction(
-      this.#segments.findLast(({ firstIndex }) => firstIndex <= index)?.firstIndex ?? 0,
-    );
+    let [oldestSegment, nextSegment] = this.#segments;
     while (
       oldestSegment !== undefined &&
       nextSegment !== undefined &&
-      nextSegment.firstIndex <= index
+      nextSegment.firstIndex <= firstIndex
     ) {
       this.#segments.shift();
       this.#retireSegment(oldestSegment);
@@ -194,6 +190,18 @@ export class WriteAheadLog implements LogStore {
     }
     // Report no compaction if a snapshot installation has cleared the log in the meantime.
     return baseIndex === this.#resetIndex ? this.firstIndex : undefined;
+  }
+
+  /** Returns where the log would start after a compaction, if that would remove a segment. */
+  #findFirstKeptIndex(index: number): number | undefined {
+    const [oldestSegment, ...others] = this.#segments;
+    // Segments from before a reset are already being removed.
+    if (this.#isClosed || (oldestSegment?.firstIndex ?? 0) <= this.#resetIndex) return undefined;
+    return others.findLast(({ firstIndex }) => firstIndex <= index)?.firstIndex;
+  }
+
+  #advanceWatermark(firstIndex?: number): Promise<void> {
+    return this.#watermark.advance(() => this.#durableIndex, firstIndex);
   }
 
   /** Starts a new segment after the entries appended so far, unless the disk is full. */
@@ -264,7 +272,7 @@ export class WriteAheadLog implements LogStore {
    */
   async #recordDurableIndex(): Promise<void> {
     await this.#writeMarker();
-    this.#watermark.advance(this.#durableIndex);
+    await this.#advanceWatermark();
   }
 
   #startDrain(): void {
@@ -375,7 +383,10 @@ export class WriteAheadLog implements LogStore {
     const options = { firstIndex, directoryId, preallocateBytes };
     const segment = await createSegment(fileSystem, directory, options);
     try {
-      this.#watermark.afterRollover([...this.#segments, segment]);
+      await this.#watermark.afterRollover(
+        firstIndex,
+        () => (this.#segments[0] ?? segment).firstIndex,
+      );
     } catch (error) {
       await segment.file.close();
       fileSystem.remove(segment.path);

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { LowSync, type SyncAdapter } from 'lowdb';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { nextIncarnation } from '../../consensus/state/incarnation.ts';
@@ -12,7 +13,7 @@ import type {
   Position,
   Term,
 } from '../../consensus/state/types.ts';
-import type { FileSystem } from '../fs/file-system.ts';
+import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
 import type { HardState, MetadataStore } from '../log-store.ts';
 import {
   type ArchiveManifest,
@@ -47,6 +48,31 @@ export class DurableJsonAdapter implements SyncAdapter<MetadataDocument> {
     this.#fileSystem.rename(temporaryPath, this.#path);
     this.#fileSystem.syncDirectory(dirname(this.#path));
   }
+
+  /** Writes and syncs a document in the background, without replacing the current one. */
+  async stage(document: MetadataDocument): Promise<void> {
+    await this.#fileSystem.inBackground.remove(this.#stagedPath);
+    const file = await this.#fileSystem.openLogFile(this.#stagedPath);
+    try {
+      await file.write(Buffer.from(encodeMetadata(document)), 0);
+      await file.datasync();
+    } finally {
+      await file.close();
+    }
+  }
+
+  /**
+   * Replaces the document with the staged one before it returns, because a rename in the background
+   * could overwrite a later vote. The result resolves once the replacement is durable.
+   */
+  installStaged(): Promise<void> {
+    this.#fileSystem.rename(this.#stagedPath, this.#path);
+    return this.#fileSystem.inBackground.syncDirectory(dirname(this.#path));
+  }
+
+  get #stagedPath(): string {
+    return `${this.#path}.next`;
+  }
 }
 
 /** Fields that can be updated in one atomic write. */
@@ -54,11 +80,17 @@ export type MetadataPatch = Partial<
   HardState & { readonly logFloor: LogWatermark; readonly archiveFloor: ArchiveManifest }
 >;
 
+/** Returns the fields to change now. It is called again whenever time has passed. */
+export type GetPatch = () => Pick<MetadataPatch, 'logFloor' | 'archiveFloor'>;
+
 /** Persists the term, vote and configuration. Every change is durable when the call returns. */
 export class Metadata implements MetadataStore {
   readonly #db: LowSync<MetadataDocument>;
+  readonly #adapter: DurableJsonAdapter;
+  #backgroundUpdates: Promise<unknown> = Promise.resolve();
 
-  constructor(adapter: SyncAdapter<MetadataDocument>, initialDocument: MetadataDocument) {
+  constructor(adapter: DurableJsonAdapter, initialDocument: MetadataDocument) {
+    this.#adapter = adapter;
     this.#db = new LowSync(adapter, initialDocument);
     this.#db.read();
   }
@@ -172,6 +204,38 @@ export class Metadata implements MetadataStore {
   /** Atomically updates the given fields. */
   update(patch: MetadataPatch): void {
     this.#write({ ...this.#db.data, ...patch });
+  }
+
+  /**
+   * Like `update`, but does not block the event loop. All servers start segments and compact at the
+   * same entries, so a sync on a busy disk would silence a majority at once.
+   */
+  updateInBackground(getPatch: GetPatch): Promise<void> {
+    const update = this.#backgroundUpdates.then(() => this.#updateInBackground(getPatch));
+    this.#backgroundUpdates = update.catch(() => undefined);
+    return update;
+  }
+
+  async #updateInBackground(getPatch: GetPatch): Promise<void> {
+    let staged: MetadataDocument | undefined;
+    for (;;) {
+      const document = { ...this.#db.data, ...getPatch() };
+      if (isDeepStrictEqual(document, this.#db.data)) return;
+      // A vote or a truncation may have outdated the staged document.
+      if (isDeepStrictEqual(document, staged)) {
+        const synced = this.#adapter.installStaged();
+        this.#db.data = document;
+        return await synced;
+      }
+      try {
+        await this.#adapter.stage(document);
+      } catch (error) {
+        // Only `update` can use the reserve for the metadata.
+        if (isOutOfSpace(error)) return this.update(getPatch());
+        throw error;
+      }
+      staged = document;
+    }
   }
 
   /** Call it before a snapshot of this feature level gets its final name. */

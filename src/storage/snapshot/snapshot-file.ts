@@ -1,7 +1,13 @@
 import { basename, join } from 'node:path';
 import { assert } from '../../common/assert.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import type { ClusterId, LogIndex, Position, Term } from '../../common/types.ts';
+import {
+  type ClusterId,
+  type LogIndex,
+  mebibyte,
+  type Position,
+  type Term,
+} from '../../common/types.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
 
@@ -15,6 +21,8 @@ const formatVersion = 2;
 const readableVersions: readonly unknown[] = [1, formatVersion];
 const recordTag = Buffer.from('R');
 const flushThresholdBytes = 256 * 1024;
+/** A disk that flushes a whole snapshot at once delays the syncs of the log for seconds. */
+const syncIntervalBytes = 16 * mebibyte;
 const temporaryName = 'snapshot.new';
 const snapshotNamePattern = /^snapshot-(\d{16})(-fetched)?\.snap(?:shot)?$/;
 export const isSnapshotName = (name: string): boolean => snapshotNamePattern.test(name);
@@ -76,6 +84,7 @@ async function writeRecords(
   fileSystem.remove(temporaryPath);
   const file = await fileSystem.openLogFile(temporaryPath);
   const writer = new FrameWriter(file, snapshotMagic);
+  let syncedBytes = 0;
   try {
     writer.add(encodeJson({ formatVersion, ...header }));
     for (const record of records) {
@@ -83,6 +92,9 @@ async function writeRecords(
       if (writer.bufferedBytes < flushThresholdBytes) continue;
       await writer.flush();
       if (isStopped()) return undefined;
+      if (writer.sizeBytes - syncedBytes < syncIntervalBytes) continue;
+      await file.datasync();
+      syncedBytes = writer.sizeBytes;
     }
     writer.add(encodeJson({ frames: writer.frameCount }));
     await writer.flush();

@@ -12,6 +12,7 @@ import { dataDirectoryCases } from '../../storage/directory/data-directory-cases
 import { checkBitFlips } from '../../storage/log/bit-flips.ts';
 import { checkRunningLog } from '../../storage/log/scrub-checks.ts';
 import { writeThroughCases } from '../../storage/log/write-through-cases.ts';
+import { backgroundUpdateCases } from '../../storage/metadata/background-update-cases.ts';
 import {
   checkMetadataCrashes,
   checkMetadataFlips,
@@ -27,6 +28,7 @@ export const checkers: readonly Checker[] = [
     modules: ['storage'],
     cases: () => writeThroughCases,
   },
+  { name: 'background updates', modules: ['storage'], cases: () => backgroundUpdateCases },
   {
     name: 'data directories',
     modules: ['storage'],

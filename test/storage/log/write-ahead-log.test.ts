@@ -303,7 +303,11 @@ test('WriteAheadLog.open rejects a segment file written under another data direc
       directoryId,
       fileSystem: nodeFileSystem,
       listener: { persisted: () => undefined, failed: () => undefined },
-      watermarkStore: { logFloor: undefined, update: () => undefined },
+      watermarkStore: {
+        logFloor: undefined,
+        update: () => undefined,
+        updateInBackground: async () => undefined,
+      },
       segmentMaxBytes: 2000,
       tailMaxBytes: 500,
       canRebuild: false,

@@ -3,6 +3,7 @@ import type { NodeId, Term } from '../../../src/consensus/state/types.ts';
 import { DurableJsonAdapter, Metadata } from '../../../src/storage/metadata/metadata.ts';
 import { newDocument } from '../../../src/storage/metadata/metadata-document.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
+import { backgroundUpdateCases } from './background-update-cases.ts';
 
 const path = '/data/metadata.json';
 const owner = { clusterName: 'test', nodeId: 'n0', directoryId: 'directory-1' };
@@ -115,3 +116,6 @@ test('metadata.json has format version 4, which 0.4.0 refuses, from the first sn
   open(disk).beginIncarnation(0);
   t.is(readDocument(disk).formatVersion, 4);
 });
+
+for (const { title, run } of backgroundUpdateCases)
+  test(title, t => t.notThrowsAsync(async () => run()));

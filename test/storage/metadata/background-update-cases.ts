@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict';
+import type { LogIndex, NodeId, Term } from '../../../src/consensus/state/types.ts';
+import { WatermarkTracker } from '../../../src/storage/log/log-watermark.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { entry, openLog, openMetadata } from '../crash-points.ts';
+import { SimulatedDisk } from '../simulated-disk.ts';
+
+const logFloor = { firstIndex: 1, newestFirstIndex: 1, durableIndex: 5 };
+/** A background update on the simulated disk ends within this many promise callbacks. */
+const updateTicksMax = 40;
+
+async function waitTicks(count: number): Promise<void> {
+  for (let tick = 0; tick < count; tick += 1) await Promise.resolve();
+}
+
+export const backgroundUpdateCases: readonly Case[] = [
+  {
+    title: 'a vote at any point of a background update is kept, and so is the update',
+    run: async () => {
+      for (let ticks = 0; ticks < updateTicksMax; ticks += 1) {
+        const disk = new SimulatedDisk();
+        const metadata = openMetadata(disk);
+        const update = metadata.updateInBackground(() => ({ logFloor }));
+        await waitTicks(ticks);
+        metadata.persistVote(7 as Term, 'n1' as NodeId);
+        await update;
+        const stored = openMetadata(disk);
+        assert.deepEqual([stored.term, stored.vote, stored.logFloor], [7, 'n1', logFloor]);
+        assert.equal(metadata.corruption, undefined);
+      }
+    },
+  },
+  {
+    title: 'a truncation at any point of a background update leaves the watermark below it',
+    run: async () => {
+      for (let ticks = 0; ticks < updateTicksMax; ticks += 1) {
+        const disk = new SimulatedDisk();
+        const watermark = new WatermarkTracker(openMetadata(disk));
+        watermark.set(logFloor);
+        let durableIndex = 20;
+        const update = watermark.advance(() => durableIndex);
+        await waitTicks(ticks);
+        watermark.beforeTruncate(10, [{ firstIndex: 1 }]);
+        durableIndex = 9;
+        await update;
+        assert.equal(openMetadata(disk).logFloor?.durableIndex, 9);
+      }
+    },
+  },
+  {
+    title: 'a background update that finds the disk full is repeated in the way that has a reserve',
+    run: async () => {
+      const disk = new SimulatedDisk();
+      const metadata = openMetadata(disk);
+      disk.openLogFile = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
+      await metadata.updateInBackground(() => ({ logFloor }));
+      assert.deepEqual(openMetadata(disk).logFloor, logFloor);
+    },
+  },
+  {
+    title: 'starting segments and compacting the log never sync in the main thread',
+    run: async () => {
+      const disk = new SimulatedDisk();
+      const { log } = await openLog(disk);
+      disk.writeAndSync = () => assert.fail('the event loop waited for the disk');
+      for (let index = 1; index <= 12; index += 1) {
+        log.append([entry(index, 1, 300)], 0);
+        await until('the entry', () => log.files.at(-1)?.lastIndex === index);
+      }
+      const firstIndex = (await log.compact(10 as LogIndex)) ?? 0;
+      await log.close();
+      assert.ok(firstIndex > 1);
+      const stored = openMetadata(disk).logFloor;
+      assert.deepEqual([stored?.firstIndex, stored?.durableIndex], [firstIndex, 12]);
+    },
+  },
+];
