@@ -140,9 +140,28 @@ function pruneConfirmedRounds(leadership: LeaderState): void {
   leadership.rounds.splice(0, index);
 }
 
+/** A leader's own pauses lengthen the quorum check by at most this many election timeouts. */
+const excusedTimeoutsMax = 2;
+
+/**
+ * Returns how late the rounds since the confirmed one have started. A leader that is paused or busy
+ * sends rounds and reads acknowledgements late, which says nothing about its followers.
+ */
+function measureOwnDelayMs({ timings, disk }: Replica, leadership: LeaderState, now: MonotonicMs) {
+  if (disk.isStalled) return 0;
+  let delayMs = 0;
+  let previousAt = leadership.confirmedAt;
+  for (const { startedAt } of [...leadership.rounds, { startedAt: now }]) {
+    const lateMs = startedAt - previousAt - timings.heartbeatIntervalMs;
+    if (lateMs > timings.heartbeatIntervalMs / 4) delayMs += lateMs;
+    previousAt = startedAt;
+  }
+  return Math.min(delayMs, excusedTimeoutsMax * timings.electionTimeoutMs);
+}
+
 /**
  * Check-quorum: steps down if a quorum has acknowledged no heartbeat for both the lease duration
- * and an election timeout. Relayed acknowledgements count.
+ * and an election timeout. Relayed acknowledgements count. The lease ends regardless of this check.
  */
 export function checkQuorum(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
@@ -152,7 +171,9 @@ export function checkQuorum(replica: Replica, step: StepContext): void {
   // In a tree, a relayed acknowledgement waits for up to a heartbeat interval at each hop.
   const relayMs = usesTree(replica) ? replica.limits.depthMax * timings.heartbeatIntervalMs : 0;
   const unconfirmedForMs = step.now - leadership.confirmedAt - relayMs;
-  if (unconfirmedForMs <= Math.max(timings.leaseMs, timings.electionTimeoutMs)) return;
+  const timeoutMs = Math.max(timings.leaseMs, timings.electionTimeoutMs);
+  if (unconfirmedForMs <= timeoutMs) return;
+  if (unconfirmedForMs <= timeoutMs + measureOwnDelayMs(replica, leadership, step.now)) return;
   // A sole voter has only been paused, and its next round confirms itself.
   const isSoleVoter = isQuorum(replica.config, new Set([replica.identity.id]));
   if (!isSoleVoter || replica.disk.isStalled) becomeFollower(replica, step, 'noQuorum');

@@ -192,6 +192,26 @@ test('a sole voter keeps its term through a pause of its process', t => {
   t.is(server.leadership?.confirmedAt, monotonicMs(30_000));
 });
 
+test('a busy leader does not count its own delays against its followers, up to a limit', t => {
+  const countTimeouts = (intervals: number): number => {
+    const server = replica({ terms: [1] });
+    makeLeader(server, 1000);
+    const startMs = server.leadership?.confirmedAt ?? 0;
+    const { heartbeatIntervalMs, electionTimeoutMs } = server.timings;
+    let nowMs: number = startMs;
+    while (server.role === 'leader' && nowMs < 60_000) {
+      nowMs += intervals * heartbeatIntervalMs;
+      persistAll(server, nowMs);
+      stepAt(server, nowMs, { type: 'tick' });
+    }
+    return (nowMs - startMs) / electionTimeoutMs;
+  };
+  const [punctual = 0, slow = 0, verySlow = 0] = [1, 2, 8].map(countTimeouts);
+  t.true(punctual > 1 && punctual < 1.3);
+  t.true(slow > 2 && slow < 2.5);
+  t.true(verySlow > 3 && verySlow < 4.7);
+});
+
 test('an isolated leader steps down (check-quorum), but a leader whose heartbeat acknowledgements are relayed by a peer does not', t => {
   const isolatedLeader = replica({ terms: [1] });
   makeLeader(isolatedLeader, 1000);
