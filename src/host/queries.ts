@@ -111,7 +111,17 @@ export class QueryExecutor {
   constructor(context: QueryServices) {
     this.#context = context;
     this.#barrier = new ReadBarrier(context);
-    this.#scheduler = new CostScheduler(context, readLimits);
+    const timers = {
+      after: (delayMs: number, run: () => void) => context.timers.after(delayMs, run),
+      yieldToEventLoop: () => this.#yield(),
+    };
+    this.#scheduler = new CostScheduler({ clock: context.clock, timers }, readLimits);
+  }
+
+  /** Running a query and encoding the results of earlier ones in one turn would add up to a pause. */
+  #yield(): Promise<void> {
+    const { timers } = this.#context;
+    return timers.yieldToClients?.() ?? timers.yieldToEventLoop();
   }
 
   listConditions(): ConditionReport[] {
@@ -285,7 +295,7 @@ export class QueryExecutor {
     for (;;) {
       const step = runUntil(steps, timers.slice(querySliceMaxMs));
       if (step.done) return step.value;
-      await timers.yieldToEventLoop();
+      await this.#yield();
     }
   }
 

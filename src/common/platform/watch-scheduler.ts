@@ -1,3 +1,5 @@
+import { processSlices } from './slice-queue.ts';
+
 /** The time that all watches of a process may use before the event loop turns. */
 const sliceMs = 5;
 
@@ -68,7 +70,12 @@ export class WatchScheduler {
   #scheduleTurn(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    setImmediate(() => this.#runTurn());
+    const run = (): void => this.#runTurn();
+    setImmediate(() => {
+      // A slow task in the same turn as other long work would add up to a pause.
+      if (this.#slowQueue.size === 0 || !processSlices.isBusy) run();
+      else void processSlices.waitForTurn('watches').then(run);
+    });
   }
 
   #runTurn(): void {

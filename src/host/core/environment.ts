@@ -30,6 +30,8 @@ export type Timers = {
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after pending I/O and timers have had a chance to run. */
   yieldToEventLoop(): Promise<void>;
+  /** Like `yieldToEventLoop`, but also takes turns with the process's other long work for clients. */
+  readonly yieldToClients?: () => Promise<void>;
   /**
    * Starts a time slice. The returned function reports whether the slice is used up. `scope` tells
    * the simulator that the slice is for the steps of one log entry.
