@@ -32,7 +32,8 @@ export type WatchLimits = {
 };
 
 export const defaultWatchLimits: WatchLimits = {
-  messageMaxBytes: mebibyte,
+  // A message is read, encoded and decoded without a pause, which takes about 100 ms per mebibyte.
+  messageMaxBytes: mebibyte / 4,
   backlogMaxBytes: 4 * mebibyte,
 };
 
