@@ -7,10 +7,12 @@ import { countUpload } from './count-upload.ts';
 type Upload = Readable & { readonly complete?: boolean };
 
 export type PacedUpload = {
-  /** Whether it waits for its turn, which is not the client's fault. */
-  readonly isWaiting: boolean;
+  /** Whether this process has kept it waiting for much of its time, which is not the client's fault. */
+  wasDelayed(): boolean;
   stop(): void;
 };
+
+const delayedFractionMin = 1 / 4;
 
 /**
  * Reads a body in turns with the others, and counts it in `holder`. `expectedBytes` is its declared
@@ -23,29 +25,38 @@ export function paceUpload(
 ): PacedUpload {
   let receivedBytes = 0;
   let isStopped = false;
+  const startedAtMs = performance.now();
+  let pausedAtMs: number | undefined;
+  let pausedMs = 0;
+  const getPausedMs = (nowMs: number): number => pausedMs + nowMs - (pausedAtMs ?? nowMs);
   const pause = (): void => {
+    pausedAtMs ??= performance.now();
     holder.setState('busy');
     source.pause();
   };
   const resume = (): void => {
     if (holder.isWaiting) return;
+    pausedMs = getPausedMs(performance.now());
+    pausedAtMs = undefined;
     if (!isStopped) holder.setState('awaitsClient');
     source.resume();
   };
+  const flow = { pause, resume };
   // Bodies of similar size share a line, so a short one passes many long ones.
-  const pacer = new ReadPacer({ pause, resume }, String(Math.floor(Math.log2(expectedBytes))));
+  const pacer = new ReadPacer(flow, String(Math.floor(Math.log2(expectedBytes))), startedAtMs);
   const onData = ({ length }: Buffer): void => {
     receivedBytes += length;
     if (receivedBytes > expectedBytes) return;
-    countUpload(holder, source, { receivedBytes, expectedBytes });
+    countUpload(holder, flow, { receivedBytes, expectedBytes });
     const isLast = receivedBytes === expectedBytes || (source.complete && !source.readableLength);
     // The end of the body joins all of its chunks.
     pacer.count(isLast ? receivedBytes : length);
   };
   source.on('data', onData);
   return {
-    get isWaiting() {
-      return pacer.isWaiting;
+    wasDelayed: () => {
+      const nowMs = performance.now();
+      return getPausedMs(nowMs) > delayedFractionMin * (nowMs - startedAtMs);
     },
     stop: () => {
       isStopped = true;

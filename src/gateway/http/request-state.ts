@@ -44,7 +44,7 @@ export const queueTimeoutError = new ClusterError(
 
 export const buffersFullError = new ClusterError(
   'overloaded',
-  'the requests and responses of other clients have used up the memory of this gateway',
+  'the requests and responses of other calls have used up the memory of this gateway',
 );
 
 /**

@@ -3,7 +3,7 @@ import { expectResult, type ResultFor } from '../../api/core/operation-result.ts
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { mebibyte } from '../../common/types.ts';
 import { jobsPerAddMax } from '../../machines/jobs/add.ts';
 import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
@@ -16,9 +16,13 @@ import { sendToCluster } from '../../requests/send-transaction.ts';
 import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { takePendingRefusal } from './guards/spare-capacity.ts';
-import { queueTimeoutError } from './request-state.ts';
+import { computeInSlices } from './request/compute.ts';
+import { requireTimeLeftMs } from './request-state.ts';
 import { setRoleHeader } from './role-header.ts';
 import type { WriteOptions } from './route.ts';
+
+/** Encoding many jobs waits in line with the parsing of bodies of this size. */
+const manyJobsBytes = mebibyte;
 
 /** The result of a transaction that was applied without aborting. */
 export type AppliedTransaction = {
@@ -51,10 +55,9 @@ export async function sendTransaction(
   const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
   if (refusal !== undefined) throw refusal;
   const isLarge = hasManyJobs(transaction);
-  const encodingMs = isLarge ? await encodeInTurns(transaction) : 0;
-  if (encodingMs > 0 && encodingMs >= deadlineMs) throw queueTimeoutError;
+  if (isLarge) await computeInSlices(ctx, manyJobsBytes, encodeAhead(transaction));
   const options: InternalTransactOptions = {
-    timeoutMs: deadlineMs - encodingMs,
+    timeoutMs: isLarge ? Math.min(deadlineMs, requireTimeLeftMs(ctx)) : deadlineMs,
     idempotency,
     [onBulkKey]: ctx.state.permit?.markBulk,
   };
@@ -72,13 +75,6 @@ function hasManyJobs({ success, failure }: Transaction): boolean {
   const addJobs = (sum: number, operation: Operation): number =>
     sum + ('jobs' in operation ? operation.jobs.length : 0);
   return failure.reduce(addJobs, success.reduce(addJobs, 0)) > jobsPerAddMax;
-}
-
-/** Returns how long it took, in milliseconds. */
-async function encodeInTurns(transaction: Transaction): Promise<number> {
-  const startedAtMs = performance.now();
-  await processSlices.run('transactions', encodeAhead(transaction));
-  return Math.ceil(performance.now() - startedAtMs);
 }
 
 /** Sets the log position and idempotency headers. Clients pass the index as a read's `minIndex`. */

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { connect, performServerHandshake } from 'node:http2';
 import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
+import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { discardUpload, paceUpload } from '../../../src/common/memory/pace-upload.ts';
 import { readBytesPerTurn, readPortionBytes } from '../../../src/common/platform/read-pacer.ts';
@@ -66,6 +67,32 @@ export const readPacingCases: readonly Case[] = [
         });
       });
       return assertPaced(server, post);
+    },
+  },
+  {
+    title: 'of many similar uploads the oldest finish first, and a short one passes them',
+    run: async () => {
+      const test = new TestBudget();
+      const chunk = Buffer.alloc(readPortionBytes);
+      let readCount = 0;
+      const upload = async (chunkCount: number) => {
+        const source = Readable.from(new Array(chunkCount).fill(chunk));
+        const holder = test.open('client', 'upload');
+        // Only the order is under test, so the budget must not hold anything back.
+        holder.close();
+        const { wasDelayed } = paceUpload(source, holder, chunkCount * chunk.length);
+        source.on('data', () => {
+          readCount += 1;
+        });
+        await once(source, 'end');
+        return { readShare: readCount / (300 * 32), wasDelayed: wasDelayed() };
+      };
+      const uploads = Array.from({ length: 300 }, () => upload(32));
+      const short = await upload(2);
+      const results = await Promise.all(uploads);
+      assert.ok(short.readShare < 0.1, `${short.readShare}`);
+      assert.ok(results.slice(0, 10).every(({ readShare }) => readShare < 0.25));
+      assert.equal(results.at(-1)?.wasDelayed, true);
     },
   },
   {

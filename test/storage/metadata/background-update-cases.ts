@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { LogIndex, NodeId, Term } from '../../../src/consensus/state/types.ts';
 import { WatermarkTracker } from '../../../src/storage/log/log-watermark.ts';
+import type { WriteAheadLog } from '../../../src/storage/log/write-ahead-log.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { entry, openLog, openMetadata } from '../crash-points.ts';
@@ -12,6 +13,13 @@ const updateTicksMax = 40;
 
 async function waitTicks(count: number): Promise<void> {
   for (let tick = 0; tick < count; tick += 1) await Promise.resolve();
+}
+
+async function fillSegments(log: WriteAheadLog): Promise<void> {
+  for (let index = 1; index <= 12; index += 1) {
+    log.append([entry(index, 1, 300)], 0);
+    await until('the entry', () => log.files.at(-1)?.lastIndex === index);
+  }
 }
 
 export const backgroundUpdateCases: readonly Case[] = [
@@ -49,6 +57,26 @@ export const backgroundUpdateCases: readonly Case[] = [
     },
   },
   {
+    title: 'a compaction while a truncation removes segments does not raise the watermark again',
+    run: async () => {
+      const disk = new SimulatedDisk();
+      const { log } = await openLog(disk);
+      await fillSegments(log);
+      const { remove } = disk.inBackground;
+      const compacted = new Promise(resolve => {
+        disk.inBackground.remove = async path => {
+          disk.inBackground.remove = remove;
+          resolve(await log.compact(1 as LogIndex));
+          await remove(path);
+        };
+      });
+      log.truncate(3 as LogIndex, 1);
+      await compacted;
+      assert.equal(openMetadata(disk).logFloor?.durableIndex, 2);
+      await log.close();
+    },
+  },
+  {
     title: 'a background update that finds the disk full is repeated in the way that has a reserve',
     run: async () => {
       const disk = new SimulatedDisk();
@@ -64,10 +92,7 @@ export const backgroundUpdateCases: readonly Case[] = [
       const disk = new SimulatedDisk();
       const { log } = await openLog(disk);
       disk.writeAndSync = () => assert.fail('the event loop waited for the disk');
-      for (let index = 1; index <= 12; index += 1) {
-        log.append([entry(index, 1, 300)], 0);
-        await until('the entry', () => log.files.at(-1)?.lastIndex === index);
-      }
+      await fillSegments(log);
       const firstIndex = (await log.compact(10 as LogIndex)) ?? 0;
       await log.close();
       assert.ok(firstIndex > 1);

@@ -1,8 +1,14 @@
+import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { processSlices } from '../../../common/platform/slice-queue.ts';
 import { runToEnd, type Steps } from '../../../common/steps.ts';
 import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
-import { requireTimeLeftMs } from '../request-state.ts';
+
+const tooSlowError = new ClusterError(
+  'overloaded',
+  'the gateway could not process this large request before its deadline; split it, send fewer ' +
+    'at once, or allow more time with X-Deadline-Ms',
+);
 
 /**
  * Runs work in proportion to a body of `sizeBytes`. Large work takes turns with other requests, and
@@ -19,7 +25,7 @@ export function computeInSlices<Result>(
 
 function* untilDeadline<Result>(ctx: Exchange, steps: Steps<Result>): Steps<Result> {
   for (;;) {
-    requireTimeLeftMs(ctx);
+    if (performance.now() >= (ctx.state.endsAtMs ?? 0)) throw tooSlowError;
     const step = steps.next();
     if (step.done) return step.value;
     yield;

@@ -9,7 +9,7 @@ import { finishUpload } from '../../../common/memory/count-upload.ts';
 import { paceUpload } from '../../../common/memory/pace-upload.ts';
 import type { Exchange } from '../exchange.ts';
 import { holdForRequest } from '../request-buffers.ts';
-import { buffersFullError, queueTimeoutError, requireTimeLeftMs } from '../request-state.ts';
+import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
 const discardLimitFactor = 8;
@@ -76,7 +76,7 @@ async function readToEnd(
   const upload = paceUpload(stream, holder, Number(options.length ?? options.limit));
   const expire = (): void => {
     if (holder.isWaiting) abortRead(buffersFullError);
-    else abortRead(upload.isWaiting ? queueTimeoutError : bodyTimeoutError);
+    else abortRead(upload.wasDelayed() ? noTurnError : bodyTimeoutError);
   };
   const timer = setTimeout(expire, timeLeftMs);
   ctx.state.permit?.suspend();
@@ -99,6 +99,11 @@ const bodyTimeoutError = new RequestProblem(
   'requestTimeout',
   'the request deadline passed before the complete body arrived',
   'Send the body faster, or allow more time with X-Deadline-Ms.',
+);
+
+const noTurnError = new ClusterError(
+  'overloaded',
+  'the deadline passed while the body waited behind other uploads; send fewer at once',
 );
 
 const bodyStalledError = new RequestProblem(

@@ -59,7 +59,7 @@ async function repeatWhenReserved(
   const timeoutMs = Math.min(waitMaxMs, waitFraction * (deadlineMs - performance.now()));
   if (!(await holder.waitFor(sizeBytes, Math.max(0, timeoutMs)))) {
     const detail =
-      'the requests and responses of other clients have used up the memory of this server';
+      'the requests and responses of other calls have used up the memory of this server';
     return onReply(prepareReply({ refused: createRefusal('REFUSAL_OVERLOADED', detail) }), holder);
   }
   const reply = await execute(deadlineMs - performance.now());
