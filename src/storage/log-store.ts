@@ -57,6 +57,8 @@ export type MetadataStore = HardState & {
   persistConfig(config: Config): void;
   /** Atomically updates the given fields. */
   update(patch: Partial<HardState>): void;
+  /** Raises `committed` without blocking. It may lag, because an older position is safe. */
+  saveCommit?(committed: Position): Promise<void>;
 };
 
 /** The log summary that a store passes to the consensus core at startup. */

@@ -117,7 +117,7 @@ export const storageMutants: readonly Mutant[] = [
     inFile(
       log,
       '    const segment = await createSegment(',
-      '    await this.#watermark.afterRollover(firstIndex, () => this.#segments[0]?.firstIndex ?? firstIndex);\n    const segment = await createSegment(',
+      '    await this.#watermark.afterRollover([...this.#segments, { firstIndex }], () => true);\n    const segment = await createSegment(',
     ),
   ),
   mutant(
@@ -161,6 +161,14 @@ export const storageMutants: readonly Mutant[] = [
       'Math.min(durableIndex, getDurableIndex())',
       'durableIndex',
     ),
+  ),
+  mutant(
+    'the log watermark gets a new segment that a truncation has removed',
+    inFile(log, '() => removalVersion === this.#removalVersion', '() => true'),
+  ),
+  mutant(
+    'the log watermark keeps a newest segment that a compaction has removed',
+    inFile('storage/log/log-watermark.ts', 'watermark.newestFirstIndex < firstIndex ?', 'false ?'),
   ),
   mutant(
     'reading a closed log reports corruption',

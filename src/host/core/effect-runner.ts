@@ -27,6 +27,13 @@ export function createEffectRunner({
   listener,
 }: EffectRunnerOptions): (effect: Effect) => void {
   const persist = (write: () => void): void => persistOrFail(write, listener);
+  const remember = (patch: Extract<Effect, { type: 'remember' }>['what']): void => {
+    const { committed, ...others } = patch;
+    // The periodic save of the commit position must not stop the heartbeats while the disk is busy.
+    if (committed === undefined || Object.keys(others).length > 0 || !metadata.saveCommit)
+      persist(() => metadata.update(patch));
+    else metadata.saveCommit(committed).catch((error: Error) => listener.onMetadataFailure(error));
+  };
   const pauses = new PauseHistory(clock);
   conditions.addSource(() => pauses.listConditions(host.view().identity.id));
   return effect => {
@@ -37,7 +44,7 @@ export function createEffectRunner({
         persist(() => metadata.persistConfig(effect.config));
         return listener.onConfig();
       case 'remember':
-        return persist(() => metadata.update(effect.what));
+        return remember(effect.what);
       case 'append':
         observer.appending?.(effect.entries);
         return log.append(effect.entries, effect.logGeneration);

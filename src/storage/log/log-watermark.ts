@@ -34,12 +34,23 @@ export class WatermarkTracker {
       this.#store.update({ logFloor: watermark });
   }
 
-  /** Records a new segment. Call it once the file and all earlier entries are durable. */
-  afterRollover(newestFirstIndex: number, getFirstIndex: () => number): Promise<void> {
+  /**
+   * Records a new segment. Call it once the file and all earlier entries are durable. `isCurrent`
+   * must become false when a truncation or a reset begins.
+   */
+  afterRollover(
+    segments: readonly { readonly firstIndex: number }[],
+    isCurrent: () => boolean,
+  ): Promise<void> {
+    const newestFirstIndex = segments.at(-1)?.firstIndex ?? 0;
+    const oldestFirstIndex = segments[0]?.firstIndex ?? 0;
     return this.#store.updateInBackground(() => {
-      // A concurrent compaction raises the first index before it removes a segment.
-      const firstIndex = Math.max(this.#store.logFloor?.firstIndex ?? 0, getFirstIndex());
-      return { logFloor: { firstIndex, newestFirstIndex, durableIndex: newestFirstIndex - 1 } };
+      if (!isCurrent()) return {};
+      const watermark = this.#store.logFloor;
+      // A compaction may have raised the watermark further.
+      const firstIndex = Math.max(watermark?.firstIndex ?? 0, oldestFirstIndex);
+      const durableIndex = Math.max(watermark?.durableIndex ?? 0, newestFirstIndex - 1);
+      return { logFloor: { firstIndex, newestFirstIndex, durableIndex } };
     });
   }
 
@@ -53,8 +64,9 @@ export class WatermarkTracker {
       const watermark = this.#store.logFloor;
       if (watermark === undefined) return {};
       const logFloor = {
-        ...watermark,
         firstIndex: Math.max(watermark.firstIndex, firstIndex),
+        // The record of a later segment may have failed, and this one is about to be deleted.
+        newestFirstIndex: watermark.newestFirstIndex < firstIndex ? 0 : watermark.newestFirstIndex,
         durableIndex: Math.max(watermark.durableIndex, Math.min(durableIndex, getDurableIndex())),
       };
       return { logFloor };

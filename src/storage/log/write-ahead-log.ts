@@ -382,18 +382,17 @@ export class WriteAheadLog implements LogStore {
     const { fileSystem, directory, directoryId } = this.#options;
     const options = { firstIndex, directoryId, preallocateBytes };
     const segment = await createSegment(fileSystem, directory, options);
-    try {
-      await this.#watermark.afterRollover(
-        firstIndex,
-        () => (this.#segments[0] ?? segment).firstIndex,
-      );
-    } catch (error) {
-      await segment.file.close();
-      fileSystem.remove(segment.path);
-      throw error;
-    }
     this.#segments.push(segment);
+    this.#recordNewestSegment();
     return segment;
+  }
+
+  /** Writes do not wait for this. The watermark may understate the log, also on a full disk. */
+  #recordNewestSegment(): void {
+    const removalVersion = this.#removalVersion;
+    this.#watermark
+      .afterRollover(this.#segments, () => removalVersion === this.#removalVersion)
+      .catch((error: Error) => isOutOfSpace(error) || this.#fail(error));
   }
 
   async #remove(task: Exclude<DiskTask, { type: 'write' | 'seal' }>): Promise<void> {
@@ -401,6 +400,8 @@ export class WriteAheadLog implements LogStore {
     if (task.type === 'truncate') await this.#truncateFiles(task.fromIndex);
     else await this.#clear(task.baseIndex);
     this.#removalVersion += 1;
+    // The truncation may have cancelled the record of a segment that it has kept.
+    if (this.#segments.length > 0) this.#recordNewestSegment();
   }
 
   /** Truncates the log on disk, newest segment first, so that a crash leaves a valid prefix. */

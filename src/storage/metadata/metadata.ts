@@ -81,7 +81,7 @@ export type MetadataPatch = Partial<
 >;
 
 /** Returns the fields to change now. It is called again whenever time has passed. */
-export type GetPatch = () => Pick<MetadataPatch, 'logFloor' | 'archiveFloor'>;
+export type GetPatch = () => Pick<MetadataPatch, 'logFloor' | 'archiveFloor' | 'committed'>;
 
 /** Persists the term, vote and configuration. Every change is durable when the call returns. */
 export class Metadata implements MetadataStore {
@@ -236,6 +236,12 @@ export class Metadata implements MetadataStore {
       }
       staged = document;
     }
+  }
+
+  saveCommit(committed: Position): Promise<void> {
+    return this.updateInBackground(() =>
+      committed.index > (this.committed?.index ?? 0) ? { committed } : {},
+    );
   }
 
   /** Call it before a snapshot of this feature level gets its final name. */

@@ -77,6 +77,50 @@ export const backgroundUpdateCases: readonly Case[] = [
     },
   },
   {
+    title: 'writes do not wait for the watermark of a new segment, and a truncation cancels it',
+    run: async () => {
+      const disk = new SimulatedDisk();
+      const { log } = await openLog(disk);
+      const { remove } = disk.inBackground;
+      let resumeStaging = (): void => undefined;
+      const staging = new Promise<void>(resolve => {
+        resumeStaging = resolve;
+      });
+      disk.inBackground.remove = path =>
+        path.endsWith('.next') ? staging.then(() => remove(path)) : remove(path);
+      await fillSegments(log);
+      log.truncate(3 as LogIndex, 1);
+      await until('the truncation', () => log.files.at(-1)?.lastIndex === 2);
+      resumeStaging();
+      await log.close();
+      assert.deepEqual(openMetadata(disk).logFloor, {
+        firstIndex: 1,
+        newestFirstIndex: 1,
+        durableIndex: 2,
+      });
+    },
+  },
+  {
+    title: 'a compaction stops requiring the newest known segment if it deletes that one',
+    run: async () => {
+      const watermark = new WatermarkTracker(openMetadata(new SimulatedDisk()));
+      watermark.set(logFloor);
+      await watermark.advance(() => 20, 10);
+      assert.deepEqual(watermark.stored, { firstIndex: 10, newestFirstIndex: 0, durableIndex: 20 });
+    },
+  },
+  {
+    title: 'the commit position is saved in the background, and never lowered',
+    run: async () => {
+      const disk = new SimulatedDisk();
+      const metadata = openMetadata(disk);
+      disk.writeAndSync = () => assert.fail('the event loop waited for the disk');
+      const at = (index: number) => ({ term: 1 as Term, index: index as LogIndex });
+      await Promise.all([metadata.saveCommit(at(9)), metadata.saveCommit(at(4))]);
+      assert.deepEqual(openMetadata(disk).committed, at(9));
+    },
+  },
+  {
     title: 'a background update that finds the disk full is repeated in the way that has a reserve',
     run: async () => {
       const disk = new SimulatedDisk();
