@@ -262,3 +262,35 @@ test.serial('the Queries RPC sends a small response before the large ones that w
   call.emit('close');
   t.like(call.written[sentCount], { replies: [{ id: 11 }] });
 });
+
+test.serial(
+  'the Queries RPC does not run the queries of a large batch that nobody waits for',
+  async t => {
+    const countRuns = async (leftMs: number, cancelled: boolean): Promise<number> => {
+      const onResumed = new EventEmitter();
+      const flow = { pause: () => undefined, resume: () => onResumed.emit('resume') };
+      const call = Object.assign(new SlowStream(), flow, { cancelled });
+      const query = createRangeQuery(false);
+      let runCount = 0;
+      const request = {
+        leftMs,
+        get query() {
+          runCount += 1;
+          return query;
+        },
+      };
+      const resumed = new Promise(resolve => onResumed.once('resume', resolve));
+      const handler = createQueriesHandler(createQueryContext(createReplicatedState()))(
+        call as never,
+      );
+      handler.handle({ queries: new Array(100).fill(request) } as never);
+      await resumed;
+      call.emit('close');
+      return runCount;
+    };
+    t.deepEqual(
+      [await countRuns(60_000, false), await countRuns(0, false), await countRuns(60_000, true)],
+      [100, 0, 0],
+    );
+  },
+);

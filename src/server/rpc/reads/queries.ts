@@ -52,8 +52,12 @@ export const createQueriesHandler =
           handleQuery(context, request, receivedAtMs, responses, sender);
         if (batch.length <= inlineQueriesMax) return batch.forEach(start);
         // Each query may be cheap, but very many of them are not.
+        const steps = mapInSteps(batch, request => {
+          // The batch may have waited for long, and nobody would get the response any more.
+          if (responses.isOpen && performance.now() < receivedAtMs + request.leftMs) start(request);
+        });
         responses.holdRequests(
-          processSlices.run(batch.length, mapInSteps(batch, start)).catch(context.onRequestError),
+          processSlices.run(batch.length, steps).catch(context.onRequestError),
         );
       },
       reject: ({ queries: batch }, refusal) => {
@@ -129,6 +133,10 @@ class ResponseBatcher {
     this.buffers = new CallBuffers(call, 'Queries');
     this.#backlog = this.buffers.open('result');
     this.#writer = new CountedWriter(call, this.#backlog);
+  }
+
+  get isOpen(): boolean {
+    return this.#writer.isOpen;
   }
 
   add(
