@@ -71,7 +71,7 @@ export function paceUpload(
  */
 export function discardUpload(source: Upload): void {
   if (source.complete || source.destroyed) return;
-  // Node.js itself discards a request that nobody has read from, and never pauses it.
+  // This marks the request as read. Node.js discards an unread one without pausing it.
   source.read(source.readableLength);
   const pacer = new ReadPacer(source, 'discarded');
   source.on('data', ({ length }: Buffer) => pacer.count(length)).resume();

@@ -264,7 +264,7 @@ test.serial('the Queries RPC sends a small response before the large ones that w
 });
 
 test.serial(
-  'the Queries RPC does not run the queries of a large batch that nobody waits for',
+  'the Queries RPC skips the queries of a large batch after a cancellation or their deadline',
   async t => {
     const countRuns = async (leftMs: number, cancelled: boolean): Promise<number> => {
       const onResumed = new EventEmitter();

@@ -53,7 +53,7 @@ export const createQueriesHandler =
         if (batch.length <= inlineQueriesMax) return batch.forEach(start);
         // Each query may be cheap, but very many of them are not.
         const steps = mapInSteps(batch, request => {
-          // The batch may have waited for long, and nobody would get the response any more.
+          // While the batch was queued, the stream may have closed or the deadline may have passed.
           if (responses.isOpen && performance.now() < receivedAtMs + request.leftMs) start(request);
         });
         responses.holdRequests(
