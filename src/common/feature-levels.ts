@@ -102,6 +102,9 @@ export const featureLevels = {
   serviceHealth: 14,
   /** Steps and messages of jobs, and cancelling and promoting in transactions. */
   durableSteps: 14,
+
+  /** Streams and consumers of the journal. */
+  journalStreams: 15,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */
