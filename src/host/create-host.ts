@@ -83,6 +83,7 @@ export type CreatedHost = HostContext & {
   readonly dispatcher: JobDispatcher;
   /** Decides when the expensive commands of clients are proposed. */
   readonly writes: WriteScheduler;
+  readonly unappliedEnds: LeaseManager['unappliedEnds'];
   readonly executor: CommandExecutor;
   readonly meter: JobMeter;
   readonly lateness: ScheduleLateness;
@@ -198,7 +199,8 @@ function createTasks(
   const nodeMonitor = new NodeMonitor(context);
   const emit = (event: ClusterEvent): void => observer.onEvent(event);
   const runner = new CodeRunner(context, options.codeLimits, emit);
-  const append = appendWrites.bind(undefined, { dispatcher, ...context });
+  const { unappliedEnds } = leaseManager;
+  const append = appendWrites.bind(undefined, { dispatcher, unappliedEnds, ...context });
   const executor = new CommandExecutor(context, append, runner);
   const halt = (reason: string): void => listener.onHalt(reason);
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
@@ -229,7 +231,14 @@ function createTasks(
   );
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
-  return { backgroundTasks: [...tasks, repair], ...services, retention, writes, lateness };
+  return {
+    backgroundTasks: [...tasks, repair],
+    ...services,
+    retention,
+    writes,
+    lateness,
+    unappliedEnds,
+  };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */

@@ -188,7 +188,12 @@ export class QueryExecutor {
     options: ReadOptions,
     receivedAtMs: number,
   ): Promise<QueryReply<Name>> {
-    const readResult = await this.#read(effectiveConsistency(name, options), () => ({
+    let consistency = effectiveConsistency(name, options);
+    if (name === 'leases.keepAlive') {
+      const { leases } = query as QueryFields<'leases.keepAlive'>;
+      consistency = { ...consistency, canPass: () => this.#context.leases.canRenewEarly(leases) };
+    }
+    const readResult = await this.#read(consistency, () => ({
       index: this.#context.applyLoop.state.appliedIndex,
       answer:
         options.isAllowed?.() === false

@@ -20,9 +20,11 @@ import type { HostContext } from './core/host-context.ts';
 import type { CommandExecutor } from './custom/command-executor.ts';
 import { appendClaims } from './jobs/commands.ts';
 import type { JobDispatcher } from './jobs/dispatcher.ts';
+import type { UnappliedEnds } from './leases/unapplied-ends.ts';
 
 type AppendContext = Pick<HostContext, 'requests' | 'applyLoop'> & {
   readonly dispatcher: Pick<JobDispatcher, 'takeClaims' | 'onProposed'>;
+  readonly unappliedEnds: UnappliedEnds;
 };
 
 /** Returns undefined if all transactions are admitted. */
@@ -47,21 +49,20 @@ export function proposeWrites(
 
 /** Claims that join the commands need no entry and no replication round of their own. */
 export function appendWrites(
-  { requests, applyLoop, dispatcher }: AppendContext,
+  { requests, applyLoop, dispatcher, unappliedEnds }: AppendContext,
   payloads: readonly Uint8Array[],
   commands: readonly Command[],
   callback: (result: RequestResult) => void,
 ): void {
   const claims = dispatcher.takeClaims(commands);
-  if (claims.length === 0) {
-    requests.propose(payloads, callback);
-    return;
-  }
-  const entries = appendClaims(payloads, claims, applyLoop.state.level);
+  const hasClaims = claims.length > 0;
+  const entries = hasClaims ? appendClaims(payloads, claims, applyLoop.state.level) : payloads;
   let resultCount = 0;
   requests.propose(entries, result => {
     resultCount += 1;
+    if (resultCount === payloads.length && result.type === 'appended')
+      unappliedEnds.add(commands, result.position.index);
     if (resultCount <= payloads.length) callback(result);
-    if (resultCount === entries.length) dispatcher.onProposed(claims, result);
+    if (hasClaims && resultCount === entries.length) dispatcher.onProposed(claims, result);
   });
 }

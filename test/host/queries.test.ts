@@ -47,6 +47,7 @@ async function keepAlive({
   };
   const manager = {
     keepAlive: () => [{ lease: 1, ttlMs: 0 }],
+    canRenewEarly: () => false,
     replicate: () => undefined,
     expiryIndex: () => endsAt,
     hasEnded: () => (state.states['leases'] as { granted: { size: number } }).granted.size === 0,

@@ -1,6 +1,7 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const loop = 'host/core/apply-loop.ts';
+const ends = 'host/leases/unapplied-ends.ts';
 const pendingEntry = 'machines/runtime/apply/pending-entry.ts';
 
 const entryMutant = (name: string, ...edit: Parameters<typeof inFile>): Mutant =>
@@ -8,6 +9,25 @@ const entryMutant = (name: string, ...edit: Parameters<typeof inFile>): Mutant =
 
 /** Faults that reveal an entry whose application has paused. */
 export const midEntryMutants: readonly Mutant[] = [
+  entryMutant(
+    'a keep-alive renews a lease whose end is in the log',
+    'host/write-path.ts',
+    'unappliedEnds.add(commands,',
+    'unappliedEnds.add([],',
+  ),
+  entryMutant('a keep-alive passes the release of its lock', ends, "op === 'keys.release' || ", ''),
+  entryMutant(
+    'a keep-alive passes its grant',
+    ends,
+    '(record === undefined) return false',
+    '(record === undefined) return true',
+  ),
+  entryMutant(
+    'job leases run out',
+    'host/time/timekeeper.ts',
+    'if (durationMs < 0) return',
+    'return',
+  ),
   entryMutant('reads do not wait', 'host/core/whole-state.ts', 'appliedIndex + 1', 'appliedIndex'),
   entryMutant('its index shows', pendingEntry, 'Object.assign(state, previousRoots);', ''),
   entryMutant(

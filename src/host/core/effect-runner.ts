@@ -63,6 +63,7 @@ export function createEffectRunner({
         readEntries(effect, host, log).catch((error: Error) => listener.onHalt(error.message));
         return undefined;
       case 'apply':
+        requests.committed(effect.upTo);
         return applyLoop.applyUpTo(effect.upTo as LogIndex);
       case 'answered':
         return requests.answered(effect);

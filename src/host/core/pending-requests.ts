@@ -51,6 +51,7 @@ export class PendingRequests {
   readonly #deposedListeners = new Set<(leader: NodeId | undefined) => void>();
   readonly #appliedWaiters = new Set<AppliedWaiter>();
   readonly #subscribers = new Map<number, Set<AckSubscriber>>();
+  readonly #commitCallbacks = new Map<Position, () => void>();
   readonly #entryWaiters = new Map<
     number,
     { term: number; callback: (isApplied: boolean) => void }
@@ -83,6 +84,19 @@ export class PendingRequests {
   /** Calls back with true once the entry is applied, or false if it was or may be overwritten. */
   appliedAt({ term, index }: Position, callback: (isApplied: boolean) => void): void {
     this.#entryWaiters.set(index, { term, callback });
+  }
+
+  /** Calls `run` when an entry that was just proposed commits, unless the term ends first. */
+  committedAt(position: Position, run: () => void): void {
+    this.#commitCallbacks.set(position, run);
+  }
+
+  committed(commitIndex: number): void {
+    for (const [position, run] of this.#commitCallbacks) {
+      if (position.index > commitIndex) continue;
+      this.#commitCallbacks.delete(position);
+      if (this.#host.view().term === position.term) run();
+    }
   }
 
   /** Transfers leadership to the voter `to`, or to the best candidate if `to` is undefined. */

@@ -21,6 +21,8 @@ export type ReadGuarantee = {
 export type ConsistencyOptions = {
   readonly consistency: Consistency;
   readonly maxStalenessMs: number;
+  /** If it returns true, a `lease` or `quorum` read does not wait for unapplied entries. */
+  readonly canPass?: () => boolean;
 };
 
 export type ReadCallback<T> = (
@@ -45,10 +47,10 @@ export class ReadBarrier {
   read<T>(options: ConsistencyOptions, read: () => T, reply: ReadCallback<T>): void {
     switch (options.consistency) {
       case 'lease':
-        this.#readByLease(read, reply);
+        this.#readByLease(options, read, reply);
         break;
       case 'quorum':
-        this.#readByQuorum(read, reply);
+        this.#readByQuorum(options, read, reply);
         break;
       case 'bounded':
         this.#readBounded(options.maxStalenessMs, read, reply);
@@ -67,21 +69,21 @@ export class ReadBarrier {
     return host.checkClock() ? host.view().leaseRemainingMs(host.now()) : 0;
   }
 
-  #readByLease<T>(read: () => T, reply: ReadCallback<T>): void {
+  #readByLease<T>(options: ConsistencyOptions, read: () => T, reply: ReadCallback<T>): void {
     const { host } = this.#context;
     const leaseRead = host.checkClock() ? host.view().beginLeaseRead(host.now()) : undefined;
     if (leaseRead === undefined) {
-      this.#readByQuorum(read, reply);
+      this.#readByQuorum(options, read, reply);
       return;
     }
-    this.#whenApplied(leaseRead.index, reply, () => {
+    this.#whenCurrent(options, leaseRead.index, reply, () => {
       const value = read();
       const isClockTrusted = host.checkClock();
       const remainingMs = isClockTrusted
         ? host.view().leaseReadRemainingMs(leaseRead, host.now())
         : 0;
       if (remainingMs <= 0) {
-        this.#readByQuorum(read, reply);
+        this.#readByQuorum(options, read, reply);
         return;
       }
       this.#context.counters.leaseReads += 1;
@@ -89,14 +91,14 @@ export class ReadBarrier {
     });
   }
 
-  #readByQuorum<T>(read: () => T, reply: ReadCallback<T>): void {
+  #readByQuorum<T>(options: ConsistencyOptions, read: () => T, reply: ReadCallback<T>): void {
     const { requests, host, counters } = this.#context;
     requests.confirmLeadership(result => {
       if (result.type !== 'readable') {
         this.#reject(notLeaderRejection(host.view().leader), reply);
         return;
       }
-      this.#whenApplied(result.index, reply, () => {
+      this.#whenCurrent(options, result.index, reply, () => {
         counters.quorumReads += 1;
         reply({ value: read(), guarantee: { consistency: 'quorum' } });
       });
@@ -142,6 +144,16 @@ export class ReadBarrier {
       this.#context.counters.localReads += 1;
       reply({ value: read(), guarantee: { consistency: 'local' } });
     });
+  }
+
+  #whenCurrent<T>(
+    { canPass }: ConsistencyOptions,
+    index: number,
+    reply: ReadCallback<T>,
+    run: () => void,
+  ): void {
+    if (canPass?.()) this.#unlessDiverged(reply, run);
+    else this.#whenApplied(index, reply, run);
   }
 
   #unlessDiverged<T>(reply: ReadCallback<T>, run: () => void): void {

@@ -26,6 +26,7 @@ const waitersMax = 10_000;
 type CheckpointBatch = {
   readonly leases: Set<number>;
   readonly waiters: ((isApplied: boolean) => void)[];
+  isCommitted?: true;
 };
 
 /**
@@ -156,15 +157,23 @@ export class LeaseCheckpointer {
   }
 
   #proposeNextBatch(): void {
-    const batch = this.#inFlightBatch === undefined ? this.#queuedBatches.shift() : undefined;
+    const isFree = this.#inFlightBatch === undefined || this.#inFlightBatch.isCommitted;
+    const batch = isFree ? this.#queuedBatches.shift() : undefined;
     if (batch === undefined) return;
     this.#inFlightBatch = batch;
     const { requests } = this.#context;
     const operations = [{ op: 'leases.checkpoint', keptAlive: [...batch.leases] } as const];
     const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
     requests.propose([command], result => {
-      if (result.type !== 'appended') this.#finishBatch(batch, false);
-      else requests.appliedAt(result.position, isApplied => this.#finishBatch(batch, isApplied));
+      if (result.type !== 'appended') return this.#finishBatch(batch, false);
+      requests.appliedAt(result.position, isApplied => this.#finishBatch(batch, isApplied));
+      // Every later leader applies a committed checkpoint, so keep-alives need not wait for this
+      // server to apply it, which a long entry can delay.
+      requests.committedAt(result.position, () => {
+        batch.isCommitted = true;
+        for (const resolve of batch.waiters) resolve(true);
+        this.#proposeNextBatch();
+      });
     });
   }
 

@@ -15,6 +15,7 @@ import { type Stall, StallMonitor } from '../time/stall-monitor.ts';
 import { adjustExpiryBatchSize, leasesPerExpiryMin } from './expiry-batch-size.ts';
 import { LeaseCheckpointer } from './lease-checkpointer.ts';
 import { type LeaseDeadline, StallExtensions } from './stall-extensions.ts';
+import { UnappliedEnds } from './unapplied-ends.ts';
 
 /** Delay before retrying a rejected proposal. */
 const retryDelayMs = 100;
@@ -67,6 +68,7 @@ export type KeepAliveResult = { readonly lease: number; readonly ttlMs: number }
  * counting later.
  */
 export class LeaseManager {
+  readonly unappliedEnds = new UnappliedEnds();
   readonly #context: HostContext;
   readonly #trackedLeases = new Map<number, TrackedLease>();
   readonly #deadlines = new DeadlineHeap();
@@ -134,6 +136,20 @@ export class LeaseManager {
     return !grantedLeases.has(leaseKey(lease));
   }
 
+  /**
+   * Whether a keep-alive may pass the unapplied entries, because none can change its result. A
+   * follower may already have applied one that ends the lease, and shown the lock's next holder.
+   */
+  canRenewEarly(leases: readonly number[]): boolean {
+    this.#syncWithState();
+    // The entries of earlier leaders were not recorded.
+    if (this.#leaderTerm === undefined) return false;
+    const { state } = this.#context.applyLoop;
+    return leases.every(
+      lease => !this.#expiringLeases.has(lease) && this.unappliedEnds.spares(state, lease),
+    );
+  }
+
   /** Extends each live lease to its full TTL, counted from `fromMs`. */
   keepAlive(leases: readonly number[], fromMs: number): readonly KeepAliveResult[] {
     this.#syncWithState();
@@ -155,10 +171,11 @@ export class LeaseManager {
   }
 
   #update(): void {
+    this.unappliedEnds.dropThrough(this.#context.applyLoop.state.appliedIndex);
     this.#stalls.check();
     this.#syncWithState();
     if (this.#leaderTerm === undefined) return;
-    // Keep-alives wait for a paused apply loop, so a live holder could lose its lease.
+    // Some keep-alives wait for a paused apply loop, so a live holder could lose its lease.
     if (!this.#context.applyLoop.isPaused) this.#expireDueLeases();
     this.#watchForStalls();
     this.#checkpointer.schedule(this.#firstDeadlineMs);

@@ -24,11 +24,15 @@ type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'requests'>;
  * - When the wall clock is stepped, it proposes `setClock`, which moves dates but not log time.
  * - When a stall is long, or threatens a job lease or node lease, it leaves the stall out of log
  *   time, like a period without a leader. The timestamps then lag, and `setClock` corrects them.
+ * - It also leaves out the time beyond `longStallMs` for which one entry is applied, because a worker
+ *   sends its next renewal only after the previous one is applied.
  */
 export class Timekeeper {
   readonly #context: Context;
   readonly #stalls: StallMonitor;
   #isProposalInFlight = false;
+  /** The paused entry, and the monotonic time from which it is still to be left out of log time. */
+  #longEntry: { readonly afterIndex: number; fromMs: number } | undefined;
   #lastStep: ClockStep | undefined;
   #subscriptions: readonly (() => void)[] = [];
 
@@ -47,6 +51,7 @@ export class Timekeeper {
       requests.onElected(() => this.#stalls.watch(pollIntervalMs)),
       // The first entry after a stall would otherwise expire the lease that it renews.
       requests.onProposing(() => this.#stalls.check()),
+      requests.onProposing(() => this.#skipLongEntry()),
     ];
     // A single server may have elected itself already.
     this.#stalls.watch(pollIntervalMs);
@@ -86,6 +91,7 @@ export class Timekeeper {
     const { host } = this.#context;
     if (host.view().role !== 'leader') return;
     this.#stalls.watch(pollIntervalMs);
+    if (this.#skipLongEntry()) return;
     if (this.#isProposalInFlight || !this.isStepPending) return;
     const fromMs = host.view().stamp(host.now());
     this.#proposeStep(fromMs === undefined ? undefined : { fromMs, toMs: host.wallNow() });
@@ -120,6 +126,21 @@ export class Timekeeper {
     const durationMs = stall.endMs - stall.startMs;
     if (!this.#isEnabled || (durationMs < longStallMs && !this.#threatensLease(stall))) return;
     this.#context.host.dispatch({ type: 'pauseTimestamps', durationMs });
+    if (this.#longEntry) this.#longEntry.fromMs = Math.max(this.#longEntry.fromMs, stall.endMs);
+  }
+
+  /** Returns whether log time stands still for a long entry. */
+  #skipLongEntry(): boolean {
+    const { applyLoop, host } = this.#context;
+    if (!applyLoop.isPaused || !this.#isEnabled) return false;
+    const [afterIndex, nowMs] = [applyLoop.state.appliedIndex, host.now()];
+    if (this.#longEntry?.afterIndex !== afterIndex)
+      this.#longEntry = { afterIndex, fromMs: nowMs + longStallMs };
+    const durationMs = nowMs - this.#longEntry.fromMs;
+    if (durationMs < 0) return false;
+    this.#longEntry.fromMs = nowMs;
+    host.dispatch({ type: 'pauseTimestamps', durationMs });
+    return true;
   }
 
   #threatensLease(stall: Stall): boolean {

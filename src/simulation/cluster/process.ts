@@ -84,6 +84,8 @@ export class SimulatedProcess implements ProcessLifetime {
   readonly host: CreatedHost;
   isPaused = false;
   hasExited = false;
+  /** While set, entries pause after every step, so that a scripted test can apply one slowly. */
+  appliesSlowly = false;
   readonly #readBarrier: ReadBarrier;
   readonly #options: ProcessOptions;
   /** A second random generator. Using it leaves the main generator's sequence for a seed intact. */
@@ -321,7 +323,7 @@ export class SimulatedProcess implements ProcessLifetime {
 
   #shouldPauseEntry(): boolean {
     const isPausingSeed = this.#options.env.options.seed % seedsPerPausingSeed === 0;
-    return isPausingSeed && this.#entryRandom.chance(entryPauseProbability);
+    return this.appliesSlowly || (isPausingSeed && this.#entryRandom.chance(entryPauseProbability));
   }
 
   #drawYieldMs(): number {

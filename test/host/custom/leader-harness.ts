@@ -10,6 +10,7 @@ import { type CodeLimits, CodeRunner } from '../../../src/host/custom/code-runne
 import { CommandExecutor } from '../../../src/host/custom/command-executor.ts';
 import { CustomMachineManager } from '../../../src/host/custom/custom-machines.ts';
 import type { CodeChannel } from '../../../src/host/custom/isolation/protocol.ts';
+import { UnappliedEnds } from '../../../src/host/leases/unapplied-ends.ts';
 import { appendWrites, proposeWrites } from '../../../src/host/write-path.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
 import { isActive } from '../../../src/machines/custom/state.ts';
@@ -83,10 +84,11 @@ export class Leader {
     this.requests = requests;
     this.runner = new CodeRunner(context, this.limits, emit);
     const dispatcher = { takeClaims: () => [], onProposed: () => assert.fail() };
-    const append = appendWrites.bind(undefined, { dispatcher, ...context });
+    const unappliedEnds = new UnappliedEnds();
+    const append = appendWrites.bind(undefined, { dispatcher, unappliedEnds, ...context });
     this.executor = new CommandExecutor(context, append, this.runner);
     const { runner, executor } = this;
-    this.#writeContext = { dispatcher, executor, ...context };
+    this.#writeContext = { dispatcher, executor, unappliedEnds, ...context };
     this.manager = new CustomMachineManager(context, { runner, executor, emit, halt: assert.fail });
     for (const task of [executor, this.manager]) task.start();
     requests.subscribe(this.log.session, {

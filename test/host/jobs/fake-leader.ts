@@ -1,6 +1,7 @@
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import type { DispatcherConnection } from '../../../src/host/jobs/claim-connection.ts';
 import { JobDispatcher } from '../../../src/host/jobs/dispatcher.ts';
+import { UnappliedEnds } from '../../../src/host/leases/unapplied-ends.ts';
 import { appendWrites } from '../../../src/host/write-path.ts';
 import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
@@ -73,7 +74,7 @@ export function createLeader(level = 2) {
   dispatcher.start();
   const proposeCommands = (commands: readonly Command[]): void =>
     appendWrites(
-      { dispatcher, ...context },
+      { dispatcher, unappliedEnds: new UnappliedEnds(), ...context },
       commands.map(encodeCommand),
       commands,
       () => undefined,

@@ -58,6 +58,7 @@ export class FakeLeader {
       },
       appliedAt: (proposal: Proposal, onApplied: () => void) =>
         Object.assign(proposal, { onApplied }),
+      committedAt: () => undefined,
       confirmLeadership: (reply: (answer: object) => void) => reply({ type: 'readable', index: 0 }),
       whenApplied: (_index: number, _applied: number, run: (is: boolean) => void) => run(true),
     };

@@ -16,6 +16,7 @@ import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
 import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
 import { leaseCheckpointCases } from '../../host/leases/lease-checkpointer-cases.ts';
 import { leaseManagerCases } from '../../host/leases/lease-manager-cases.ts';
+import { longEntryCases } from '../../host/leases/long-entry-cases.ts';
 import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { clockStepCases } from '../../host/time/clock-step-cases.ts';
 import { stallCases } from '../../host/time/stall-cases.ts';
@@ -35,6 +36,7 @@ export const checkers: readonly Checker[] = [
   { name: 'bounded reads', modules: ['host'], cases: () => boundedReadCases },
   { name: 'snapshot capture', modules: ['host'], cases: () => snapshotterCases },
   { name: 'half-applied entries', modules: ['host', 'machines'], cases: () => midEntryCases },
+  { name: 'long entries', modules: ['host'], cases: () => longEntryCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',

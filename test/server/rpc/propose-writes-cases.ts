@@ -1,3 +1,4 @@
+import { UnappliedEnds } from '../../../src/host/leases/unapplied-ends.ts';
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
@@ -67,6 +68,7 @@ function createLeader(quorumRoundTripMs = 0) {
         callback({ type: 'appended', position: { term: 1, index } });
       },
     },
+    unappliedEnds: new UnappliedEnds(),
     executor: { findCalls: () => [] },
     dispatcher: { takeClaims: () => [] },
   };
