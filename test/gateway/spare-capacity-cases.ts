@@ -10,7 +10,7 @@ import { createApp, routes } from '../../src/gateway/app.ts';
 import type { Exchange } from '../../src/gateway/http/exchange.ts';
 import { ConcurrencyLimiter } from '../../src/gateway/http/guards/concurrency-limiter.ts';
 import { backlogMin, RequestQueue } from '../../src/gateway/http/guards/request-queue.ts';
-import { isRemedyRequest } from '../../src/gateway/http/guards/spare-capacity.ts';
+import { isEssentialRequest } from '../../src/gateway/http/guards/spare-capacity.ts';
 import { InProcessCluster } from '../corruption/in-process-cluster.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { deleteKey, putKey, txn } from '../fixtures/commands.ts';
@@ -58,6 +58,15 @@ class Callers {
     assert.match(await this.send('POST', '/v1/txn', insertion), refusal);
     for (const path of ['/livez', '/readyz', '/metrics', '/v1/cluster', '/v1/diagnostics'])
       assert.match(await this.send('GET', path), /^200 /, path);
+    const renewal = {
+      op: 'bullmq.extend',
+      queue: 'q',
+      locks: [{ id: '1', token: 't' }],
+      lockMs: 1000,
+    };
+    const operations = JSON.stringify({ operations: [renewal] });
+    assert.match(await this.send('POST', '/v1/bullmq/write', operations), /^200 /);
+    assert.match(await this.send('DELETE', '/v1/kv/a/b'), /^(200|404) /);
     const completion = JSON.stringify({ token: job.token });
     assert.match(await this.send('POST', `/v1/jobs/${job.id}/complete`, completion), /^200 /);
     assert.match(await this.send('DELETE', '/v1/kv/a'), /^200 /);
@@ -181,13 +190,13 @@ export const spareCapacityCases: readonly Case[] = [
     title: 'every route that revokes, removes, renews or releases may use spare capacity',
     run: () => {
       const remedyPattern =
-        /(revoke|remove|clean|trim|compact|snapshots?|renew|release|keepalive)$/;
+        /(revoke|remove|clean|trim|compact|snapshots?|renew|release|keepalive|heartbeat|v1\/steps)$/;
       const missing = routes
         .map(({ method, path }) => ({ method: method.toUpperCase(), url: path }))
         .filter(({ method, url }) => method === 'DELETE' || remedyPattern.test(url))
-        .filter(line => !isRemedyRequest(line));
+        .filter(line => !isEssentialRequest(line));
       assert.deepEqual(missing, []);
-      assert.ok(!isRemedyRequest({ method: 'POST', url: '/v1/jobs/claim' }));
+      assert.ok(!isEssentialRequest({ method: 'POST', url: '/v1/jobs/claim' }));
     },
   },
 ];

@@ -74,7 +74,7 @@ export const limitMutants: readonly Mutant[] = [
   limitMutant(
     'the connection limit rejects remedies',
     spare,
-    'if (isRemedyRequest(request)) return true;',
+    'if (isEssentialRequest(request)) return true;',
     '',
   ),
   limitMutant(

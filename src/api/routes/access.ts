@@ -48,6 +48,7 @@ export const accessGroup = {
     'GET /v1/auth/whoami': {
       id: 'whoami',
       summary: "Get the caller's user, roles and grants",
+      isEssential: true,
       permission: 'authenticated',
       responses: ({ expiry }) => ({
         200: z.object({ id: text, user: text, roles: texts, grants: texts, expires_at: expiry }),
@@ -57,6 +58,7 @@ export const accessGroup = {
     'GET /v1/auth/users': {
       id: 'listUsers',
       summary: 'List users',
+      isEssential: true,
       permission: 'cluster:admin',
       responses: ({ user }) => ({ 200: z.object({ users: z.array(user) }) }),
       responseHeaders: readHeaders,
@@ -78,6 +80,7 @@ export const accessGroup = {
     'PATCH /v1/auth/users/{name}': {
       id: 'changeUser',
       summary: "Change a user's roles",
+      isEssential: true,
       permission: 'cluster:admin',
       params: nameParamsSchema,
       body: jsonBody(listChangeSchema(roleNamesSchema), '{"add":["writer"],"remove":["reader"]}', {
@@ -101,6 +104,7 @@ export const accessGroup = {
     'GET /v1/auth/roles': {
       id: 'listRoles',
       summary: 'List roles',
+      isEssential: true,
       permission: 'cluster:admin',
       responses: ({ role }) => ({ 200: z.object({ roles: z.array(role) }) }),
       responseHeaders: readHeaders,
@@ -121,6 +125,7 @@ export const accessGroup = {
     'PATCH /v1/auth/roles/{name}': {
       id: 'changeRole',
       summary: "Change a role's grants",
+      isEssential: true,
       permission: 'cluster:admin',
       params: nameParamsSchema,
       body: jsonBody(listChangeSchema(grantsSchema), '{"add":["keys:write:app/"]}', {
@@ -144,6 +149,7 @@ export const accessGroup = {
     'GET /v1/auth/tokens': {
       id: 'listTokens',
       summary: 'List tokens, without their secrets',
+      isEssential: true,
       permission: 'cluster:admin',
       query: z.strictObject({ user: authNameSchema.optional() }),
       responses: ({ token }) => ({ 200: z.object({ tokens: z.array(token) }) }),
@@ -152,6 +158,7 @@ export const accessGroup = {
     'POST /v1/auth/tokens': {
       id: 'createToken',
       summary: 'Create a token',
+      isEssential: true,
       description: 'The token is returned only once.',
       permission: 'cluster:admin',
       body: jsonBody(newTokenSchema, '{"user":"ada","label":"laptop"}'),
@@ -180,12 +187,14 @@ export const accessGroup = {
     'GET /v1/auth/certificates': {
       id: 'listCertificates',
       summary: 'List the certificates in use and the revoked ones',
+      isEssential: true,
       permission: 'cluster:admin',
       responses: () => ({ 200: certificateStatusSchema }),
     },
     'POST /v1/auth/certificates/revoke': {
       id: 'revokeCertificate',
       summary: 'Revoke a certificate',
+      isEssential: true,
       permission: 'cluster:admin',
       body: jsonBody(revocationSchema, '{"certificate":"5f3a09c1"}', { isLarge: true }),
       isWrite: true,
@@ -201,6 +210,7 @@ export const accessGroup = {
     'GET /v1/auth/audit': {
       id: 'listAuditRecords',
       summary: 'List recent admin actions, oldest first',
+      isEssential: true,
       permission: 'cluster:admin',
       query: z.strictObject({
         after: integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).default(0),

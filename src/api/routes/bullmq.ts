@@ -25,6 +25,7 @@ export const bullmqGroup = {
     'POST /v1/bullmq/write': {
       id: 'writeBullmq',
       summary: 'Apply operations of the BullMQ backend',
+      isEssential: 'perOperation',
       description:
         'With the header `X-Fetch-Wait: CURSOR,MILLISECONDS`, a single `bullmq.fetch` waits for a job after that event cursor, and `page` has the events that ended the wait. If they only announce delayed jobs, `outcomes` is empty. A wait of 0 returns the result of an earlier request with the same Idempotency-Key, or else cancels it.',
       permission: 'perOperation',

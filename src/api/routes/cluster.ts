@@ -61,6 +61,7 @@ export const clusterGroup = {
     'GET /v1/cluster': {
       id: 'getCluster',
       summary: 'Get health, members, connected clients and pending changes',
+      isEssential: true,
       permission: 'cluster:monitor',
       query: z.strictObject({ details: booleanParam().default(false) }),
       inputs: {
@@ -71,18 +72,21 @@ export const clusterGroup = {
     'GET /v1/diagnostics': {
       id: 'getDiagnostics',
       summary: 'Probe the cluster, and get each problem with its cause and remedy',
+      isEssential: true,
       permission: 'cluster:monitor',
       responses: () => ({ 200: diagnosticsSchema }),
     },
     'GET /v1/endpoints': {
       id: 'getEndpoints',
       summary: 'Get what a client needs to connect to the servers',
+      isEssential: true,
       permission: 'authenticated',
       responses: () => ({ 200: endpointsSchema }),
     },
     'GET /v1/gossip': {
       id: 'getGossip',
       summary: "Get a server's gossip map",
+      isEssential: true,
       permission: 'cluster:monitor',
       query: z.strictObject({ server: z.string().optional() }),
       inputs: { server: 'The name of the server. The request fails without it.' },
@@ -99,6 +103,7 @@ export const clusterGroup = {
     'POST /v1/leader/transfer': {
       id: 'transferLeadership',
       summary: 'Transfer leadership',
+      isEssential: true,
       permission: 'cluster:admin',
       body: jsonBody(transferSchema, '{"to":"n2"}', { isOptional: true }),
       retryHint: 'Check the current leader with GET /v1/cluster.',
@@ -109,6 +114,7 @@ export const clusterGroup = {
     'POST /v1/snapshots': {
       id: 'takeSnapshots',
       summary: 'Take a snapshot on every server, and optionally erase deleted data',
+      isEssential: true,
       permission: 'cluster:admin',
       body: jsonBody(snapshotSchema, '{"erase":true}', { isOptional: true }),
       retryHint: 'The request is safe to repeat.',
@@ -152,6 +158,7 @@ export const clusterGroup = {
     'POST /v1/members/{id}/replace': {
       id: 'replaceMember',
       summary: "Replace a member's data directory, or the member itself",
+      isEssential: true,
       permission: 'cluster:admin',
       params: memberParamsSchema,
       retryHint: membersRetryHint,
@@ -168,6 +175,7 @@ export const clusterGroup = {
     'GET /livez': {
       id: 'checkLiveness',
       summary: 'Check that the gateway is running',
+      isEssential: true,
       permission: 'public',
       responses: () => ({ 200: z.object({ status: z.literal('alive') }) }),
       responseHeaders: ['X-Raft-Gateway'],
@@ -175,6 +183,7 @@ export const clusterGroup = {
     'GET /readyz': {
       id: 'checkReadiness',
       summary: 'Check that the cluster serves requests',
+      isEssential: true,
       permission: 'public',
       responses: ({ health, survives }) => ({
         200: z.object({ status: z.literal('ready'), health, reason: text, survives, leader: text }),
@@ -184,6 +193,7 @@ export const clusterGroup = {
     'GET /metrics': {
       id: 'getMetrics',
       summary: 'Get metrics in the Prometheus format',
+      isEssential: true,
       permission: 'cluster:monitor',
       responses: () => ({ 200: { content: { 'text/plain': text } } }),
     },

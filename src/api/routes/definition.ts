@@ -56,6 +56,11 @@ export type RouteRules = {
   readonly isWrite?: boolean;
   /** True if the handler has no effect, and so may run twice. Defaults to true for GET. */
   readonly isRead?: boolean;
+  /**
+   * True if the route diagnoses a problem, finishes work, deletes or revokes, and so may exceed the
+   * gateway's limits. With `perOperation`, its transaction decides. Defaults to true for DELETE.
+   */
+  readonly isEssential?: boolean | 'perOperation';
   /** The hint to send when the outcome of a request is unknown. */
   readonly retryHint?: string;
 };

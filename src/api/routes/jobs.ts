@@ -131,6 +131,7 @@ export const jobsGroup = {
     'POST /v1/jobs/{id}/remove': {
       id: 'removeJob',
       summary: 'Remove a job',
+      isEssential: true,
       permission: 'queues:manage',
       params: jobParamsSchema,
       isWrite: true,
@@ -212,6 +213,7 @@ export const jobsGroup = {
     'POST /v1/jobs/bulk': {
       id: 'changeJobs',
       summary: 'Retry, cancel, promote or remove the jobs in a state',
+      isEssential: true,
       description: 'It works in pages, and stops if the client disconnects.',
       permission: 'queues:manage',
       body: jsonBody(bulkSchema, '{"action":"retry","queue":"mail","state":"dead"}'),

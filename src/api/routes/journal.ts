@@ -76,6 +76,7 @@ export const journalGroup = {
     'POST /v1/entries/trim': {
       id: 'trimEntries',
       summary: 'Delete the oldest entries on every server',
+      isEssential: true,
       permission: 'cluster:admin',
       body: jsonBody(trimSchema, '{"before":1}'),
       isWrite: true,

@@ -201,6 +201,7 @@ export const keysGroup = {
     'POST /v1/kv/compact': {
       id: 'compactKeys',
       summary: 'Discard history',
+      isEssential: true,
       permission: 'cluster:admin',
       body: jsonBody(z.strictObject({ revision: keptRevisionSchema }), '{"revision":17}'),
       isWrite: true,

@@ -69,6 +69,7 @@ export const leasesGroup = {
     'POST /v1/leases/{id}/keepalive': {
       id: 'renewLease',
       summary: 'Renew a lease',
+      isEssential: true,
       permission: 'keys:write',
       params: leaseParamsSchema,
       retryHint: 'The keep-alive is safe to retry.',
@@ -79,6 +80,7 @@ export const leasesGroup = {
     'POST /v1/leases/keepalive': {
       id: 'renewLeases',
       summary: 'Renew several leases',
+      isEssential: true,
       permission: 'keys:write',
       body: jsonBody(
         z.strictObject({ leases: z.array(leaseField).min(1).max(leasesPerOperationMax) }),

@@ -57,6 +57,7 @@ export const locksGroup = {
     'POST /v1/locks/{name}/renew': {
       id: 'renewLock',
       summary: 'Renew a lock',
+      isEssential: true,
       permission: 'locks:write',
       params: lockParamsSchema,
       body: jsonBody(z.strictObject({ token, ttl: lockTtl }), '{"token":9,"ttl":10}'),
@@ -69,6 +70,7 @@ export const locksGroup = {
     'POST /v1/locks/{name}/release': {
       id: 'releaseLock',
       summary: 'Release a lock',
+      isEssential: true,
       permission: 'locks:write',
       params: lockParamsSchema,
       body: jsonBody(z.strictObject({ token }), '{"token":9}'),

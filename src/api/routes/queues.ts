@@ -57,6 +57,7 @@ export const queuesGroup = {
     'PATCH /v1/queues/{queue}': {
       id: 'configureQueue',
       summary: 'Change queue settings',
+      isEssential: true,
       description: 'Null resets a setting. Omitted settings are unchanged.',
       permission: 'queues:manage',
       params: queueParamsSchema,
@@ -82,6 +83,7 @@ export const queuesGroup = {
     'POST /v1/queues/{queue}/clean': {
       id: 'cleanQueue',
       summary: 'Remove one page of the jobs in a state',
+      isEssential: true,
       permission: 'queues:manage',
       params: z.strictObject({ queue: queueNameSchema }),
       body: jsonBody(cleanSchema, '{"state":"done","olderThanMs":3600000}'),

@@ -15,6 +15,7 @@ export const transactionsGroup = {
     'POST /v1/txn': {
       id: 'runTransaction',
       summary: 'Run a transaction',
+      isEssential: 'perOperation',
       description:
         'Runs `then` if all comparisons hold, otherwise `else`. If an operation fails, the ' +
         'transaction has no effect.',

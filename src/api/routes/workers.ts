@@ -70,6 +70,7 @@ const settle = <Action extends WorkerAction>(
   ({
     id: `${action}Job`,
     summary,
+    isEssential: true,
     permission: 'queues:work',
     params: jobParamsSchema,
     body: jsonBody(settleSchemas[action], example, { isLarge: true }),
@@ -141,6 +142,7 @@ export const workersGroup = {
     'POST /v1/jobs/settle': {
       id: 'settleJobs',
       summary: 'Complete, fail, release, postpone or renew several jobs',
+      isEssential: true,
       permission: 'queues:work',
       body: jsonBody(
         z.strictObject({
@@ -195,6 +197,7 @@ export const workersGroup = {
     'POST /v1/steps': {
       id: 'reportSteps',
       summary: 'Start and end the steps of claimed jobs, or suspend those jobs',
+      isEssential: true,
       description: 'Requires feature level 14.',
       permission: 'queues:work',
       body: jsonBody(
@@ -239,6 +242,7 @@ export const workersGroup = {
     'POST /v1/jobs/held': {
       id: 'checkClaims',
       summary: 'Check claims without renewing them',
+      isEssential: true,
       permission: 'queues:read',
       body: jsonBody(
         z.strictObject({

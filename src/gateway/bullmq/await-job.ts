@@ -4,6 +4,7 @@ import { singleOperation, type Transaction } from '../../machines/runtime/transa
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { getArrivalTimeMs } from '../http/guards/request-scheduler.ts';
+import { takePendingRefusal } from '../http/guards/spare-capacity.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 
 const noOperations: Transaction = { compare: [], success: [], failure: [] };
@@ -31,6 +32,9 @@ export async function awaitJob(
   }
   if (waitMs === 0)
     return { transaction: noOperations, page: { events: [], through: after, isCompacted: false } };
+  // A waiting fetch would hold the spare capacity that renewals need.
+  const refusal = takePendingRefusal(ctx.req);
+  if (refusal !== undefined) throw refusal;
   const startedAtMs = performance.now();
   const signal = disconnectSignal(ctx, waitMs);
   const { page, fetch } = await waitingFetches.wait(

@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import type { Socket } from 'node:net';
 import { peekDeadlineMs } from '../request/parameters.ts';
 import { nameLine, RequestLines } from './request-lines.ts';
-import { isRemedyRequest } from './spare-capacity.ts';
+import { isEssentialRequest } from './spare-capacity.ts';
 
 /** The time budget for starting requests in one event-loop iteration. */
 const timeSliceMs = 2;
@@ -80,7 +80,7 @@ export function scheduleRequests(
     const isNewConnection = !usedSockets.has(request.socket);
     if (isNewConnection) usedSockets.add(request.socket);
     const line = nameLine(request, isNewConnection);
-    lines.add(line, { request, response, lateAtMs }, () => isRemedyRequest(request));
+    lines.add(line, { request, response, lateAtMs }, () => isEssentialRequest(request));
     scheduleTimeSlice();
   };
 }
