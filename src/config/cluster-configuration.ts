@@ -182,6 +182,11 @@ const limitsSchema = z.strictObject(
      */
     jobsMaxBytes: positiveInteger('bytes').default(512 * mebibyte),
     /**
+     * Keys, jobs and other items that one transaction may touch, which bounds how long other writes
+     * wait for it. The leader's value applies. Unlimited by default; 20,000 is recommended.
+     */
+    transactionMaxCost: positiveInteger('items').optional(),
+    /**
      * Memory quota for all replicated state; the smallest value among the members applies. Defaults
      * to a quarter of the heap or an eighth of the container's memory, whichever is less.
      */

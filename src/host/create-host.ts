@@ -72,6 +72,7 @@ export type HostOptions = RetentionOptions & {
   readonly listener: HostListener;
   readonly limits: {
     readonly snapshotIntervalBytes: number;
+    readonly transactionMaxCost?: number | undefined;
   } & LeaderSettings;
   /** The custom state machines that this server can run. Default: none. */
   readonly machines?: readonly MachineDefinition[] | undefined;
@@ -225,7 +226,7 @@ function createTasks(
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const jobSources = { dispatcher, meter };
   const queries = new QueryExecutor({ ...context, ...sources, ...jobSources, retention, runner });
-  const writes = new WriteScheduler(context);
+  const writes = new WriteScheduler(context, options.limits.transactionMaxCost);
   context.conditions.addSource(() =>
     [queries, writes, executor].flatMap(source => source.listConditions()),
   );

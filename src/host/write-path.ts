@@ -17,6 +17,7 @@ import type { RequestResult } from '../consensus/state/types.ts';
 import type { Command, TransactCommand } from '../machines/runtime/command.ts';
 import { type AdmissionRejection, checkAdmission, checkDiskSpace } from './core/admission.ts';
 import type { HostContext } from './core/host-context.ts';
+import type { WriteScheduler } from './core/write-scheduler.ts';
 import type { CommandExecutor } from './custom/command-executor.ts';
 import { appendClaims } from './jobs/commands.ts';
 import type { JobDispatcher } from './jobs/dispatcher.ts';
@@ -29,11 +30,13 @@ type AppendContext = Pick<HostContext, 'requests' | 'applyLoop'> & {
 
 /** Returns undefined if all transactions are admitted. */
 export const admitWrites = (
-  context: Parameters<typeof checkAdmission>[0],
+  context: Parameters<typeof checkAdmission>[0] & { readonly writes: WriteScheduler },
   commands: readonly TransactCommand[],
   sizeBytes: number,
 ): AdmissionRejection | undefined =>
-  checkDiskSpace(context, commands, sizeBytes) ?? checkAdmission(context, commands);
+  checkDiskSpace(context, commands, sizeBytes) ??
+  checkAdmission(context, commands) ??
+  context.writes.checkCost(commands);
 
 /** Proposes admitted commands as one batch. The executor passes its results to `appendWrites`. */
 export function proposeWrites(

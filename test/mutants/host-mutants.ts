@@ -9,11 +9,19 @@ const runner = 'host/core/effect-runner.ts';
 export const hostMutants: readonly Mutant[] = [
   mutant(
     'a quorum read does not wait for its read index to be applied',
-    inFile(readBarrier, 'this.#whenCurrent(options, result.index, ', 'this.#whenCurrent(options, 0, '),
+    inFile(
+      readBarrier,
+      'this.#whenCurrent(options, result.index, ',
+      'this.#whenCurrent(options, 0, ',
+    ),
   ),
   leaseMutant(
     'a lease read does not wait for its read index to be applied',
-    inFile(readBarrier, 'this.#whenCurrent(options, leaseRead.index, ', 'this.#whenCurrent(options, 0, '),
+    inFile(
+      readBarrier,
+      'this.#whenCurrent(options, leaseRead.index, ',
+      'this.#whenCurrent(options, 0, ',
+    ),
   ),
   mutant(
     'a bounded read does not wait for its read index to be applied',

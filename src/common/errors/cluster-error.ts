@@ -39,7 +39,7 @@ export const clusterErrors = {
     status: 400,
     outcome: 'rejected',
     title: 'Request or result too large',
-    hint: 'Request a narrower range, or remove the sorting.',
+    hint: 'Split a write into smaller ones. For a read, narrow the range or remove the sorting.',
   },
   level: {
     status: 503,

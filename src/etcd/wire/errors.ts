@@ -124,6 +124,7 @@ const namesByClusterError: Partial<Record<ClusterError['code'], keyof typeof err
   serverUnreachable: 'noLeader',
   outcomeUnknown: 'timedOut',
   overloaded: 'tooManyRequests',
+  tooMuch: 'requestTooLarge',
   diskFull: 'noSpace',
   quotaExceeded: 'noSpace',
   unauthenticated: 'invalidToken',

@@ -45,6 +45,7 @@ const bodyCodes: readonly ProblemCode[] = [
 ];
 const writeCodes: readonly ProblemCode[] = [
   ...(['keyConflict', 'idempotencyFull', 'invalidOperation', 'diskFull', 'quotaExceeded'] as const),
+  'tooMuch',
 ];
 
 /** Lists the error codes that follow from a route's declaration. */

@@ -27,7 +27,7 @@ export type CallRefusal = { readonly detail: string; readonly isTransient: boole
  */
 export type AdmissionRejection = {
   /** `raising` is transient: a feature level or machine version is about to start. */
-  readonly reason: 'level' | 'raising' | 'diskFull' | 'idempotencyFull';
+  readonly reason: 'level' | 'raising' | 'diskFull' | 'idempotencyFull' | 'tooCostly';
   /** Human-readable explanation. */
   readonly detail: string;
   /** Indexes of the rejected transactions among all transactions of the request. */

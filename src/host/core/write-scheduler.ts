@@ -5,9 +5,11 @@ import type { TransactCommand } from '../../machines/runtime/command.ts';
 import {
   bytesToRows,
   getWriteKind,
+  isDivisible,
   isExpensiveWrite,
 } from '../../machines/runtime/quota/write-cost.ts';
 import { transactionCost } from '../../machines/runtime/transaction.ts';
+import type { AdmissionRejection } from './admission.ts';
 import { describeCaller } from './describe-caller.ts';
 import type { HostContext } from './host-context.ts';
 
@@ -37,12 +39,14 @@ type Context = Pick<HostContext, 'host' | 'applyLoop' | 'requests' | 'clock' | '
  */
 export class WriteScheduler {
   readonly #context: Context;
+  readonly #maxCost: number | undefined;
   readonly #scheduler: CostScheduler;
   /** The proposed messages with expensive writes, by the index of their last entry. */
   #unapplied: { readonly index: number; readonly rows: number }[] = [];
   #waitingBytes = 0;
 
-  constructor(context: Context) {
+  constructor(context: Context, transactionMaxCost?: number) {
+    this.#maxCost = transactionMaxCost;
     this.#context = context;
     this.#scheduler = new CostScheduler(context, {
       getBudgetRows: () => this.#budgetRows,
@@ -58,6 +62,22 @@ export class WriteScheduler {
 
   get hasWaiters(): boolean {
     return this.#scheduler.hasWaiters;
+  }
+
+  /** On the leader, rejects the first transaction that exceeds `limits.transactionMaxCost`. */
+  checkCost(commands: readonly TransactCommand[]): AdmissionRejection | undefined {
+    const { host, applyLoop } = this.#context;
+    if (this.#maxCost === undefined || host.view().role !== 'leader') return undefined;
+    for (const [index, { transaction }] of commands.flatMap(({ items }) => items).entries()) {
+      const cost = transactionCost(applyLoop.state.states, transaction);
+      if (cost <= this.#maxCost || !isDivisible(transaction)) continue;
+      const detail =
+        `the transaction touches about ${cost} keys, jobs or other items, and ` +
+        `limits.transactionMaxCost allows ${this.#maxCost}; split it into at least ` +
+        `${Math.ceil(cost / this.#maxCost)} transactions with fewer operations, fewer jobs or narrower ranges`;
+      return { reason: 'tooCostly', detail, indexes: [index] };
+    }
+    return undefined;
   }
 
   /** The transactions of one entry share its size equally. Clients send a large one alone. */

@@ -14,6 +14,7 @@ const sharedLimits = [
   'historyMaxBytes',
   'historyMaxHours',
   'jobsMaxBytes',
+  'transactionMaxCost',
   'memoryQuotaBytes',
 ] as const;
 

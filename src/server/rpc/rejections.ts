@@ -71,6 +71,7 @@ const admissionReasons = {
   level: 'REFUSAL_LEVEL',
   // Clients treat this like a leadership transfer: they retry shortly.
   raising: 'REFUSAL_TRANSFERRING',
+  tooCostly: 'REFUSAL_TOO_LARGE',
   diskFull: 'REFUSAL_DISK_FULL',
   idempotencyFull: 'REFUSAL_IDEMPOTENCY_FULL',
 } as const satisfies Readonly<Record<AdmissionRejection['reason'], Refusal>>;

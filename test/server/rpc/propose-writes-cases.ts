@@ -1,4 +1,3 @@
-import { UnappliedEnds } from '../../../src/host/leases/unapplied-ends.ts';
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
@@ -9,6 +8,7 @@ import {
   WriteScheduler,
   waitingMaxBytes,
 } from '../../../src/host/core/write-scheduler.ts';
+import { UnappliedEnds } from '../../../src/host/leases/unapplied-ends.ts';
 import {
   decodeCommand,
   encodeCommand,
@@ -29,7 +29,7 @@ const addJobs = (count: number): Operation => ({
 const [cheap, large] = [putKey('key', 'value'), addJobs(unappliedMaxRows)];
 
 /** A leader whose log applies only on request. `proposed` lists the names of the proposed messages. */
-function createLeader(quorumRoundTripMs = 0) {
+function createLeader(quorumRoundTripMs = 0, maxCost?: number) {
   const state = { ...createReplicatedState(), level: supportedFeatureLevel };
   const view = {
     role: 'leader',
@@ -72,7 +72,7 @@ function createLeader(quorumRoundTripMs = 0) {
     executor: { findCalls: () => [] },
     dispatcher: { takeClaims: () => [] },
   };
-  const writes = new WriteScheduler(host as never);
+  const writes = new WriteScheduler(host as never, maxCost);
   /** `name` is the caller, optionally followed by a space and a label. */
   const send = (name: string, operations: readonly Operation[], turnWaitMs?: number): void => {
     const session = names.push(name) - 1;
@@ -223,6 +223,18 @@ export const proposeWriteCases: readonly Case[] = [
       assert.deepEqual([...world.replies.keys()], ['third']);
       assert.deepEqual(getRefusal('third'), ['REFUSAL_OVERLOADED', []]);
       await depose();
+    },
+  },
+  {
+    title: 'the cost limit refuses only a transaction above it that can be split',
+    run() {
+      const { world, send, getRefusal } = createLeader(0, 10);
+      send('above', [cheap, addJobs(21)], 0);
+      assert.deepEqual(getRefusal('above'), ['REFUSAL_TOO_LARGE', [1]]);
+      assert.match(world.replies.get('above')?.refused?.detail ?? '', /21 .* 10; .* at least 3/);
+      send('equal', [addJobs(10), addJobs(10)], 0);
+      send('revocation', [{ op: 'leases.revoke', leases: new Array(11).fill(1) }], 0);
+      assert.deepEqual(world.proposed, ['equal', 'revocation']);
     },
   },
   {

@@ -16,6 +16,13 @@ export const bytesToRows = (sizeBytes: number): number => Math.floor(sizeBytes /
 export const isExpensiveWrite = (transaction: Transaction, rows: number): boolean =>
   rows > cheapMaxRows && (rows > cheapRemedyMaxRows || !isRemedyTransaction(transaction));
 
+/** False for one operation without a list of jobs or steps, such as the revocation of a lease. */
+export function isDivisible({ compare, success, failure }: Transaction): boolean {
+  const [first, second] = [...success, ...failure];
+  if (first === undefined || second !== undefined || compare.length > 0) return true;
+  return first.op === 'etcd.txn' ? first.steps.length > 1 : 'jobs' in first;
+}
+
 /** Names the kind of a write, for its turns and for the operator. */
 export const getWriteKind = ({ success, failure }: Transaction): string =>
   (success[0] ?? failure[0])?.op ?? 'comparisons';
