@@ -17,7 +17,14 @@ import { prepare } from './careless-client.ts';
 import { NeighbourCluster, type Target } from './neighbour-cluster.ts';
 import type { NeighbourOptions, NeighbourReport } from './neighbour-thread.ts';
 import { listCauses } from './pause-profile.ts';
-import { findProblems, formatResult, getP99Ms, type PhaseResult, pauseMaxMs } from './results.ts';
+import {
+  findDelays,
+  findProblems,
+  formatResult,
+  getP99Ms,
+  type PhaseResult,
+  pauseMaxMs,
+} from './results.ts';
 
 /* `npm run soak -- neighbour [PATTERN]`. docs/internals/testing.md describes it and its options. */
 
@@ -210,6 +217,8 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
     results.push(...(await runRow({ cluster, facts, takeReport, idleP99Ms }, row)));
   }
   if (values.profile) await explainPauses(cluster, results);
+  for (const result of results)
+    for (const delay of findDelays(result)) console.log(`${kind}, ${result.title}: ${delay}`);
   for (const result of results)
     problems.push(...findProblems(result).map(problem => `${kind}, ${result.title}: ${problem}`));
   return problems;

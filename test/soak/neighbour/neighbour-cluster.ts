@@ -67,7 +67,7 @@ export class NeighbourCluster implements Store {
     const testCluster = await TestCluster.create(scope, {
       count,
       timing: 'default',
-      limits: { memoryQuotaBytes: quotaBytes },
+      limits: { memoryQuotaBytes: quotaBytes, transactionMaxCost: 20_000 },
       // The rows write gigabytes, which would otherwise stay on disk.
       retention: { entriesMaxBytes: 256 * mebibyte },
       ...(isSecured && { security: 'require' }),
@@ -85,7 +85,17 @@ export class NeighbourCluster implements Store {
 
   async run(...operations: Parameters<Store['run']>): ReturnType<Store['run']> {
     const transaction = { compare: [], success: operations.map(fillOperation), failure: [] };
-    const { result } = await this.#client.transact(transaction, { timeoutMs: setUpTimeoutMs });
+    const response = await this.#client
+      .transact(transaction, { timeoutMs: setUpTimeoutMs })
+      .catch(error => {
+        if (error.code !== 'tooMuch' || operations.length === 1) throw error;
+      });
+    if (response === undefined) {
+      const half = operations.length >> 1;
+      const answers = await this.run(...operations.slice(0, half));
+      return [...answers, ...(await this.run(...operations.slice(half)))];
+    }
+    const { result } = response;
     // The time limit of a custom command is elapsed time, which a busy machine can use up.
     if (result.type === 'aborted' && result.reason.includes('timeLimit'))
       return this.run(...operations);
