@@ -1,12 +1,9 @@
 import { z } from 'zod';
+import { scanJsonInSteps } from '../../common/codec/scan-json.ts';
 import { jsonStepBytes } from '../../common/codec/split-json-array.ts';
 import type { Steps } from '../../common/steps.ts';
-import {
-  countObjects,
-  type ParsedBody,
-  parseJsonBodyInSteps,
-  requireObject,
-} from './parse-json.ts';
+import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
+import { countObjects, parseJsonBodyInSteps, requireObject } from './parse-json.ts';
 import { validateInput } from './validate.ts';
 
 /** Describes the request body of a route, and how to parse it. */
@@ -117,29 +114,36 @@ const anyObjectSchema = z.looseObject({});
 const batchBody = (
   schema: z.ZodType,
   example: string,
-  toBatch: (body: ParsedBody) => EntryBatch,
+  readBatch: (body: Uint8Array) => Steps<EntryBatch>,
 ): RequestBody<EntryBatch> => ({
   schema,
   example,
   mediaTypes: jsonTypes(example),
   getLimit: largeBodyLimit,
   *parse(bytes) {
-    return { value: toBatch(yield* parseJsonBodyInSteps(bytes)), bytes };
+    return { value: yield* readBatch(bytes), bytes };
   },
 });
+
+/** Counts the entries of an array in one scan. Only a body that fails it is parsed, to repair or explain it. */
+function* readObjectArray(body: Uint8Array): Steps<EntryBatch> {
+  const scan = yield* scanJsonInSteps(body);
+  const isArray = scan.isValid && scan.isArray && scan.depth <= jsonDepthMax;
+  if (isArray && scan.elementCount > 0 && scan.firstNonObject === undefined)
+    return { count: scan.elementCount, data: body, wasRepaired: false };
+  const { bytes, value, wasRepaired } = yield* parseJsonBodyInSteps(body);
+  return { count: countObjects(value), data: bytes, wasRepaired };
+}
 
 export const objectArrayBody = batchBody(
   z.array(anyObjectSchema).min(1),
   '[{"hello":"world"}]',
-  ({ bytes, value, wasRepaired }) => ({ count: countObjects(value), data: bytes, wasRepaired }),
+  readObjectArray,
 );
 
-export const singleObjectBody = batchBody(
-  anyObjectSchema,
-  '{"hello":"world"}',
-  ({ bytes, value, wasRepaired }) => {
-    requireObject(value);
-    const data = Buffer.concat([Buffer.from('['), bytes, Buffer.from(']')]);
-    return { count: 1, data, wasRepaired };
-  },
-);
+export const singleObjectBody = batchBody(anyObjectSchema, '{"hello":"world"}', function* (body) {
+  const { bytes, value, wasRepaired } = yield* parseJsonBodyInSteps(body);
+  requireObject(value);
+  const data = Buffer.concat([Buffer.from('['), bytes, Buffer.from(']')]);
+  return { count: 1, data, wasRepaired };
+});

@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import { jsonBody } from '../core/request-body.ts';
 import { flag, integer, leader, logIndex } from '../schemas/fields.ts';
-import { transactionSchema, validateTransactionBody } from '../txn/schema.ts';
+import { readTransaction } from '../txn/read.ts';
+import { transactionSchema } from '../txn/schema.ts';
 import type { RouteGroup } from './definition.ts';
 import { jobInputs, keyInputs } from './inputs.ts';
 
@@ -20,10 +21,10 @@ export const transactionsGroup = {
         'Runs `then` if all comparisons hold, otherwise `else`. If an operation fails, the ' +
         'transaction has no effect.',
       permission: 'perOperation',
-      body: jsonBody(transactionSchema, exampleBody, {
-        isLarge: true,
-        validateInSteps: validateTransactionBody,
-      }),
+      body: {
+        ...jsonBody(transactionSchema, exampleBody, { isLarge: true }),
+        parse: readTransaction,
+      },
       isWrite: true,
       retryHint:
         'Read the affected data before retrying. A transaction is safe to retry if it ' +

@@ -23,12 +23,19 @@ import { secondsToMs } from '../kv/lease-fields.ts';
 import type { ComparisonBody, OperationBody, TransactionBody } from './schema.ts';
 
 type BranchName = 'then' | 'else';
+export type ScannedBatch = { readonly count: number; readonly data: Uint8Array };
+/** Returns the journal entries that were cut out of an array of the body, if any. */
+type FindBatch = (array: Uint8Array) => ScannedBatch | undefined;
 
 /** Converts a validated request body to a transaction. Embedded user JSON keeps its exact bytes. */
-export function* parseTransaction(body: TransactionBody, bytes: Uint8Array): Steps<Transaction> {
+export function* parseTransaction(
+  body: TransactionBody,
+  bytes: Uint8Array,
+  findBatch?: FindBatch,
+): Steps<Transaction> {
   const compare = body.compare.map(parseCondition);
-  const success = yield* parseBranch(body, 'then', bytes);
-  const failure = yield* parseBranch(body, 'else', bytes);
+  const success = yield* parseBranch(body, 'then', bytes, findBatch);
+  const failure = yield* parseBranch(body, 'else', bytes, findBatch);
   if (compare.length + success.length + failure.length > operationsMax) {
     const detail = `the transaction has more than ${operationsMax} comparisons and operations`;
     throw new RequestProblem('wrongShape', detail, 'Split it into smaller transactions.');
@@ -53,6 +60,7 @@ function* parseBranch(
   body: TransactionBody,
   branch: BranchName,
   bytes: Uint8Array,
+  findBatch: FindBatch | undefined,
 ): Steps<Operation[]> {
   const texts = body[branch].some(hasRawJson) ? yield* splitJsonMember(bytes, branch) : [];
   const operations: Operation[] = [];
@@ -60,7 +68,12 @@ function* parseBranch(
     yield;
     operations.push(
       hasRawJson(operation)
-        ? yield* parseRawOperation(operation, texts[index] ?? bytes, `${branch}.${index}`)
+        ? yield* parseRawOperation(
+            operation,
+            texts[index] ?? bytes,
+            `${branch}.${index}`,
+            findBatch,
+          )
         : parseOperation(operation),
     );
   }
@@ -71,13 +84,17 @@ function* parseRawOperation(
   body: RawJsonOperation,
   text: Uint8Array,
   path: string,
+  findBatch: FindBatch | undefined,
 ): Steps<Operation> {
   switch (body.op) {
-    case 'put_all':
-      return toAppendOperation(
-        body.entries,
-        (yield* findJsonMemberInSteps(text, 'entries')) ?? text,
-      );
+    case 'put_all': {
+      const array = (yield* findJsonMemberInSteps(text, 'entries')) ?? text;
+      const { count, data } = findBatch?.(array) ?? {
+        count: countObjects(body.entries),
+        data: array,
+      };
+      return { op: 'journal.append', batchId: randomUUID(), count, data };
+    }
     case 'add_jobs': {
       const texts = yield* splitJsonMember(text, 'jobs');
       const jobs = yield* mapRows(body.jobs, (job, index) =>
@@ -111,13 +128,6 @@ function* parseRawOperation(
     }
   }
 }
-
-const toAppendOperation = (entries: readonly unknown[], data: Uint8Array): Operation => ({
-  op: 'journal.append',
-  batchId: randomUUID(),
-  count: countObjects(entries),
-  data,
-});
 
 type KeyFields = {
   readonly key?: string | undefined;

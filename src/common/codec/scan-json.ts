@@ -1,31 +1,37 @@
-import type { Steps } from '../steps.ts';
+import { runToEnd, type Steps } from '../steps.ts';
+import { byteAt, skipScalar, skipSpace, skipString } from './json-tokens.ts';
+
+type Elements = {
+  readonly isArray: boolean;
+  /** Values directly inside the array or object. */
+  readonly elementCount: number;
+  /** Index of the first of them that is not a JSON object. */
+  readonly firstNonObject: number | undefined;
+};
 
 /** The structure of a valid JSON text, or the position of its first error. */
 export type JsonScan =
   | { readonly isValid: false; readonly errorOffset: number }
-  | {
+  | (Elements & {
       readonly isValid: true;
-      readonly isArray: boolean;
       /** Deepest nesting of arrays and objects; 0 for a scalar. */
       readonly depth: number;
-      /** Values directly inside the outermost array or object. */
-      readonly elementCount: number;
-      /** Index of the first element of the outermost container that is not a JSON object. */
-      readonly firstNonObject: number | undefined;
-    };
+    });
+
+/** An array or object. `memberStart` is the offset of its name if it has one, or else `start`. */
+export type JsonContainer = Elements & Readonly<Record<'memberStart' | 'start' | 'end', number>>;
+
+/** Receives the containers at one depth. The result then describes the last of them, not the outermost. */
+type Observer = { readonly depth: number; onContainer(container: JsonContainer): void };
+
+const stepBytes = 128 * 1024;
 
 /**
  * Validates UTF-8 JSON (RFC 8259) in one pass without building its values. `JSON.parse` needs up
  * to twenty times the size of its input on the heap, so one large request could crash a leader.
  */
-export const scanJson = (bytes: Uint8Array): JsonScan =>
-  new JsonScanner(bytes).scanUntil(Number.POSITIVE_INFINITY) as JsonScan;
-
-const stepBytes = 128 * 1024;
-
-/** Like `scanJson`. It yields between two values. */
-export function* scanJsonInSteps(bytes: Uint8Array): Steps<JsonScan> {
-  const scanner = new JsonScanner(bytes);
+export function* scanJsonInSteps(bytes: Uint8Array, observer?: Observer): Steps<JsonScan> {
+  const scanner = new JsonScanner(bytes, observer);
   for (let offset = stepBytes; ; offset += stepBytes) {
     const scan = scanner.scanUntil(offset);
     if (scan !== undefined) return scan;
@@ -33,27 +39,16 @@ export function* scanJsonInSteps(bytes: Uint8Array): Steps<JsonScan> {
   }
 }
 
-const charCode = (character: string): number => character.charCodeAt(0);
-const quote = charCode('"');
-const backslash = charCode('\\');
-const comma = charCode(',');
-const colon = charCode(':');
-const openBrace = charCode('{');
-const closeBrace = charCode('}');
-const openBracket = charCode('[');
-const closeBracket = charCode(']');
-const endOfInput = -1;
-const literalsByFirstByte = new Map(['true', 'false', 'null'].map(word => [charCode(word), word]));
-const escapeCharCodes = new Set([...'"\\/bfnrt'].map(charCode));
-const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(charCode));
+export const scanJson = (bytes: Uint8Array): JsonScan => runToEnd(scanJsonInSteps(bytes));
 
-/**
- * A JSON syntax checker. Each parsing method consumes one grammar element, such as a string or a
- * number, and returns whether it was valid.
- */
+const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
+const [openBrace, closeBrace, openBracket, closeBracket] = [0x7b, 0x7d, 0x5b, 0x5d];
+
+/** Its private methods take and return offsets like the functions of `json-tokens.ts`. */
 class JsonScanner {
   readonly #bytes: Uint8Array;
-  readonly #isArray: boolean;
+  readonly #observer: Observer | undefined;
+  readonly #countedDepth: number;
   #offset = 0;
   /**
    * A stack with the expected `]` or `}` of each open array or object. An explicit stack is used
@@ -62,58 +57,58 @@ class JsonScanner {
   #closingBrackets = new Uint8Array(16);
   #depth = 0;
   #maxDepth = 0;
-  #elementCount = 0;
-  #firstNonObject: number | undefined;
+  /** The latest container at the counted depth. */
+  #counted = createContainer(false, 0, 0);
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, observer: Observer | undefined) {
     this.#bytes = bytes;
-    this.#isArray = this.#skipSpace() === openBracket;
+    this.#observer = observer;
+    this.#countedDepth = observer?.depth ?? 1;
   }
 
   /** Returns undefined if a value starts after `pauseOffset`. Call it again to continue. */
   scanUntil(pauseOffset: number): JsonScan | undefined {
-    const isValid = this.#scanDocument(pauseOffset);
-    if (isValid === undefined) return undefined;
-    if (!isValid) return { isValid: false, errorOffset: this.#offset };
-    return {
-      isValid: true,
-      isArray: this.#isArray,
-      depth: this.#maxDepth,
-      elementCount: this.#elementCount,
-      firstNonObject: this.#firstNonObject,
-    };
+    const bytes = this.#bytes;
+    for (let offset = this.#offset; offset <= pauseOffset; this.#offset = offset) {
+      offset = this.#descendToValue(offset);
+      if (offset < 0) return { isValid: false, errorOffset: ~offset };
+      if (byteAt(bytes, offset) !== comma) offset = this.#closeContainers(offset);
+      if (this.#depth === 0 || byteAt(bytes, offset) !== comma) return this.#finish(offset);
+      offset += 1;
+    }
+    return undefined;
   }
 
-  #scanDocument(pauseOffset: number): boolean | undefined {
-    while (this.#descendToValue()) {
-      while (this.#depth > 0 && this.#consumeToken(this.#closingBracket())) this.#depth -= 1;
-      if (this.#depth === 0) return this.#skipSpace() === endOfInput;
-      if (!this.#consumeToken(comma)) return false;
-      if (this.#offset > pauseOffset) return undefined;
-    }
-    return false;
+  #finish(offset: number): JsonScan {
+    if (this.#depth > 0 || offset < this.#bytes.length)
+      return { isValid: false, errorOffset: offset };
+    const { isArray, elementCount, firstNonObject } = this.#counted;
+    return { isValid: true, isArray, depth: this.#maxDepth, elementCount, firstNonObject };
   }
 
-  /** Enters nested arrays and objects until it has consumed a scalar, `[]` or `{}`. */
-  #descendToValue(): boolean {
-    for (;;) {
-      if (this.#closingBracket() === closeBrace && !this.#scanMemberName()) return false;
-      const firstByte = this.#skipSpace();
-      this.#countElement(firstByte);
-      if (firstByte !== openBrace && firstByte !== openBracket) return this.#scanScalar(firstByte);
-      this.#openContainer(firstByte);
-      if (this.#skipSpace() === this.#closingBracket()) return true;
-    }
+  /** Enters nested arrays and objects until it has passed a scalar, or is inside `[]` or `{}`. */
+  #descendToValue(from: number): number {
+    const bytes = this.#bytes;
+    let offset = skipSpace(bytes, from);
+    do {
+      const hasName = this.#closingBrackets[this.#depth] === closeBrace;
+      const start = hasName ? skipMemberName(bytes, offset) : offset;
+      if (start < 0) return start;
+      const firstByte = byteAt(bytes, start);
+      if (this.#depth === this.#countedDepth) this.#countElement(firstByte);
+      if (firstByte !== openBrace && firstByte !== openBracket) return skipScalar(bytes, start);
+      this.#openContainer(firstByte === openBracket, offset, start);
+      offset = skipSpace(bytes, start + 1);
+    } while (byteAt(bytes, offset) !== this.#closingBrackets[this.#depth]);
+    return offset;
   }
 
   #countElement(firstByte: number): void {
-    if (this.#depth !== 1) return;
-    if (firstByte !== openBrace) this.#firstNonObject ??= this.#elementCount;
-    this.#elementCount += 1;
+    if (firstByte !== openBrace) this.#counted.firstNonObject ??= this.#counted.elementCount;
+    this.#counted.elementCount += 1;
   }
 
-  #openContainer(openingBracket: number): void {
-    this.#offset += 1;
+  #openContainer(isArray: boolean, memberStart: number, start: number): void {
     this.#depth += 1;
     this.#maxDepth = Math.max(this.#maxDepth, this.#depth);
     if (this.#depth === this.#closingBrackets.length) {
@@ -121,121 +116,43 @@ class JsonScanner {
       largerStack.set(this.#closingBrackets);
       this.#closingBrackets = largerStack;
     }
-    this.#closingBrackets[this.#depth] = openingBracket === openBrace ? closeBrace : closeBracket;
+    this.#closingBrackets[this.#depth] = isArray ? closeBracket : closeBrace;
+    if (this.#depth === this.#countedDepth)
+      this.#counted = createContainer(isArray, memberStart, start);
   }
 
-  #closingBracket(): number {
-    return this.#closingBrackets[this.#depth] ?? 0;
-  }
-
-  #scanMemberName(): boolean {
-    return this.#consumeToken(quote) && this.#scanStringBody() && this.#consumeToken(colon);
-  }
-
-  #scanScalar(firstByte: number): boolean {
-    if (this.#consumeByte(quote)) return this.#scanStringBody();
-    const literal = literalsByFirstByte.get(firstByte);
-    if (literal === undefined) return this.#scanNumber();
-    for (const character of literal) if (!this.#consumeByte(charCode(character))) return false;
-    return true;
-  }
-
-  #scanNumber(): boolean {
-    this.#consumeByte(charCode('-'));
-    if (!this.#consumeByte(charCode('0')) && !this.#scanDigits()) return false;
-    if (this.#consumeByte(charCode('.')) && !this.#scanDigits()) return false;
-    if (!this.#consumeByte(charCode('e')) && !this.#consumeByte(charCode('E'))) return true;
-    if (!this.#consumeByte(charCode('+'))) this.#consumeByte(charCode('-'));
-    return this.#scanDigits();
-  }
-
-  #scanDigits(): boolean {
-    const start = this.#offset;
-    while (this.#peek() >= charCode('0') && this.#peek() <= charCode('9')) this.#offset += 1;
-    return this.#offset > start;
-  }
-
-  #scanStringBody(): boolean {
-    for (;;) {
-      this.#offset = skipPlainAscii(this.#bytes, this.#offset);
-      if (this.#consumeByte(quote)) return true;
-      if (!(this.#consumeByte(backslash) ? this.#scanEscape() : this.#scanMultiByteCharacter()))
-        return false;
+  #closeContainers(from: number): number {
+    const bytes = this.#bytes;
+    let offset = skipSpace(bytes, from);
+    while (this.#depth > 0 && byteAt(bytes, offset) === this.#closingBrackets[this.#depth]) {
+      if (this.#depth === this.#countedDepth) {
+        this.#counted.end = offset + 1;
+        this.#observer?.onContainer(this.#counted);
+      }
+      this.#depth -= 1;
+      offset = skipSpace(bytes, offset + 1);
     }
-  }
-
-  #scanEscape(): boolean {
-    if (!this.#consumeByte(charCode('u'))) return this.#consumeOneOf(escapeCharCodes);
-    for (let digit = 0; digit < 4; digit += 1) if (!this.#consumeOneOf(hexDigits)) return false;
-    return true;
-  }
-
-  /** RFC 3629 §4: no overlong forms, no surrogates, nothing above U+10FFFF. */
-  #scanMultiByteCharacter(): boolean {
-    const leadByte = this.#peek();
-    if (!this.#consumeInRange(0xc2, 0xf4)) return false;
-    if (leadByte < 0xe0) return this.#consumeContinuationByte();
-    if (leadByte < 0xf0) {
-      return (
-        this.#consumeInRange(leadByte === 0xe0 ? 0xa0 : 0x80, leadByte === 0xed ? 0x9f : 0xbf) &&
-        this.#consumeContinuationByte()
-      );
-    }
-    return (
-      this.#consumeInRange(leadByte === 0xf0 ? 0x90 : 0x80, leadByte === 0xf4 ? 0x8f : 0xbf) &&
-      this.#consumeContinuationByte() &&
-      this.#consumeContinuationByte()
-    );
-  }
-
-  #consumeContinuationByte(): boolean {
-    return this.#consumeInRange(0x80, 0xbf);
-  }
-
-  #consumeToken(byte: number): boolean {
-    return this.#advanceIf(this.#skipSpace() === byte);
-  }
-
-  #consumeByte(byte: number): boolean {
-    return this.#advanceIf(this.#peek() === byte);
-  }
-
-  #consumeOneOf(bytes: ReadonlySet<number>): boolean {
-    return this.#advanceIf(bytes.has(this.#peek()));
-  }
-
-  #consumeInRange(min: number, max: number): boolean {
-    const byte = this.#peek();
-    return this.#advanceIf(byte >= min && byte <= max);
-  }
-
-  #advanceIf(isMatch: boolean): boolean {
-    if (isMatch) this.#offset += 1;
-    return isMatch;
-  }
-
-  /** Returns the first byte after the whitespace, without consuming it. */
-  #skipSpace(): number {
-    for (; ; this.#offset += 1) {
-      const byte = this.#peek();
-      if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) return byte;
-    }
-  }
-
-  #peek(): number {
-    return this.#offset < this.#bytes.length ? (this.#bytes[this.#offset] ?? 0) : endOfInput;
+    return offset;
   }
 }
 
-/** Lookup table by byte value: 1 for ASCII characters that need no escaping in a JSON string. */
-const plainAsciiTable = Uint8Array.from({ length: 256 }, (_, byte) =>
-  Number(byte >= 0x20 && byte < 0x80 && byte !== quote && byte !== backslash),
-);
+const createContainer = (
+  isArray: boolean,
+  memberStart: number,
+  start: number,
+): { -readonly [Field in keyof JsonContainer]: JsonContainer[Field] } => ({
+  isArray,
+  memberStart,
+  start,
+  end: start,
+  elementCount: 0,
+  firstNonObject: undefined,
+});
 
-function skipPlainAscii(bytes: Uint8Array, start: number): number {
-  const { length } = bytes;
-  const table = plainAsciiTable;
-  let offset = start;
-  while (offset < length && table[bytes[offset] ?? 0] === 1) offset += 1;
-  return offset;
+/** Also skips the colon, and the whitespace around it. */
+function skipMemberName(bytes: Uint8Array, start: number): number {
+  const nameEnd = byteAt(bytes, start) === quote ? skipString(bytes, start) : ~start;
+  if (nameEnd < 0) return nameEnd;
+  const offset = skipSpace(bytes, nameEnd);
+  return byteAt(bytes, offset) === colon ? skipSpace(bytes, offset + 1) : ~offset;
 }

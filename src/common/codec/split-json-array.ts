@@ -152,5 +152,5 @@ export function trimJson(bytes: Uint8Array): Uint8Array {
   let end = bytes.length;
   while (begin < end && isSpace(bytes[begin])) begin += 1;
   while (end > begin && isSpace(bytes[end - 1])) end -= 1;
-  return bytes.subarray(begin, end);
+  return end - begin === bytes.length ? bytes : bytes.subarray(begin, end);
 }
