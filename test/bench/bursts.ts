@@ -1,6 +1,9 @@
-import { startBuild } from './gossip-raft-target.ts';
+import type { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import type { Group, Row, Schedule } from './comparison/row.ts';
+import { buildRequests, startBuild } from './gossip-raft-target.ts';
 import { type HttpLoad, type HttpRequest, sendAll } from './http-load.ts';
-import { type Metrics, type Result, summarizeLatencies } from './metrics.ts';
+import { type Metrics, summarizeLatencies, toSample } from './metrics.ts';
 import { startNoopServer } from './noop-server.ts';
 import { bytesSent, residentMiB } from './processes.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
@@ -8,28 +11,21 @@ import type { LoadRow } from './suites.ts';
 import type { Member, Sender, Target, Workload } from './target.ts';
 
 /*
- * Load is sent in bursts that alternate between the targets, so background noise affects all of
- * them and ratios can be computed per run. Warm-up is a request count rather than a duration,
- * because JIT compilation depends on the number of calls.
+ * A turn is a burst of requests. Warm-up is a request count rather than a duration, because
+ * JIT compilation depends on the number of calls.
  */
 
 export type BenchOptions = {
   /** Multiplies all counts and durations. Use 1 for real measurements and less for a smoke test. */
   readonly scale: number;
-  readonly runs: number;
   /** Starts the system to compare against, if any. */
   readonly startBaseline: ((servers: number, isEmbedded?: boolean) => Promise<Target>) | undefined;
-  /** Whether the baseline is etcd, the only one that the `scale` suite supports. */
-  readonly isBaselineEtcd?: boolean;
+  /** `etcd`, the only baseline that the `scale` suite supports, or the folder of a build. */
+  readonly baselineName?: string;
   /** Restricts the `scale` suite to these rows, such as `13` or `5+45`. */
   readonly sizes?: readonly string[] | undefined;
   /** Replaces the idle period of every row of the `scale` suite. */
   readonly idleSeconds?: number | undefined;
-  /**
-   * Called after each benchmark case (one row of the report), with one result per system under
-   * test.
-   */
-  onResults(...results: readonly Result[]): void;
 };
 
 const warmUpPuts = 65_000;
@@ -43,95 +39,86 @@ const probeMin = 20;
 const kibibyte = 1024;
 export const singlePut: Workload = { type: 'put', objects: 1, bytes: 256 };
 
-/** The running clusters and the settings shared by all benchmark cases of a suite. */
-type SuiteContext = {
-  readonly suite: string;
-  readonly targets: readonly Target[];
-  /** Puts per second that the slowest system sustains, or 0 if the suite has no fixed-rate case. */
+/** One turn to warm up and two to measure, for work of a fixed size. */
+export const burstSchedule: Schedule = { warmUpMs: 1, turnsPerRun: 2, turnMs: 0 };
+
+type LoadSystem = Target & {
+  /** Puts per second that the slowest system sustains, or 0 if no row has a fixed rate. */
   readonly capacity: number;
-  readonly bench: BenchOptions;
 };
 
-/** A system under test that supports the current workload, with its results so far. */
+/** A system under test that supports the current workload. */
 type Participant = {
   readonly target: Target;
   readonly send: Sender;
   /** Undefined if the workload is sent through the SDK instead of HTTP. */
   readonly requests: readonly HttpRequest[] | undefined;
-  readonly runs: Metrics[];
-  command: string;
 };
 
-export async function runLoads(
-  suite: string,
+/** Returns one group for each size of cluster. */
+export function createLoadGroups(
   rows: readonly LoadRow[],
   bench: BenchOptions,
-): Promise<void> {
+): Group<LoadSystem>[] {
   const isEmbedded = rows.every(row => row.isEmbedded);
-  for (const servers of new Set(rows.map(row => row.servers ?? 3))) {
-    const targets: Target[] = [];
-    try {
-      targets.push(await startBuild('gossip-raft', { servers, isEmbedded }));
-      if (bench.startBaseline !== undefined)
-        targets.push(await bench.startBaseline(servers, isEmbedded));
-      for (const target of targets) await warmUp(target.requests(singlePut) ?? [], bench);
+  const startOwnBuild = (servers: number) => startBuild('Gossip-Raft', { servers, isEmbedded });
+  return [...new Set(rows.map(row => row.servers ?? 3))].map(servers => ({
+    rows: rows.filter(row => (row.servers ?? 3) === servers).map(row => createRow(row, bench)),
+    async start(scope) {
+      const targets: Target[] = [];
+      for (const start of [startOwnBuild, bench.startBaseline ?? []].flat()) {
+        const target = await start(servers, isEmbedded);
+        scope.teardown(() => target.stop());
+        targets.push(target);
+        await warmUp(target.requests(singlePut) ?? [], bench);
+      }
       const capacity = rows.some(row => row.capacityFraction)
         ? await measureCapacity(targets, bench)
         : 0;
-      for (const row of rows.filter(candidate => (candidate.servers ?? 3) === servers)) {
-        bench.onResults(...(await runRow(row, { suite, targets, capacity, bench })));
-      }
-    } finally {
-      for (const target of targets) await target.stop();
-    }
-  }
-}
-
-/** Sends the warm-up puts and returns their count. */
-export async function warmUp(
-  puts: readonly HttpRequest[],
-  { scale }: BenchOptions,
-): Promise<number> {
-  const count = atLeast(warmUpClients, warmUpPuts * scale);
-  await sendAll(puts, { clients: warmUpClients, count });
-  return count;
-}
-
-async function runRow(row: LoadRow, context: SuiteContext): Promise<readonly Result[]> {
-  const { suite, targets, capacity, bench } = context;
-  const participants = targets.flatMap(target => createParticipants(row.work, target));
-  let problem: string | undefined;
-  try {
-    const perSecond = row.capacityFraction && capacity * row.capacityFraction;
-    const load = perSecond
-      ? fixedRate(perSecond, bench)
-      : await sizeBurst(row, participants, bench);
-    // Run -1 is a warm-up. Reverse the order of the systems in every other run, because one burst
-    // of requests affects the next.
-    for (let run = -1; run < bench.runs; run += 1) {
-      for (const participant of run % 2 === 0 ? participants : participants.toReversed()) {
-        const metrics = await runBurst(participant, row.work, load);
-        if (run >= 0) participant.runs.push(metrics);
-      }
-    }
-    const [ours] = participants;
-    if (ours !== undefined)
-      ours.runs[0] = { ...ours.runs[0], ...(await measureGenerator(ours, load)) };
-  } catch (error) {
-    // Record the failure and continue with the rest of the report.
-    problem = (error as Error).message;
-  }
-  return participants.map(({ target, runs, command }) => ({
-    ...{ suite, row: row.name, side: target.name, command, runs },
-    ...(problem === undefined ? {} : { problem }),
+      return targets.map(target => ({ ...target, capacity }));
+    },
   }));
 }
+
+export type OwnSystem = { readonly name: string; readonly cluster: TestCluster };
+
+/** Starts and warms up this build, for rows without a baseline. */
+export async function startWarmCluster(
+  scope: TeardownScope,
+  bench: BenchOptions,
+  limits = {},
+): Promise<OwnSystem> {
+  const cluster = await TestCluster.start(scope, { timing: 'default', limits });
+  await warmUp(buildRequests(singlePut, cluster.url), bench);
+  return { name: 'Gossip-Raft', cluster };
+}
+
+export async function warmUp(puts: readonly HttpRequest[], { scale }: BenchOptions): Promise<void> {
+  const count = atLeast(warmUpClients, warmUpPuts * scale);
+  await sendAll(puts, { clients: warmUpClients, count });
+}
+
+const createRow = (row: LoadRow, bench: BenchOptions): Row<LoadSystem> => ({
+  name: row.name,
+  unit: 'per second',
+  schedule: burstSchedule,
+  async prepare(system) {
+    const [participant] = createParticipants(row.work, system);
+    if (participant === undefined) return undefined;
+    const load = row.capacityFraction
+      ? fixedRate(system.capacity * row.capacityFraction, bench)
+      : await sizeBurst(row, [participant], bench);
+    const generator = system.build && (await measureGenerator(participant, load));
+    return async () =>
+      toSample({ ...(await runBurst(participant, row.work, load)), ...generator }, 'rate');
+  },
+});
 
 /** Returns one participant, or none if the target does not support the workload. */
 function createParticipants(workload: Workload, target: Target): Participant[] {
   const requests = target.requests(workload);
   const send = target.sdkSender?.(workload) ?? (requests && (load => sendAll(requests, load)));
-  return send === undefined ? [] : [{ target, send, requests, runs: [], command: '' }];
+  return send === undefined ? [] : [{ target, send, requests }];
 }
 
 const atLeast = (min: number, count: number): number => Math.max(min, Math.round(count));
@@ -199,9 +186,8 @@ async function runBurst(
   const { target, send } = participant;
   const members = await target.members();
   const statsBefore = { counts: await target.readCounters(), used: readResourceUsage(members) };
-  const { seconds, microseconds, command } = await send(load);
+  const { seconds, microseconds } = await send(load);
   const statsAfter = { used: readResourceUsage(members), counts: await target.readCounters() };
-  participant.command = command;
 
   const delta = (name: keyof typeof statsBefore.counts): number =>
     statsAfter.counts[name] - statsBefore.counts[name];

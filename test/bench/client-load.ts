@@ -31,6 +31,5 @@ export async function sendWithSdk(
   return {
     seconds: (performance.now() - startedAt) / 1000,
     microseconds: latenciesUs.sort(),
-    command: `TextKeys from gossip-raft/client: ${type}, concurrency ${clients}, ${count} requests`,
   };
 }

@@ -2,6 +2,7 @@ import { exitWithError } from '../../src/cli/support/fail.ts';
 import { benchZones } from '../zones/run.ts';
 import { benchBullMq } from './bullmq.ts';
 import { benchCareless } from './comparison/careless.ts';
+import { benchClient } from './comparison/client.ts';
 import { benchLatency } from './comparison/latency.ts';
 import { benchRegression } from './comparison/regression.ts';
 import { benchFailover } from './failover.ts';
@@ -16,12 +17,13 @@ import { benchSteps } from './steps.ts';
 /*
  * Entry point for the benchmarks that run real clusters: `npm run bench -- jobs`, `-- many-jobs
  * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones`, `-- scale`,
- * `-- simulated-scale`, `-- latency`, `-- regression`, `-- careless`, `-- steps` and `-- report`.
+ * `-- simulated-scale`, `-- latency`, `-- regression`, `-- careless`, `-- client`, `-- steps` and `-- report`.
  */
 
 const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
   bullmq: benchBullMq,
   careless: benchCareless,
+  client: benchClient,
   failover: benchFailover,
   jobs: benchJobs,
   latency: benchLatency,

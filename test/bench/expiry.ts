@@ -1,15 +1,16 @@
+import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import type { BenchOptions } from './bursts.ts';
-import { fillInBatches, keyName, measureEachTarget, scaleCount } from './filled-clusters.ts';
+import type { Group } from './comparison/row.ts';
+import { createFilledGroup, fillInBatches, keyName, scaleCount } from './filled-clusters.ts';
 import { putKeys, startBuild } from './gossip-raft-target.ts';
 import { type Metrics, summarizeLatencies } from './metrics.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 import type { ExpiryRow } from './suites.ts';
 import { deadlineHeaders, value } from './target.ts';
 
-const runsMax = 3;
 /** A TTL counts from the time its write is applied, so queued writes would spread the deadlines. */
 const concurrency = 1;
 const longTtlSeconds = 3600;
@@ -23,27 +24,16 @@ const putMarginMs = 200;
 const timeoutMs = 120_000;
 
 /** Lets many keys expire at one time, and measures the duration and the delay of other writes. */
-export async function runExpiry(
-  suite: string,
-  rows: readonly ExpiryRow[],
-  bench: BenchOptions,
-): Promise<void> {
-  // etcd has no TTL per key, so the default baseline is our last release.
-  const startRelease = (servers: number) => startBuild('0.3.0', { release: '0.3.0', servers });
-  const options = bench.isBaselineEtcd ? { ...bench, startBaseline: startRelease } : bench;
-  for (const row of rows) {
-    const count = scaleCount(row.count, bench);
-    const command = `load ${count} keys, then put one key every ${putIntervalMs} ms while they expire`;
-    await measureEachTarget({ suite, row: row.name, command }, options, async ({ build }) => {
-      if (build === undefined) return undefined;
-      const runs: Metrics[] = [];
-      for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
-        const deadline = await fillExpiringKeys(build.cluster, row, count);
-        runs.push(await measureExpiry(build.cluster, deadline));
-      }
-      return runs;
-    });
-  }
+export function createExpiryGroup(row: ExpiryRow, bench: BenchOptions): Group {
+  // etcd has no TTL per key, so the default baseline is a release of ours.
+  const startBaseline = (servers: number) => startBuild('0.3.0', { release: '0.3.0', servers });
+  const options =
+    bench.baselineName === 'etcd' ? { ...bench, startBaseline, baselineName: '0.3.0' } : bench;
+  return createFilledGroup({ name: row.name, main: 'expiry' }, options, async ({ build }) => {
+    assert.ok(build);
+    const deadline = await fillExpiringKeys(build.cluster, row, scaleCount(row.count, bench));
+    return measureExpiry(build.cluster, deadline);
+  });
 }
 
 /** Writes keys that all expire at the same time, and returns that time. */

@@ -1,6 +1,7 @@
 import type { BenchOptions } from './bursts.ts';
+import { type Group, onceSchedule } from './comparison/row.ts';
 import { startBuild } from './gossip-raft-target.ts';
-import type { Metrics, Result } from './metrics.ts';
+import { type MetricName, type Metrics, toSample } from './metrics.ts';
 import type { Target } from './target.ts';
 
 /* Helpers for the suites that fill a new cluster with data before they measure it. */
@@ -31,22 +32,29 @@ export async function fillInBatches(
   await Promise.all(Array.from({ length: concurrency }, writeBatches));
 }
 
-/**
- * Measures one row on this build and then on the baseline. Only one cluster runs at a time.
- * `measure` returns undefined for a target that has no equivalent of the row.
- */
-export async function measureEachTarget(
-  row: Pick<Result, 'suite' | 'row' | 'command'>,
-  bench: BenchOptions,
-  measure: (target: Target) => Promise<readonly Metrics[] | undefined>,
-): Promise<void> {
-  const results: Result[] = [];
-  const startOwnBuild = () => startBuild('gossip-raft', { servers, preloadScale: bench.scale });
-  for (const start of [startOwnBuild, bench.startBaseline]) {
-    if (start === undefined) continue;
-    const target = await start(servers);
-    const runs = await measure(target).finally(() => target.stop());
-    if (runs !== undefined) results.push({ ...row, side: target.name, runs });
-  }
-  bench.onResults(...results);
-}
+type Starter = { readonly name: string; start(servers: number): Promise<Target> };
+
+/** Creates a group whose turns each start a cluster, so that only one runs at a time. `main` is in seconds. */
+export const createFilledGroup = (
+  { name, main }: { readonly name: string; readonly main: MetricName },
+  { scale, startBaseline, baselineName = 'baseline' }: BenchOptions,
+  measure: (target: Target) => Promise<Metrics>,
+): Group<Starter> => ({
+  start: async () => [
+    { name: 'Gossip-Raft', start: () => startBuild('Gossip-Raft', { preloadScale: scale }) },
+    ...(startBaseline === undefined ? [] : [{ name: baselineName, start: startBaseline }]),
+  ],
+  rows: [
+    {
+      name,
+      unit: 's',
+      schedule: onceSchedule,
+      prepare:
+        ({ start }) =>
+        async () => {
+          const target = await start(servers);
+          return toSample(await measure(target).finally(() => target.stop()), main);
+        },
+    },
+  ],
+});

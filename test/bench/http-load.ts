@@ -31,8 +31,6 @@ export type LoadResult = {
    * Request latencies in ascending order. At a fixed rate, they start at the scheduled send time.
    */
   readonly microseconds: Float64Array;
-  /** The command that generated the load. */
-  readonly command: string;
 };
 
 /** The send time and latency of one request, in microseconds. */
@@ -49,7 +47,7 @@ export async function sendAll(
   load: HttpLoad,
 ): Promise<LoadResult> {
   const sent = await Promise.all(requests.map(request => send(request, load)));
-  const samples = sent.flatMap(({ answered }) => answered);
+  const samples = sent.flat();
   let [beganAt, endedAt] = [Number.POSITIVE_INFINITY, 0];
   for (const sample of samples) {
     beganAt = Math.min(beganAt, sample.beganAt);
@@ -62,7 +60,6 @@ export async function sendAll(
   return {
     seconds: (endedAt - beganAt) / 1e6,
     microseconds: Float64Array.from(latenciesUs).sort(),
-    command: sent.map(({ command }) => command).join(' & '),
   };
 }
 
@@ -75,7 +72,7 @@ export async function measureSteadyLoad(
   request: HttpRequest,
   load: HttpLoad,
 ): Promise<{ readonly perSecond: number; readonly p99Ms: number }> {
-  const { answered } = await send(request, load);
+  const answered = await send(request, load);
   const ends = answered
     .map(({ beganAt, took }) => ({ atUs: beganAt + took, took }))
     .sort((a, b) => a.atUs - b.atUs);
@@ -114,7 +111,7 @@ export function correctCoordinatedOmission(
 async function send(
   request: HttpRequest,
   { clients, count, perSecond }: HttpLoad,
-): Promise<{ readonly answered: readonly RequestSample[]; readonly command: string }> {
+): Promise<readonly RequestSample[]> {
   const { share = 1, method, url, body, headers, paths } = request;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-load-'));
   const [bodyFile, pathFile, logFile] = ['body', 'paths', 'log'].map(name => join(folder, name));
@@ -139,9 +136,7 @@ async function send(
     const { stdout } = await run('h2load', [...flags, `--log-file=${logFile}`]);
     const succeeded = Number(/ (\d+) succeeded/.exec(stdout)?.[1]);
     if (succeeded !== requestCount) throw new Error(`${method} ${url}: ${stdout.slice(0, 2000)}`);
-    const quotedFlags = flags.map(flag => (/[ ;&]/.test(flag) ? `'${flag}'` : flag)).join(' ');
-    const command = `h2load ${quotedFlags.replaceAll(`${folder}/`, '')}`;
-    return { answered: parseRequestLog(readFileSync(logFile ?? '', 'utf8')), command };
+    return parseRequestLog(readFileSync(logFile ?? '', 'utf8'));
   } finally {
     rmSync(folder, { recursive: true });
   }

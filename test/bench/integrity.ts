@@ -1,14 +1,12 @@
-import { TeardownScope } from '../fixtures/teardown-scope.ts';
-import { type EntryBody, type HttpResponse, TestCluster } from '../fixtures/test-cluster.ts';
+import type { EntryBody, HttpResponse, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
-import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
-import { buildRequests } from './gossip-raft-target.ts';
-import { type Metrics, summarizeLatencies } from './metrics.ts';
+import { type BenchOptions, type OwnSystem, startWarmCluster } from './bursts.ts';
+import { type Group, onceSchedule } from './comparison/row.ts';
+import { type Metrics, summarizeLatencies, toSample } from './metrics.ts';
 import type { IntegrityRow } from './suites.ts';
 import { deadlineHeaders } from './target.ts';
 
 const clients = 32;
-const runsMax = 3;
 const timeoutMs = 600_000;
 
 /** The outcome of a write as reported to the client. */
@@ -22,38 +20,38 @@ type Message = { readonly id: string; readonly text: string };
 /**
  * Appends objects with unique IDs, then checks the journal for lost, duplicate and phantom entries.
  */
-export async function runIntegrity(
-  suite: string,
+export const createIntegrityGroup = (
   rows: readonly IntegrityRow[],
   bench: BenchOptions,
-): Promise<void> {
-  const scope = new TeardownScope();
-  try {
-    const cluster = await TestCluster.start(scope, { timing: 'default' });
-    let from = 1 + (await warmUp(buildRequests(singlePut, cluster.url), bench));
-    for (const row of rows) {
-      const runs: Metrics[] = [];
-      const count = Math.max(clients, Math.round(row.objects * bench.scale));
-      for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
-        const messages = Array.from({ length: count }, (_, index) =>
-          createMessage(`${row.name}/${run}/${index}`, row.bytes),
-        );
-        const startedAt = performance.now();
-        const sent = await sendEach(cluster, messages, row.killsLeader ?? false);
-        const rate = count / ((performance.now() - startedAt) / 1000);
-        const entries = await readEntriesFrom(cluster, from);
-        from = (entries.at(-1)?.seq ?? from - 1) + 1;
-        const latencies = summarizeLatencies(Float64Array.from(sent.microseconds).sort());
-        runs.push({ ...countOutcomes(messages, sent, entries), rate, ...latencies });
-      }
-      const command = `${clients} clients, POST /put_all with one object`;
-      const result = { suite, row: row.name, side: 'gossip-raft', command, runs };
-      const problem = describeAnomalies(runs, row);
-      bench.onResults(problem === undefined ? result : { ...result, problem });
-    }
-  } finally {
-    await scope.end();
-  }
+): Group<OwnSystem> => ({
+  start: async scope => [await startWarmCluster(scope, bench)],
+  rows: rows.map(row => ({
+    name: row.name,
+    unit: 'per second',
+    schedule: onceSchedule,
+    prepare:
+      ({ cluster }) =>
+      async () =>
+        toSample(await appendAndCheck(cluster, row, bench), 'rate'),
+  })),
+});
+
+async function appendAndCheck(
+  cluster: TestCluster,
+  row: IntegrityRow,
+  { scale }: BenchOptions,
+): Promise<Metrics> {
+  const length = Math.max(clients, Math.round(row.objects * scale));
+  const messages = Array.from({ length }, (_, index) =>
+    createMessage(`${row.name}/${index}`, row.bytes),
+  );
+  const { last } = (await cluster.get<{ last: number }>('/v1/entries?limit=1')).body;
+  const startedAt = performance.now();
+  const sent = await sendEach(cluster, messages, row.killsLeader ?? false);
+  const rate = length / ((performance.now() - startedAt) / 1000);
+  const outcomes = countOutcomes(messages, sent, await readEntriesFrom(cluster, last + 1));
+  rejectAnomalies(outcomes, row);
+  return { ...outcomes, rate, ...summarizeLatencies(Float64Array.from(sent.microseconds).sort()) };
 }
 
 function createMessage(id: string, bytes: number): Message {
@@ -134,17 +132,11 @@ function countOutcomes(
   };
 }
 
-/**
- * Describes the integrity violations in the runs, if any. Failed writes are allowed only in
- * benchmark cases that kill the leader.
- */
-function describeAnomalies(
-  runs: readonly Metrics[],
-  { killsLeader }: IntegrityRow,
-): string | undefined {
+/** Failed writes are allowed only in rows that kill the leader. */
+function rejectAnomalies(outcomes: Metrics, { killsLeader }: IntegrityRow): void {
   const forbidden = ['lost', 'doubled', 'phantoms', ...(killsLeader ? [] : ['refused', 'unknown'])];
-  const found = runs.flatMap(run =>
-    Object.entries(run).filter(([name, count]) => forbidden.includes(name) && count > 0),
+  const found = Object.entries(outcomes).filter(
+    ([name, count]) => forbidden.includes(name) && count > 0,
   );
-  return found.length === 0 ? undefined : found.map(([name, count]) => `${count} ${name}`).join();
+  if (found.length > 0) throw new Error(found.map(([name, count]) => `${count} ${name}`).join());
 }

@@ -57,22 +57,24 @@ export const metricFormats = {
 export type MetricName = keyof typeof metricFormats;
 export type Metrics = Readonly<Partial<Record<MetricName, number>>>;
 
-/** The metrics of every run of one benchmark case against one system. */
-export type Result = {
-  readonly suite: string;
+/** Makes the metrics the details of a sample, and one of them its value. */
+export const toSample = (metrics: Metrics, main: MetricName) => ({
+  value: metrics[main] ?? Number.NaN,
+  cpuUs: metrics.cpu ?? Number.NaN,
+  details: metrics,
+});
+
+/** The metrics of one system in one row. */
+export type Series = {
   readonly row: string;
   readonly side: string;
-  /** The command that generated the load. */
-  readonly command: string;
-  readonly runs: readonly Metrics[];
-  /** An error message, set if the benchmark case failed or found an anomaly. */
-  readonly problem?: string;
+  readonly turns: readonly Metrics[];
 };
 
-/** Returns a metric's value from each run that measured it. */
-export const metricValues = ({ runs }: Pick<Result, 'runs'>, name: MetricName): readonly number[] =>
-  runs.flatMap(run => {
-    const value = run[name];
+/** Returns a metric's value from each turn that measured it. */
+export const metricValues = ({ turns }: Series, name: MetricName): readonly number[] =>
+  turns.flatMap(turn => {
+    const value = turn[name];
     return value === undefined || !Number.isFinite(value) ? [] : [value];
   });
 

@@ -36,19 +36,22 @@ const serverCount = 3;
 const [stream, workers] = ['bench', 'workers'];
 const data = Buffer.from(payload);
 
+const readVersion = () =>
+  /v(\d+)\.(\d+)[\d.]*/.exec(spawnSync('nats-server', ['--version']).stdout?.toString() ?? '');
+
+export function isNatsAtLeast(major: number, minor: number): boolean {
+  const [, ownMajor = 0, ownMinor = 0] = readVersion()?.map(Number) ?? [];
+  return ownMajor > major || (ownMajor === major && ownMinor >= minor);
+}
+
 /** Starts a NATS cluster. Returns undefined if `nats-server` is not installed. */
 export async function startNats(scope: TeardownScope): Promise<QueueTarget | undefined> {
-  const version = /v(\d+)\.(\d+)[\d.]*/.exec(
-    spawnSync('nats-server', ['--version']).stdout?.toString() ?? '',
-  );
+  const version = readVersion();
   if (version === null) return undefined;
   // NATS before 2.10 cannot fsync every write, so its durability is weaker than ours.
-  const syncsAlways = Number(version[1]) > 2 || Number(version[2]) >= 10;
-  const folder = createTempDirectory(scope);
+  const syncsAlways = isNatsAtLeast(2, 10);
   const { connect } = installLibrary<Nats>('nats', 2);
-  const ports = await freePorts(2 * serverCount);
-  const servers = startServers(folder, ports, syncsAlways);
-  for (const server of servers) killOnTeardown(scope, server);
+  const { servers, ports } = await startNatsServers(scope, syncsAlways);
   const connection = await until('NATS', () => connect({ port: ports[0] }).catch(() => undefined));
   scope.teardown(() => connection.close());
   const manager = await connection.jetstreamManager({ checkAPI: false });
@@ -84,10 +87,13 @@ export async function startNats(scope: TeardownScope): Promise<QueueTarget | und
   };
 }
 
-function startServers(folder: string, ports: readonly number[], syncsAlways: boolean) {
+/** The server `nN` serves clients on `ports[N]`. */
+export async function startNatsServers(scope: TeardownScope, syncsAlways: boolean) {
+  const folder = createTempDirectory(scope);
+  const ports = await freePorts(2 * serverCount);
   const indexes = Array.from({ length: serverCount }, (_, index) => index);
   const routes = indexes.map(index => `nats://127.0.0.1:${ports[serverCount + index]}`);
-  return indexes.map(index => {
+  const servers = indexes.map(index => {
     const file = join(folder, `n${index}.json`);
     const configuration = {
       ...{ server_name: `n${index}`, host: '127.0.0.1', port: ports[index] },
@@ -100,4 +106,6 @@ function startServers(folder: string, ports: readonly number[], syncsAlways: boo
     writeFileSync(file, JSON.stringify(configuration));
     return spawn('nats-server', ['--config', file], { stdio: 'ignore' });
   });
+  for (const server of servers) killOnTeardown(scope, server);
+  return { servers, ports };
 }

@@ -1,10 +1,8 @@
-import { TeardownScope } from '../fixtures/teardown-scope.ts';
-import { TestCluster } from '../fixtures/test-cluster.ts';
 import type { LoadStats } from '../soak/load-generator.ts';
 import { generateLoad, quantile } from '../soak/load-thread.ts';
-import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
-import { buildRequests } from './gossip-raft-target.ts';
-import type { Metrics } from './metrics.ts';
+import { type BenchOptions, type OwnSystem, startWarmCluster } from './bursts.ts';
+import { type Group, onceSchedule } from './comparison/row.ts';
+import { type Metrics, toSample } from './metrics.ts';
 import type { OverloadRow } from './suites.ts';
 import { valueBytes } from './target.ts';
 
@@ -12,27 +10,22 @@ const normalClients = 64;
 const [normalSeconds, overloadSeconds] = [3, 12];
 
 /** Measures throughput and refusal latency when far more clients write than the cluster can serve. */
-export async function runOverloads(
-  suite: string,
-  rows: readonly OverloadRow[],
-  bench: BenchOptions,
-): Promise<void> {
-  for (const row of rows) {
-    const scope = new TeardownScope();
-    try {
-      const limits = row.connectionsMax ? { httpConnectionsMax: row.connectionsMax } : {};
-      const cluster = await TestCluster.start(scope, { timing: 'default', limits });
-      await warmUp(buildRequests(singlePut, cluster.url), bench);
-      const runs: Metrics[] = [];
-      for (let run = 0; run < bench.runs; run += 1) {
-        runs.push(await overloadOnce(cluster.gatewayPort, row, bench.scale));
-      }
-      const command = `test/soak/load-generator.ts with ${row.clients} connections`;
-      bench.onResults({ suite, row: row.name, side: 'gossip-raft', command, runs });
-    } finally {
-      await scope.end();
-    }
-  }
+export function createOverloadGroup(row: OverloadRow, bench: BenchOptions): Group<OwnSystem> {
+  const limits = row.connectionsMax ? { httpConnectionsMax: row.connectionsMax } : {};
+  return {
+    start: async scope => [await startWarmCluster(scope, bench, limits)],
+    rows: [
+      {
+        name: row.name,
+        unit: 'per second',
+        schedule: onceSchedule,
+        prepare:
+          ({ cluster }) =>
+          async () =>
+            toSample(await overloadOnce(cluster.gatewayPort, row, bench.scale), 'rate'),
+      },
+    ],
+  };
 }
 
 async function overloadOnce(port: number, row: OverloadRow, scale: number): Promise<Metrics> {

@@ -3,7 +3,7 @@ import type { RowResult, renderReport } from './comparison/report.ts';
 import type { Sample } from './comparison/row.ts';
 import { describeMachine } from './machine.ts';
 import { formatMedian, median } from './measure.ts';
-import { type Block, renderMarkdown } from './render.ts';
+import type { Block } from './render.ts';
 
 type PeerReport = {
   readonly title: string;
@@ -67,7 +67,7 @@ export const createPeerReport =
       ...delays.map(([what, timesMs]) => [what, `${formatMedian(timesMs)} ms`]),
     ];
     const ratios = baselines.flatMap(baseline => ours.map(system => `${system} / ${baseline}`));
-    return renderMarkdown([
+    return [
       { type: 'heading', level: 1, text: `Benchmark: ${title}` },
       {
         type: 'text',
@@ -81,5 +81,5 @@ export const createPeerReport =
         systems,
         formatCpu,
       ),
-    ]);
+    ];
   };

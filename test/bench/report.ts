@@ -1,13 +1,26 @@
-import { join, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { missingEtcd } from '../fixtures/installed-programs.ts';
-import type { BenchOptions } from './bursts.ts';
+import { type BenchOptions, createLoadGroups } from './bursts.ts';
+import type { Group } from './comparison/row.ts';
+import { parseArguments, runGroups, selectRows } from './comparison/run-groups.ts';
+import { createEnduranceGroup } from './endurance.ts';
 import { startEtcd } from './etcd-target.ts';
+import { createExpiryGroup } from './expiry.ts';
 import { startBuild } from './gossip-raft-target.ts';
-import { runSuites } from './run-suites.ts';
-import { defaultSuites, formatClusterSize, type SuiteName, suiteNames, suites } from './suites.ts';
-import { writeReport } from './write-report.ts';
+import { createIntegrityGroup } from './integrity.ts';
+import { createOverloadGroup } from './overload.ts';
+import { createRestartGroup } from './restarts.ts';
+import { createScaleGroup } from './scale.ts';
+import { createStartGroup } from './starts.ts';
+import {
+  defaultSuites,
+  formatClusterSize,
+  type Suite,
+  type SuiteName,
+  suiteNames,
+  suites,
+} from './suites.ts';
+import { createWatchGroup } from './watches.ts';
 
 /*
  * `npm run bench -- report [FOLDER] [SUITE …]`: measures throughput, latency and resource use,
@@ -16,51 +29,64 @@ import { writeReport } from './write-report.ts';
  * suite.
  */
 
-const defaultDirectory = 'results/report';
-const scaleDirectory = 'results/scale';
-const defaultRuns = 5;
+const optionTypes = { scale: 'string', beside: 'string', sizes: 'string', idle: 'string' } as const;
 
 const isSuite = (arg: string): arg is SuiteName => Object.hasOwn(suites, arg);
 
-export async function benchReport(...args: string[]): Promise<void> {
-  const { values, positionals } = parseOptions(args);
-  const [first = defaultDirectory] = positionals;
-  const folder = resolve(isSuite(first) ? defaultDirectory : first);
-  const requestedSuites = positionals.slice(isSuite(first) ? 0 : 1);
-  const unknownSuite = requestedSuites.find(arg => !isSuite(arg));
-  if (unknownSuite !== undefined) {
-    throw new StartupError(
-      `unknown suite ${unknownSuite}: expected one of ${suiteNames.join(', ')}`,
-    );
-  }
-  const selectedSuites =
-    requestedSuites.length > 0 ? requestedSuites.filter(isSuite) : defaultSuites;
-  const [scale, runs] = [
-    parsePositiveNumber('scale', values.scale),
-    parsePositiveNumber('runs', values.runs),
-  ];
-  const results = await runSuites(selectedSuites, {
-    scale,
-    runs,
-    startBaseline: selectBaseline(values.beside),
-    isBaselineEtcd: values.beside === 'etcd',
-    sizes: values.sizes?.split(',').map(parseSize),
-    idleSeconds: values.idle === undefined ? undefined : parsePositiveNumber('idle', values.idle),
-  });
-  const command = `npm run bench -- report ${args.join(' ')}`.trim();
-  await writeReport(folder, results, { command, scale });
-  const problems = results.filter(({ problem }) => problem !== undefined);
-  for (const { suite, row, side, problem } of problems) {
-    console.error(`${suite}: ${row}, ${side}: ${problem}`);
-  }
-  console.log(join(folder, 'report.md'));
-  if (problems.length > 0) process.exitCode = 1;
-}
+export const benchReport = (...args: string[]): Promise<void> => runSuites('report', args);
 
 /** `npm run bench -- scale [FOLDER]`: writes a report with only the `scale` suite. */
-export function benchScale(...args: string[]): Promise<void> {
-  const hasFolder = parseOptions(args).positionals.length > 0;
-  return benchReport(...(hasFolder ? [] : [scaleDirectory]), ...args, 'scale');
+export const benchScale = (...args: string[]): Promise<void> =>
+  runSuites('scale', [...args, 'scale']);
+
+async function runSuites(name: string, args: string[]): Promise<void> {
+  const { values, positionals } = parseArguments(args, optionTypes, true);
+  const [first] = positionals;
+  const folder = first === undefined || isSuite(first) ? undefined : first;
+  const names = positionals.slice(folder === undefined ? 0 : 1).map(arg => {
+    if (isSuite(arg)) return arg;
+    throw new StartupError(`unknown suite ${arg}: expected one of ${suiteNames.join(', ')}`);
+  });
+  const { scale = '1', beside = 'etcd', sizes, idle } = values;
+  const options = {
+    scale: parsePositiveNumber('scale', scale),
+    startBaseline: selectBaseline(String(beside)),
+    baselineName: String(beside),
+    sizes: sizes?.toString().split(',').map(parseSize),
+    idleSeconds: idle === undefined ? undefined : parsePositiveNumber('idle', idle),
+  };
+  const groups = (names.length > 0 ? names : defaultSuites).flatMap(suite =>
+    createSuiteGroups(suite, options),
+  );
+  await runGroups(name, { ...selectRows(values, groups), folder });
+}
+
+export const createSuiteGroups = (name: SuiteName, bench: BenchOptions): Group[] =>
+  createGroups(suites[name], bench).map(group => ({ ...group, section: suites[name] }));
+
+function createGroups(suite: Suite, bench: BenchOptions): readonly Group[] {
+  switch (suite.type) {
+    case 'load':
+      return createLoadGroups(suite.rows, bench);
+    case 'counted':
+      return [createIntegrityGroup(suite.rows, bench)];
+    case 'watch':
+      return [createWatchGroup(suite.rows, bench)];
+    case 'endurance':
+      return [createEnduranceGroup(suite.rows, bench)];
+    case 'start':
+      return suite.rows.map(row => createStartGroup(row, bench));
+    case 'overload':
+      return suite.rows.map(row => createOverloadGroup(row, bench));
+    case 'restart':
+      return suite.rows.map(row => createRestartGroup(row, bench));
+    case 'expiry':
+      return suite.rows.map(row => createExpiryGroup(row, bench));
+    case 'scale':
+      return suite.rows
+        .filter(row => bench.sizes?.includes(formatClusterSize(row)) ?? true)
+        .map(row => createScaleGroup(row, bench));
+  }
 }
 
 function parseSize(size: string): string {
@@ -69,22 +95,7 @@ function parseSize(size: string): string {
   throw new StartupError(`--sizes ${size}: expected a comma-separated list of ${sizes.join(', ')}`);
 }
 
-function parseOptions(args: string[]) {
-  const options = {
-    scale: { type: 'string', default: '1' },
-    runs: { type: 'string', default: String(defaultRuns) },
-    beside: { type: 'string', default: 'etcd' },
-    sizes: { type: 'string' },
-    idle: { type: 'string' },
-  } as const;
-  try {
-    return parseArgs({ args, allowPositionals: true, options });
-  } catch (error) {
-    throw new StartupError((error as Error).message);
-  }
-}
-
-function parsePositiveNumber(option: string, text: string): number {
+function parsePositiveNumber(option: string, text: string | boolean): number {
   const number = Number(text);
   if (number > 0 && Number.isFinite(number)) return number;
   throw new StartupError(`--${option} ${text}: expected a number above 0`);

@@ -1,6 +1,8 @@
+import assert from 'node:assert/strict';
 import { until } from '../fixtures/until.ts';
 import type { BenchOptions } from './bursts.ts';
-import { fillInBatches, keyName, measureEachTarget, scaleCount } from './filled-clusters.ts';
+import type { Group } from './comparison/row.ts';
+import { createFilledGroup, fillInBatches, keyName, scaleCount } from './filled-clusters.ts';
 import { responseHasValue } from './gossip-raft-target.ts';
 import type { Metrics } from './metrics.ts';
 import { residentMiB } from './processes.ts';
@@ -9,7 +11,6 @@ import type { RestartRow } from './suites.ts';
 import { deadlineHeaders, type Target, value } from './target.ts';
 
 const concurrency = 8;
-const runsMax = 3;
 const timeoutMs = 300_000;
 
 /** Writes items to a target, and checks with a linearizable read that one exists. */
@@ -19,28 +20,16 @@ type ItemStore = {
 };
 
 /** Fills a cluster, then measures recovery after killing all servers and after wiping one. */
-export async function runRestarts(
-  suite: string,
-  rows: readonly RestartRow[],
-  bench: BenchOptions,
-): Promise<void> {
-  for (const row of rows) {
-    const count = scaleCount(row.count, bench);
-    const command = `load ${count} items, then kill -9`;
-    await measureEachTarget({ suite, row: row.name, command }, bench, async target => {
-      const store = row.holds === 'keys' ? toKeyStore(target) : toJournal(target);
-      if (store === undefined) return undefined;
-      await fillInBatches(count, concurrency, store.write);
-      const runs: Metrics[] = [];
-      for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
-        const restart = await measureRestart(target, await target.crash(), () =>
-          store.has(count - 1),
-        );
-        runs.push({ ...restart, ...(target.build && (await wipeFollower(target.build))) });
-      }
-      return runs;
-    });
-  }
+export function createRestartGroup(row: RestartRow, bench: BenchOptions): Group {
+  const count = scaleCount(row.count, bench);
+  const lacksJournal = row.holds === 'objects' && bench.baselineName === 'etcd';
+  const options = lacksJournal ? { ...bench, startBaseline: undefined } : bench;
+  return createFilledGroup({ name: row.name, main: 'restart' }, options, async target => {
+    const store = row.holds === 'keys' ? toKeyStore(target) : toJournal(target);
+    await fillInBatches(count, concurrency, store.write);
+    const restart = await measureRestart(target, await target.crash(), () => store.has(count - 1));
+    return { ...restart, ...(target.build && (await wipeFollower(target.build))) };
+  });
 }
 
 const toKeyStore = (target: Target): ItemStore => ({
@@ -48,9 +37,8 @@ const toKeyStore = (target: Target): ItemStore => ({
   has: index => target.hasKey(keyName(index)),
 });
 
-/** Returns undefined for a target that has no journal. */
-function toJournal({ build }: Target): ItemStore | undefined {
-  if (build === undefined) return undefined;
+function toJournal({ build }: Target): ItemStore {
+  assert.ok(build);
   const { cluster } = build;
   return {
     write: async indexes => {

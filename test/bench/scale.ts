@@ -1,8 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { type BenchOptions, singlePut } from './bursts.ts';
+import { type Group, onceSchedule } from './comparison/row.ts';
 import { sendAll } from './http-load.ts';
-import type { Metrics } from './metrics.ts';
+import { median } from './measure.ts';
+import { type Metrics, toSample } from './metrics.ts';
 import { residentMiB, startCountingBytes } from './processes.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 import {
@@ -31,62 +33,44 @@ const burstSeconds = 2;
 const largePut = { type: 'put', objects: 1, bytes: 65_536 } as const;
 const largePutCount = 100;
 
-type Participant = {
-  readonly side: string;
-  readonly spawn: StartScaleTarget;
-  readonly idleMs: number;
-  readonly runs: Metrics[];
-  problem?: string;
-};
+/** `idleMs` is 0 once the system has idled. */
+type Participant = { readonly name: string; readonly spawn: StartScaleTarget; idleMs: number };
 
-/** Measures how start time, idle cost and throughput depend on the cluster size. */
-export async function runScale(
-  suite: string,
-  rows: readonly ScaleRow[],
-  bench: BenchOptions,
-): Promise<void> {
-  for (const row of rows) {
-    const idleMs = (bench.idleSeconds ?? row.idleSeconds * bench.scale) * 1000;
-    const participants: Participant[] = [
-      { side: 'gossip-raft', spawn: spawnGossipRaft, idleMs, runs: [] },
-    ];
-    if (bench.isBaselineEtcd === true && row.nonVoters === undefined) {
-      const etcdIdleMs = Math.min(idleMs, sampleMaxMs);
-      participants.push({ side: 'etcd', spawn: spawnEtcd, idleMs: etcdIdleMs, runs: [] });
-    }
-    for (let run = 1; run <= bench.runs; run += 1) {
-      for (const participant of participants.filter(({ problem }) => problem === undefined)) {
-        await runCluster(participant, row, bench, run >= bench.runs).catch((error: Error) => {
-          participant.problem = error.message;
-        });
-      }
-    }
-    const command = row.hasLoad ? `h2load -c${loadClients}, as for journal appends` : 'no load';
-    bench.onResults(
-      ...participants.map(({ side, runs, problem }) => ({
-        ...{ suite, row: row.name, side, command, runs },
-        ...(problem === undefined ? {} : { problem }),
-      })),
-    );
-  }
+/** Measures start time, idle cost and throughput at one size of cluster. */
+export function createScaleGroup(row: ScaleRow, bench: BenchOptions): Group<Participant> {
+  const idleMs = (bench.idleSeconds ?? row.idleSeconds * bench.scale) * 1000;
+  const participants: Participant[] = [{ name: 'Gossip-Raft', spawn: spawnGossipRaft, idleMs }];
+  if (bench.baselineName === 'etcd' && row.nonVoters === undefined)
+    participants.push({ name: 'etcd', spawn: spawnEtcd, idleMs: Math.min(idleMs, sampleMaxMs) });
+  return {
+    start: async () => participants,
+    rows: [
+      {
+        name: row.name,
+        unit: 's',
+        schedule: onceSchedule,
+        prepare: participant => async () =>
+          toSample(await runCluster(participant, row, bench), 'firstWrite'),
+      },
+    ],
+  };
 }
 
-/** Starts a new cluster. Every run has the load, so that the systems alternate; only the last idles. */
+/** Starts a new cluster. Every run has the load, so that the systems alternate; only the first idles. */
 async function runCluster(
-  { spawn, idleMs, runs }: Participant,
+  participant: Participant,
   row: ScaleRow,
   bench: BenchOptions,
-  isLastRun: boolean,
-): Promise<void> {
+): Promise<Metrics> {
+  const { spawn, idleMs } = participant;
+  participant.idleMs = 0;
   const scope = new TeardownScope();
   try {
     const target = await spawn(scope, row);
-    runs.push(await measureStart(target));
-    if (isLastRun) {
-      await wait(Math.min(settleMs, idleMs / 2));
-      runs.push(await measureIdle(target, idleMs));
-    }
-    if (row.hasLoad) runs.push(...(await measureLoad(target, bench)));
+    const start = await measureStart(target);
+    await wait(Math.min(settleMs, idleMs / 2));
+    const idle = idleMs > 0 && (await measureIdle(target, idleMs));
+    return { ...start, ...idle, ...(row.hasLoad && (await measureLoad(target, bench))) };
   } finally {
     await scope.end();
   }
@@ -172,20 +156,20 @@ async function measureIdle(target: ScaleTarget, idleMs: number): Promise<Metrics
   };
 }
 
-async function measureLoad(target: ScaleTarget, bench: BenchOptions): Promise<Metrics[]> {
+async function measureLoad(target: ScaleTarget, bench: BenchOptions): Promise<Metrics> {
   const puts = target.requests(singlePut, (await waitForConvergence(target)).leader);
   let rate = 0;
-  const sendBurst = async (): Promise<Metrics> => {
+  const sendBurst = async (): Promise<number> => {
     const count = Math.max(2 * loadClients, Math.round(rate * burstSeconds));
     rate = count / (await sendAll(puts, { clients: loadClients, count })).seconds;
-    return { rate };
+    return rate;
   };
   const warmAtMs = performance.now() + warmUpMsPerServer * target.pids.length * bench.scale;
   do await sendBurst();
   while (performance.now() < warmAtMs);
-  const bursts: Metrics[] = [];
+  const bursts: number[] = [];
   while (bursts.length < burstCount) bursts.push(await sendBurst());
-  return [...bursts, { copies: await countCopies(target) }];
+  return { rate: median(bursts), copies: await countCopies(target) };
 }
 
 /** Returns the bytes that the leader sends to its followers per byte written. */

@@ -2,9 +2,10 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
+import { type Group, onceSchedule } from './comparison/row.ts';
 import { buildRequests } from './gossip-raft-target.ts';
 import { type HttpLoad, sendAll } from './http-load.ts';
-import type { Metrics } from './metrics.ts';
+import { type Metrics, toSample } from './metrics.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 import type { StartRow } from './suites.ts';
 
@@ -14,18 +15,13 @@ const settleMs = 2000;
 const idleMs = 10_000;
 
 /** Measures throughput before and after JIT warm-up, and idle CPU use. */
-export async function runStarts(
-  suite: string,
-  rows: readonly StartRow[],
-  bench: BenchOptions,
-): Promise<void> {
-  for (const { name, clients } of rows) {
-    const load = { clients, count: Math.max(clients, Math.round(firstPuts * bench.scale)) };
-    const runs: Metrics[] = [];
-    for (let run = 0; run < bench.runs; run += 1) runs.push(await startOnce(load, bench));
-    const command = `h2load -c${clients} -n${load.count}, as for journal appends`;
-    bench.onResults({ suite, row: name, side: 'gossip-raft', command, runs });
-  }
+export function createStartGroup({ name, clients }: StartRow, bench: BenchOptions): Group {
+  const load = { clients, count: Math.max(clients, Math.round(firstPuts * bench.scale)) };
+  const turn = async () => toSample(await startOnce(load, bench), 'firstRate');
+  return {
+    start: async () => [{ name: 'Gossip-Raft' }],
+    rows: [{ name, unit: 'per second', schedule: onceSchedule, prepare: () => turn }],
+  };
 }
 
 async function startOnce(load: HttpLoad, bench: BenchOptions): Promise<Metrics> {

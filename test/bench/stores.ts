@@ -9,17 +9,17 @@ import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { createTempDirectory, readCpuTimeUs } from './queue-targets.ts';
 
-/* The servers under the BullMQ and steps benchmarks. */
+/* The servers under the BullMQ, steps and client benchmarks. */
 
 /** Starts three servers. `url` is the gateway in the leader's process. */
-export async function startServers(scope: TeardownScope) {
+export async function startServers(scope: TeardownScope, program?: string) {
   const cluster = await TestCluster.create(scope, { timing: 'default' });
   const ports = await freePorts(cluster.ids.length);
   for (const [index, id] of cluster.ids.entries()) {
     cluster.extraFlags.set(id, ['--http', String(ports[index])]);
-    cluster.startServer(id);
+    cluster.startServer(id, [], program);
   }
-  cluster.startGateway();
+  cluster.startGateway(program);
   const url = `http://127.0.0.1:${ports[cluster.ids.indexOf(await cluster.leader())]}`;
   await cluster.kill('client');
   const openGrpc = (): ReturnType<typeof connect> => {
@@ -28,7 +28,8 @@ export async function startServers(scope: TeardownScope) {
     return client;
   };
   const cpuUs = (): number => readCpuTimeUs(cluster.ids.map(id => cluster.process(id)));
-  return { url, openGrpc, cpuUs };
+  const endpoints = ports.map(port => `http://127.0.0.1:${port}`);
+  return { url, endpoints, openGrpc, cpuUs };
 }
 
 /**

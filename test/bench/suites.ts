@@ -1,4 +1,4 @@
-import type { MetricName } from './metrics.ts';
+import type { Plot, Section } from './comparison/row.ts';
 import type { Workload } from './target.ts';
 
 /** A workload that is sent in bursts to every target that supports it. */
@@ -73,30 +73,18 @@ export type OverloadRow = {
   readonly connectionsMax?: number;
 };
 
-export type Plot = {
-  readonly type: 'ratios' | 'points' | 'percentiles' | 'sizes';
-  readonly title: string;
-  readonly metrics: readonly MetricName[];
-};
-
-export type Suite = {
-  readonly title: string;
-  readonly about: string;
-  readonly tables: readonly (readonly MetricName[])[];
-  readonly plots: readonly Plot[];
-  /** The metrics to show as ratios to the baseline. Default: rate, latency and CPU. */
-  readonly ratios?: readonly MetricName[];
-} & (
-  | { readonly type: 'load'; readonly rows: readonly LoadRow[] }
-  | { readonly type: 'counted'; readonly rows: readonly IntegrityRow[] }
-  | { readonly type: 'overload'; readonly rows: readonly OverloadRow[] }
-  | { readonly type: 'restart'; readonly rows: readonly RestartRow[] }
-  | { readonly type: 'expiry'; readonly rows: readonly ExpiryRow[] }
-  | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
-  | { readonly type: 'watch'; readonly rows: readonly WatchRow[] }
-  | { readonly type: 'start'; readonly rows: readonly StartRow[] }
-  | { readonly type: 'scale'; readonly rows: readonly ScaleRow[] }
-);
+export type Suite = Section &
+  (
+    | { readonly type: 'load'; readonly rows: readonly LoadRow[] }
+    | { readonly type: 'counted'; readonly rows: readonly IntegrityRow[] }
+    | { readonly type: 'overload'; readonly rows: readonly OverloadRow[] }
+    | { readonly type: 'restart'; readonly rows: readonly RestartRow[] }
+    | { readonly type: 'expiry'; readonly rows: readonly ExpiryRow[] }
+    | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
+    | { readonly type: 'watch'; readonly rows: readonly WatchRow[] }
+    | { readonly type: 'start'; readonly rows: readonly StartRow[] }
+    | { readonly type: 'scale'; readonly rows: readonly ScaleRow[] }
+  );
 
 const latencies = ['p50', 'p90', 'p99', 'p999', 'max'] as const;
 const speedMetrics = ['rate', ...latencies] as const;
@@ -321,7 +309,7 @@ export const suites = {
     type: 'scale',
     title: 'Cost against cluster size',
     about:
-      'Each run starts all servers at once with the default configuration; gossip-raft also starts a gateway. A cluster has converged when every server has applied every entry. The last cluster then idles: CPU and sent messages, which include replies, are sampled for up to 30 s, and elections are counted over the whole period. At the end of each run, 64 clients put 256 B objects, after a warm-up of 5 s per server. Copies are the bytes that the leader sends to its followers per byte of 64 KiB objects. Only one system runs at a time.',
+      'Each run starts all servers at once with the default configuration; gossip-raft also starts a gateway. A cluster has converged when every server has applied every entry. The first cluster then idles: CPU and sent messages, which include replies, are sampled for up to 30 s, and elections are counted over the whole period. At the end of each run, 64 clients put 256 B objects, after a warm-up of 5 s per server. Copies are the bytes that the leader sends to its followers per byte of 64 KiB objects. Only one system runs at a time.',
     tables: [
       ['firstWrite', 'converged', 'startCpu', 'memory', 'rate', 'copies'],
       [

@@ -1,11 +1,11 @@
 import { EventEmitter, once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { createParser } from 'eventsource-parser';
-import { TeardownScope } from '../fixtures/teardown-scope.ts';
-import { TestCluster } from '../fixtures/test-cluster.ts';
-import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
-import { buildRequests } from './gossip-raft-target.ts';
-import { type Metrics, summarizeLatencies } from './metrics.ts';
+import type { TeardownScope } from '../fixtures/teardown-scope.ts';
+import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { type BenchOptions, burstSchedule, type OwnSystem, startWarmCluster } from './bursts.ts';
+import type { Group } from './comparison/row.ts';
+import { type Metrics, summarizeLatencies, toSample } from './metrics.ts';
 import { processMemoryMiB } from './processes.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 import type { WatchRow } from './suites.ts';
@@ -66,36 +66,28 @@ class WatcherGroup {
   }
 }
 
-/**
- * Runs the watch fan-out benchmarks. Each case keeps the watchers of the previous one, so the cases
- * must be in ascending order of watcher count.
- */
-export async function runWatches(
-  suite: string,
+/** Each row keeps the watchers of the previous one, so the rows must be in ascending order. */
+export const createWatchGroup = (
   rows: readonly WatchRow[],
   bench: BenchOptions,
-): Promise<void> {
-  const scope = new TeardownScope();
-  try {
-    const cluster = await TestCluster.start(scope, { timing: 'default' });
-    await warmUp(buildRequests(singlePut, cluster.url), bench);
-    const group = new WatcherGroup(cluster.url, scope);
-    const count = Math.max(2, Math.round(writesPerRun * bench.scale));
-    for (const { name, watchers } of rows) {
-      // Add at least one watcher per benchmark case, even in a scaled-down run.
+): Group<OwnSystem & { readonly group: WatcherGroup }> => ({
+  async start(scope) {
+    const system = await startWarmCluster(scope, bench);
+    return [{ ...system, group: new WatcherGroup(system.cluster.url, scope) }];
+  },
+  rows: rows.map(({ name, watchers }) => ({
+    name,
+    unit: 'ms',
+    schedule: burstSchedule,
+    async prepare({ cluster, group }) {
+      // Add at least one watcher per row, even in a scaled-down run.
       do await group.add();
       while (group.size < watchers * bench.scale);
-      const runs: Metrics[] = [];
-      for (let run = 0; run <= bench.runs; run += 1)
-        runs.push(await writeAll(cluster, group, count));
-      const command = `${group.size} times GET /v1/watch, ${count} times PUT /v1/kv/watched`;
-      // The first run is a warm-up.
-      bench.onResults({ suite, row: name, side: 'gossip-raft', command, runs: runs.slice(1) });
-    }
-  } finally {
-    await scope.end();
-  }
-}
+      const count = Math.max(2, Math.round(writesPerRun * bench.scale));
+      return async () => toSample(await writeAll(cluster, group, count), 'p50');
+    },
+  })),
+});
 
 async function write(cluster: TestCluster): Promise<void> {
   const { status } = await cluster.send('PUT', '/v1/kv/watched', value);

@@ -1,9 +1,11 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Result } from '../bench/metrics.ts';
-import { runSuites } from '../bench/run-suites.ts';
-import { writeReport } from '../bench/write-report.ts';
+import type { RowResult } from '../bench/comparison/report.ts';
+import { runGroup } from '../bench/comparison/run-groups.ts';
+import { writeReport } from '../bench/comparison/write-report.ts';
+import { createSuiteGroups } from '../bench/report.ts';
+import type { SuiteName } from '../bench/suites.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 
 const test = testUnless(missingProgram('h2load'));
@@ -11,8 +13,17 @@ const scale = 0.001;
 
 /* Timings are unreliable on a shared machine, so this test checks only correctness. */
 
-const options = { scale, runs: 1, startBaseline: undefined };
-const results: Result[] = [];
+const options = { scale, startBaseline: undefined, sizes: ['3'], idleSeconds: 0.5 };
+const results: RowResult[] = [];
+
+async function runSuite(name: SuiteName): Promise<RowResult[]> {
+  const first = results.length;
+  for (const group of createSuiteGroups(name, options)) results.push(...(await runGroup(group, 1)));
+  return results.slice(first);
+}
+
+const readDetail = (result: RowResult | undefined, name: string): number =>
+  result?.sides[0]?.runs[0]?.[0]?.details?.[name] ?? 0;
 
 for (const name of [
   'smoke',
@@ -24,29 +35,26 @@ for (const name of [
   'endurance',
 ] as const) {
   test(`the ${name} benchmark runs without lost, duplicate, phantom or rejected writes`, async t => {
-    const suiteResults = await runSuites([name], options);
-    results.push(...suiteResults);
-    for (const { row, runs, problem } of suiteResults) {
+    for (const { name: row, sides, problem } of await runSuite(name)) {
       t.is(problem, undefined, row);
-      t.is(runs.length, 1, row);
+      t.is(sides[0]?.runs.length, 1, row);
     }
   });
 }
 
 test('the scale benchmark counts heartbeats', async t => {
-  const [result] = await runSuites(['scale'], { ...options, sizes: ['3'], idleSeconds: 0.5 });
+  const [result] = await runSuite('scale');
   t.is(result?.problem, undefined);
-  t.true(result?.runs.some(({ followerHeartbeats = 0 }) => followerHeartbeats > 0));
-  if (result) results.push(result);
+  t.true(readDetail(result, 'followerHeartbeats') > 0);
 });
 
 test('the results include batching metrics, and are written in four formats', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-report-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   for (const name of ['commandsPerMessage', 'entriesPerSync'] as const) {
-    t.true((results[0]?.runs[0]?.[name] ?? 0) >= 1, name);
+    t.true(readDetail(results[0], name) >= 1, name);
   }
-  await writeReport(folder, results, { command: 'npm test', scale });
+  await writeReport(folder, { name: 'test', command: 'npm test', runs: 1, delays: [], results });
   const outputFiles = readdirSync(folder).filter(name => !name.endsWith('.svg'));
   t.deepEqual(outputFiles.sort(), ['report.html', 'report.md', 'results.csv', 'results.json']);
 });

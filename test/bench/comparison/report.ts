@@ -1,18 +1,19 @@
 import { describeMachine } from '../machine.ts';
 import { formatMedian, median } from '../measure.ts';
-import { type Block, renderMarkdown } from '../render.ts';
-import type { Row, Sample } from './row.ts';
+import type { Block } from '../render.ts';
+import type { Row, Sample, Section } from './row.ts';
 
 /** The samples of one system, by run. */
 export type Side = { readonly name: string; readonly runs: readonly (readonly Sample[])[] };
 
-/** The sides are ours, the baseline and, if it applies, the floor. A failed row has none. */
+/** The sides are ours, the baseline and, if it applies, the floor or an earlier build. A failed row has none. */
 export type RowResult = Pick<Row<never>, 'name' | 'unit'> & {
   readonly sides: readonly Side[];
+  readonly section?: Section | undefined;
   readonly problem?: string;
 };
 
-type Report = {
+export type Report = {
   readonly name: string;
   readonly command: string;
   readonly runs: number;
@@ -43,16 +44,17 @@ const formatRatio = (figure: Figure, side?: Side, baseline?: Side): string =>
 export function formatSummary({ unit, sides, problem }: RowResult): string {
   if (problem !== undefined) return `failed: ${problem}`;
   const figures = sides.map(side => `${side.name} ${formatFigure(getValue, side)}`).join(', ');
-  return `ratio ${formatRatio(getValue, sides[0], sides[1])}; ${unit}: ${figures}`;
+  const ratio = formatRatio(getValue, sides[0], sides[1]);
+  return `${ratio && `ratio ${ratio}; `}${unit}: ${figures}`;
 }
 
-export function renderReport({ name, command, runs, delays, results }: Report): string {
+export function renderReport({ name, command, runs, delays, results }: Report): Block[] {
   const setting = [
     ...describeMachine().filter(([what]) => what !== 'Disk'),
     ...delays.map(([what, timesMs]) => [what, `${formatMedian(timesMs)} ms`]),
   ];
   const problems = results.filter(({ problem }) => problem !== undefined);
-  const details = results.flatMap(listDetails);
+  const details = results.filter(({ section }) => section === undefined).flatMap(listDetails);
   const blocks: Block[] = [
     { type: 'heading', level: 1, text: `Benchmark: ${name}` },
     {
@@ -72,7 +74,7 @@ export function renderReport({ name, command, runs, delays, results }: Report): 
     const rows = [['Work', 'Figure', 'Gossip-Raft', 'Baseline'], ...details];
     blocks.push({ type: 'heading', level: 2, text: 'Details' }, { type: 'table', names: 2, rows });
   }
-  return renderMarkdown(blocks);
+  return blocks;
 }
 
 function buildTable(
@@ -80,25 +82,29 @@ function buildTable(
   figure: Figure,
   getLabel: (result: RowResult) => string,
 ): Block {
+  const thirdName = results.find(({ sides }) => sides.length > 2)?.sides[2]?.name;
   const head = [
     'Work',
     'Beside',
     'Gossip-Raft',
     'Baseline',
     'Ratio',
-    'Floor',
-    'Ratio of the floor',
+    `Also: ${thirdName}`,
+    'Its ratio',
   ];
-  const columns = results.some(({ sides }) => sides.length > 2) ? head.length : head.length - 2;
+  const columns = thirdName === undefined ? head.length - 2 : head.length;
   const rows = results
     .filter(({ sides }) => formatFigure(figure, sides[0]) !== '')
     .map(result => {
-      const [ours, baseline, floor] = result.sides;
+      const [ours, baseline, third] = result.sides;
       return [
-        ...[getLabel(result), baseline?.name ?? ''],
+        ...[
+          [result.section?.title ?? [], getLabel(result)].flat().join(': '),
+          baseline?.name ?? '',
+        ],
         ...[formatFigure(figure, ours), formatFigure(figure, baseline)],
         formatRatio(figure, ours, baseline),
-        ...[formatFigure(figure, floor), formatRatio(figure, floor, baseline)],
+        ...[formatFigure(figure, third), formatRatio(figure, third, baseline)],
       ];
     });
   return { type: 'table', names: 2, rows: [head, ...rows].map(row => row.slice(0, columns)) };

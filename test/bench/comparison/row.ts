@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { type HttpRequest, measureSteadyLoad } from '../http-load.ts';
 import { median } from '../measure.ts';
+import type { MetricName } from '../metrics.ts';
 import { readCpuTimeUs } from '../queue-targets.ts';
 import { hasCloudDelays } from './delays.ts';
 
@@ -42,9 +43,26 @@ export type Schedule = {
 export type NamedSystem = { readonly name: string };
 export type Processes = readonly Pick<ChildProcess, 'pid'>[];
 
+/** A part of the report with its own plots and tables, whose columns are details of the samples. */
+export type Section = {
+  readonly title: string;
+  readonly about: string;
+  readonly tables: readonly (readonly MetricName[])[];
+  readonly plots: readonly Plot[];
+  /** The metrics to show as ratios to the baseline. Default: rate, latency and CPU. */
+  readonly ratios?: readonly MetricName[];
+};
+
+export type Plot = {
+  readonly type: 'ratios' | 'points' | 'percentiles' | 'sizes';
+  readonly title: string;
+  readonly metrics: readonly MetricName[];
+};
+
 /** Rows that share running systems. Ours comes first, and then the baseline. */
 export type Group<System extends NamedSystem = NamedSystem> = {
   readonly rows: readonly Row<System>[];
+  readonly section?: Section;
   start(scope: TeardownScope): Promise<readonly System[]>;
 };
 

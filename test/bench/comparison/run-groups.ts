@@ -1,6 +1,5 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { parseArgs } from 'node:util';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import { missingProgram } from '../../fixtures/installed-programs.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
@@ -8,11 +7,17 @@ import { print } from '../measure.ts';
 import { measureDelays } from './delays.ts';
 import { formatSummary, type RowResult, renderReport, type Side } from './report.ts';
 import type { Group, NamedSystem, Row, Sample, Turn } from './row.ts';
+import { writeReport } from './write-report.ts';
 
 /** The warm-up alternates too, because a server that has been idle for long is slow at first. */
 const warmUpTurnMaxMs = 3000;
 
-export type Selection = { readonly runs: number; readonly groups: readonly Group[] };
+export type Selection = {
+  readonly runs: number;
+  readonly groups: readonly Group[];
+  /** Where the report goes. Defaults to `results/NAME`. */
+  readonly folder?: string | undefined;
+};
 
 /** Parses `--runs`, `--rows` and the given flags, and drops the rows that are not selected. */
 export function parseSelection(
@@ -20,13 +25,40 @@ export function parseSelection(
   allGroups: readonly Group[],
   flagNames: readonly string[] = [],
 ): Selection & { readonly flags: readonly string[] } {
-  const values = parseOptions(args, {
-    runs: { type: 'string' },
-    // An alias of `--runs`.
-    rounds: { type: 'string' },
-    rows: { type: 'string' },
-    ...Object.fromEntries(flagNames.map(name => [name, { type: 'boolean' }])),
-  });
+  const { values } = parseArguments(
+    args,
+    Object.fromEntries(flagNames.map(name => [name, 'boolean'])),
+  );
+  return {
+    ...selectRows(values, allGroups),
+    flags: flagNames.filter(name => values[name] === true),
+  };
+}
+
+type Values = Readonly<Record<string, string | boolean | undefined>>;
+
+/** Parses `--runs`, its alias `--rounds`, `--rows` and the given options. */
+export function parseArguments(
+  args: string[],
+  types: Readonly<Record<string, 'string' | 'boolean'>>,
+  allowPositionals = false,
+): { readonly values: Values; readonly positionals: readonly string[] } {
+  const all = Object.entries({
+    runs: 'string',
+    rounds: 'string',
+    rows: 'string',
+    ...types,
+  } as typeof types);
+  const options = Object.fromEntries(all.map(([name, type]) => [name, { type }]));
+  try {
+    return parseArgs({ args, options, allowPositionals });
+  } catch (error) {
+    const names = all.map(([name]) => `--${name}`);
+    throw new StartupError(`${(error as Error).message}\nOptions: ${names.join(', ')}`);
+  }
+}
+
+export function selectRows(values: Values, allGroups: readonly Group[]): Selection {
   const runsText = values['runs'] ?? values['rounds'] ?? 3;
   const runs = Number(runsText);
   if (!(Number.isInteger(runs) && runs > 0))
@@ -43,7 +75,7 @@ export function parseSelection(
     .map(group => ({ ...group, rows: group.rows.filter(({ name }) => selected.includes(name)) }))
     .filter(({ rows }) => rows.length > 0);
   assertInstalled(groups);
-  return { runs, groups, flags: flagNames.filter(name => values[name] === true) };
+  return { runs, groups };
 }
 
 function assertInstalled(groups: readonly Group[]): void {
@@ -56,34 +88,19 @@ function assertInstalled(groups: readonly Group[]): void {
   }
 }
 
-function parseOptions(
-  args: string[],
-  options: ParseArgsConfig['options'],
-): Record<string, unknown> {
-  try {
-    return parseArgs({ args, options }).values;
-  } catch (error) {
-    const names = Object.keys(options ?? {}).map(name => `--${name}`);
-    throw new StartupError(`${(error as Error).message}\nOptions: ${names.join(', ')}`);
-  }
-}
-
-/** Measures the rows, and updates `results/NAME` after each group. A failed row sets the exit code. */
+/** Measures the rows, and updates the report after each group. A failed row sets the exit code. */
 export async function runGroups(
   name: string,
-  { runs, groups }: Selection,
+  { runs, groups, folder = join('results', name) }: Selection,
   render = renderReport,
 ): Promise<void> {
-  const folder = join('results', name);
-  mkdirSync(folder, { recursive: true });
   const delays = await measureDelays();
   const command = `npm run bench -- ${process.argv.slice(2).map(quote).join(' ')}`;
   const results: RowResult[] = [];
   const interrupted = rejectOnInterrupt();
   for (const group of groups) {
     results.push(...(await runGroup(group, runs, interrupted)));
-    writeFileSync(join(folder, 'results.json'), `${JSON.stringify({ command, results })}\n`);
-    writeFileSync(join(folder, 'report.md'), render({ name, command, runs, delays, results }));
+    await writeReport(folder, { name, command, runs, delays, results }, render);
   }
   if (results.some(({ problem }) => problem !== undefined)) process.exitCode = 1;
   console.log(join(folder, 'report.md'));
@@ -102,12 +119,14 @@ function rejectOnInterrupt(): Promise<never> {
 const quote = (arg: string): string => (/^[\w-]+$/.test(arg) ? arg : `'${arg}'`);
 
 /** Each run starts its own systems, because two clusters of one build can differ by a fifth. */
-async function runGroup(
+export async function runGroup(
   group: Group,
   runs: number,
-  interrupted: Promise<never>,
+  interrupted = new Promise<never>(() => undefined),
 ): Promise<RowResult[]> {
-  const results = group.rows.map(({ name, unit }): RowResult => ({ name, unit, sides: [] }));
+  const results = group.rows.map(
+    ({ name, unit }): RowResult => ({ name, unit, section: group.section, sides: [] }),
+  );
   for (let run = 0; run < runs; run += 1) {
     const scope = new TeardownScope();
     let started: Promise<readonly NamedSystem[]> | undefined;

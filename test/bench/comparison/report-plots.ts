@@ -1,6 +1,6 @@
-import { median } from './measure.ts';
-import { type MetricName, metricFormats, metricValues, type Result } from './metrics.ts';
-import type { Plot } from './suites.ts';
+import { median } from '../measure.ts';
+import { type MetricName, metricFormats, metricValues, type Series } from '../metrics.ts';
+import type { Plot } from './row.ts';
 
 /* Charts for the report. Points show the median and whiskers show the range over the runs. */
 
@@ -21,12 +21,12 @@ const ratioNames: Readonly<Partial<Record<MetricName, string>>> = {
 };
 
 const unique = (names: readonly string[]): readonly string[] => [...new Set(names)];
-export const listRows = (results: readonly Result[]): readonly string[] =>
+export const listRows = (results: readonly Series[]): readonly string[] =>
   unique(results.map(({ row }) => row));
 
 /** Returns the ratio of our metric to the baseline's for each pair of interleaved runs. */
 export function computeRatios(
-  results: readonly Result[],
+  results: readonly Series[],
   row: string,
   name: MetricName,
 ): readonly number[] {
@@ -38,7 +38,7 @@ export function computeRatios(
     : [];
 }
 
-export function buildChart(plot: Plot, results: readonly Result[]): Chart {
+export function buildChart(plot: Plot, results: readonly Series[]): Chart {
   const targets = unique(results.map(({ side }) => side));
   switch (plot.type) {
     case 'ratios': {
@@ -139,7 +139,7 @@ function buildSeries(
 
 function percentileChart(
   { title, metrics: names }: Plot,
-  results: readonly Result[],
+  results: readonly Series[],
   targets: readonly string[],
 ): Chart {
   const rows = listRows(results);
@@ -183,11 +183,11 @@ function percentileChart(
 /** Builds one panel per metric, two side by side, with the number of servers on the x axis. */
 function sizeChart(
   { title, metrics: names }: Plot,
-  results: readonly Result[],
+  results: readonly Series[],
   targets: readonly string[],
 ): Chart {
   const axisStyle = { axisLabel: text, nameTextStyle: text, splitLine: gridLineStyle };
-  const getSize = (result: Result): number => median(metricValues(result, 'servers'));
+  const getSize = (result: Series): number => median(metricValues(result, 'servers'));
   const sizes = results.map(getSize).filter(Number.isFinite);
   const sizeTicks = { customValues: [...new Set(sizes)] };
   const buildLine = (name: MetricName, panel: number, side: string, index: number): object => ({

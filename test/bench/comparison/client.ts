@@ -1,0 +1,146 @@
+import assert from 'node:assert/strict';
+import { randomBytes, randomInt } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { StartupError } from '../../../src/common/errors/startup-error.ts';
+import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { measure, repeat } from '../bullmq-rows.ts';
+import { fillInBatches, keyName } from '../filled-clusters.ts';
+import { isNatsAtLeast } from '../nats-target.ts';
+import { value } from '../target.ts';
+import {
+  type ClientSystem,
+  type EventSystem,
+  type KeySystem,
+  startClient,
+  startEtcd3,
+} from './client-systems.ts';
+import { hasCloudDelays, rerunWithCloudDelays } from './delays.ts';
+import { loadJetStream, startJetStream } from './jetstream.ts';
+import { type Group, loadClients, type Row, withWarmUp } from './row.ts';
+import { parseArguments, runGroups, selectRows } from './run-groups.ts';
+
+/**
+ * `npm run bench -- client [--before FOLDER] [--cloud] [--runs N] [--rows TEXT]`: compares
+ * `createClient({ endpoints })` with the Node.js clients of NATS JetStream and etcd.
+ */
+export async function benchClient(...args: string[]): Promise<void> {
+  const { values } = parseArguments(args, { before: 'string', cloud: 'boolean' });
+  const before = values['before']?.toString();
+  if (before !== undefined && !existsSync(join(before, 'dist/main.js')))
+    throw new StartupError(`--before ${before}: expected a checkout after "npm run build"`);
+  const startBeside =
+    <System>(startBaseline: (scope: TeardownScope) => Promise<System>) =>
+    async (scope: TeardownScope) => [
+      await startClient(scope, 'Gossip-Raft', '.'),
+      await startBaseline(scope),
+      ...(before === undefined ? [] : [await startClient(scope, 'before', before)]),
+    ];
+  const eventGroup: Group<EventSystem> = { start: startBeside(startJetStream), rows: eventRows };
+  const keyGroup: Group<KeySystem> = { start: startBeside(startEtcd3), rows: keyRows };
+  const selection = selectRows(values, [eventGroup, keyGroup]);
+  if (selection.groups.some(({ start }) => start === eventGroup.start)) {
+    if (!isNatsAtLeast(2, 12))
+      throw new StartupError('atomic batches need nats-server 2.12 or later on the PATH');
+    // The registry is unreachable from the network namespace of `--cloud`.
+    loadJetStream();
+  }
+  if (values['cloud'] && !hasCloudDelays) process.exitCode = await rerunWithCloudDelays();
+  else await runGroups(hasCloudDelays ? 'client-cloud' : 'client', selection);
+}
+
+const schedule = { warmUpMs: 1000, turnsPerRun: 3, turnMs: 500 };
+/** The first row of a group waits for V8 to optimize the new servers. */
+const compilationMs = 6000;
+const [batchSize, batchCallers, historySize, nameCount] = [1000, 4, 100_000, 1000];
+
+/** Each has about 190 bytes. */
+const events = Array.from({ length: batchSize }, () => ({
+  id: randomBytes(16).toString('hex'),
+  type: 'order.created',
+  user: randomInt(1e5),
+  at: new Date().toISOString(),
+  amount: randomInt(1e5) / 100,
+  currency: 'EUR',
+  source: 'checkout-service',
+  region: 'eu-west-1',
+}));
+const [event = {}] = events;
+const pickName = (): string => keyName(randomInt(nameCount));
+
+type Call = () => Promise<unknown>;
+
+/** Repeats a call that handles `size` items. `open` returns false if the system lacks the call. */
+const createRow = <System extends ClientSystem>(
+  name: string,
+  { callers = loadClients, size = 1 },
+  open: (system: System) => Promise<Call> | Call | false,
+): Row<System> => ({
+  name,
+  unit: 'per second',
+  schedule,
+  async prepare(system) {
+    const call = await open(system);
+    if (call === false) return undefined;
+    return durationMs =>
+      measure(system, async () => size * (await repeat(durationMs, callers, call)));
+  },
+});
+
+const histories = new WeakMap<EventSystem, number>();
+
+/** Appends the events that the reading rows share. Returns the first sequence number. */
+async function requireHistory(system: EventSystem): Promise<number> {
+  let first = histories.get(system);
+  if (first !== undefined) return first;
+  first = (await system.append([event])) + 1;
+  histories.set(system, first);
+  await fillInBatches(historySize, batchCallers, async () => void (await system.append(events)));
+  return first;
+}
+
+const batches = { callers: batchCallers, size: batchSize };
+
+const eventRows: readonly Row<EventSystem>[] = [
+  withWarmUp(
+    createRow('Single appends, 64 callers', {}, system => () => system.append([event])),
+    compilationMs,
+  ),
+  createRow(
+    'Single appends to streams, 64 callers',
+    {},
+    system => system.hasStreams && (() => system.append([event], pickName())),
+  ),
+  createRow('Single appends, one caller', { callers: 1 }, system => () => system.append([event])),
+  createRow('Batches of 1,000, in entries', batches, async system => {
+    // The batches of this row and the next then make the history old.
+    await requireHistory(system);
+    return () => system.append(events);
+  }),
+  createRow(
+    'Batches of 1,000 to streams, in entries',
+    batches,
+    system => system.hasStreams && (() => system.append(events, pickName())),
+  ),
+  createRow('Replay', { callers: 1, size: historySize }, async system => {
+    const first = await requireHistory(system);
+    return async () =>
+      assert.equal(await system.replay(first, first + historySize - 1), historySize);
+  }),
+  createRow('One old entry', { callers: 1 }, async system => {
+    const first = await requireHistory(system);
+    return async () => assert.ok(await system.read(first + randomInt(historySize)));
+  }),
+  createRow('queue.add, 64 callers', {}, system => () => system.addJob(event)),
+];
+
+const keyRows: readonly Row<KeySystem>[] = [
+  withWarmUp(
+    createRow<KeySystem>('kv.put, 64 callers', {}, system => () => system.put(pickName(), value)),
+    compilationMs,
+  ),
+  createRow<KeySystem>('kv.get, 64 callers', {}, async system => {
+    await system.put('read', value);
+    return async () => assert.equal(await system.get('read'), value);
+  }),
+].map(row => ({ ...row, programs: ['etcd'] }));
