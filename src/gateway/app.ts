@@ -1,6 +1,7 @@
 import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
+import { createCallsRoute } from './calls/route.ts';
 import type { FaultInjector } from './console/fault-injector.ts';
 import { createFaultRoutes } from './console/fault-routes.ts';
 import { createPageRoutes } from './console/page-routes.ts';
@@ -15,8 +16,14 @@ import * as listed from './routes.ts';
 
 const getWildcardRank = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 
+const featureRoutes = Object.values(listed).flat();
+
 /** All routes of the gateway. Wildcard paths come last so that they do not shadow other routes. */
-export const routes: readonly Route[] = [...Object.values(listed), createOpenApiRoute(() => routes)]
+export const routes: readonly Route[] = [
+  featureRoutes,
+  createCallsRoute(featureRoutes),
+  createOpenApiRoute(() => routes),
+]
   .flat()
   .sort((a, b) => getWildcardRank(a) - getWildcardRank(b));
 

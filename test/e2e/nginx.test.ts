@@ -1,13 +1,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { createClient } from '../../src/sdk/client/create-client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
-import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 const test = testUnless(missingProgram('nginx'));
@@ -20,7 +21,7 @@ async function startNginx(t: ExecutionContext, { folder, url }: TestCluster): Pr
     join(folder, 'nginx.conf'),
     `daemon off; master_process off; pid nginx.pid; events {}
     http {
-      access_log off; ${modules.map(name => `${name}_temp_path ${name};`).join(' ')}
+      access_log access.log; ${modules.map(name => `${name}_temp_path ${name};`).join(' ')}
       server { listen 127.0.0.1:${port}; location / { proxy_pass ${url}; } }
     }`,
   );
@@ -75,4 +76,16 @@ test('key watches, journal tails, lock watches, job events and service logs stre
   await plainLogs('served /page\n');
   // These comments keep an idle stream within nginx's 60 s read timeout.
   for (const waitFor of [keys, entries, locks, jobs, logs]) await waitFor('\n:\n\n');
+});
+
+test('concurrent calls of the SDK share requests through nginx', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const client = createClient({ endpoints: [await startNginx(t, cluster)] });
+  t.teardown(() => client.close());
+  await client.kv.put('a', '0');
+  const values = await Promise.all(Array.from({ length: 100 }, () => client.kv.increment('a')));
+  t.deepEqual([new Set(values).size, Math.max(...values)], [100, 100]);
+  const readLog = () => readFileSync(join(cluster.folder, 'access.log'), 'utf8');
+  await until('a shared request', () => readLog().includes('POST /v1/calls HTTP/1.1" 200'));
+  t.is(readLog().match(/POST \/v1\/txn/g)?.length, 1);
 });

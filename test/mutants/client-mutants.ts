@@ -8,6 +8,14 @@ const keeper = 'sdk/client/lease-keeper.ts';
 /** Mutants of `createClient` and of the journal stream that it reads. */
 export const clientMutants: readonly Mutant[] = [
   clientMutant(
+    'createClient: a call in a shared request loses its idempotency key',
+    inFile('gateway/calls/route.ts', 'call.idempotencyKey', 'undefined'),
+  ),
+  clientMutant(
+    'createClient: a shared request that a proxy may have passed on counts as refused',
+    inFile('sdk/session/shared-request.ts', 'status < 500 && ', ''),
+  ),
+  clientMutant(
     'createClient: each attempt of a write has its own idempotency key',
     inFile(
       'sdk/session/gateway-pool.ts',

@@ -71,6 +71,10 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     },
     consumes,
   ),
+  'POST /v1/calls': load('values', [
+    '/v1/calls',
+    { calls: times(64, () => ({ method: 'GET', path: '/v1/kv?prefix=values/&limit=10000' })) },
+  ]),
   'GET /v1/watch': load(
     'history',
     ({ history }) => [`/v1/watch?prefix=history/&prev=true&after=${history.keys}`],

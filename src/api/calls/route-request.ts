@@ -79,14 +79,14 @@ export function routeRequest<Key extends RouteKey>(
 }
 
 /** Converts parameters to the strings of a URL's query. */
-export const formatParameters = (parameters: QueryParameters): Record<string, string> =>
-  Object.fromEntries(
-    Object.entries(parameters).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, String(value)]],
-    ),
-  );
+export function formatParameters(parameters: QueryParameters): Record<string, string> {
+  const texts: Record<string, string> = {};
+  for (const name of Object.keys(parameters))
+    if (parameters[name] !== undefined) texts[name] = String(parameters[name]);
+  return texts;
+}
 
 export function withQuery(path: string, query: QueryParameters = {}): string {
-  const text = new URLSearchParams(formatParameters(query)).toString();
-  return text === '' ? path : `${path}?${text}`;
+  const pairs = Object.entries(formatParameters(query));
+  return pairs.length === 0 ? path : `${path}?${new URLSearchParams(pairs)}`;
 }

@@ -2,6 +2,7 @@
 
 export { accessGroup } from './access.ts';
 export { bullmqGroup } from './bullmq.ts';
+export { callsGroup } from './calls.ts';
 export { clusterGroup } from './cluster.ts';
 export { faultsGroup } from './faults.ts';
 export { jobsGroup } from './jobs.ts';

@@ -12,6 +12,7 @@ export const responseHeaders = {
     'string',
     "`leader` if the gateway runs in the leader's process, or else `forwarding`; then `; cluster=ID`.",
   ),
+  'X-Shared-Calls': header('integer', 'How many such calls one `POST /v1/calls` may carry.'),
   'X-Raft-Server': header('string', 'The server that served the read.'),
   'X-Raft-Consistency': header('string', 'The consistency level of the read.'),
   'X-Raft-Lease-Remaining-Ms': header('integer', 'The time left on the leader lease.'),

@@ -16,6 +16,7 @@ const fastRoutes: readonly string[] = [
   'get /v1/kv/*key',
   'put /v1/kv/*key',
   'post /v1/txn',
+  'post /v1/calls',
   'post /v1/jobs',
   'post /v1/bullmq/write',
 ];

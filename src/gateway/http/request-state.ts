@@ -30,6 +30,8 @@ export type GatewayState = {
   isLongPoll?: boolean;
   /** How long a write has waited for a job. It counts towards neither its deadline nor its latency. */
   heldMs?: number;
+  /** Set for a call of `POST /v1/calls`, which must neither read from nor write to the connection. */
+  callBody?: Buffer;
   /** The error that was sent as the response. */
   problem?: Problem;
   /** Set once the concurrency limiter admits a write. */

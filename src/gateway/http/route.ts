@@ -3,6 +3,7 @@ import type Router from '@koa/router';
 import { z } from 'zod';
 import type { Json } from '../../api/core/json-schema.ts';
 import type { RequestBody } from '../../api/core/request-body.ts';
+import { shareableRoutes, sharedCallsHeader, sharedCallsMax } from '../../api/core/shared-calls.ts';
 import type {
   JsonResponse,
   RouteGroup,
@@ -109,10 +110,22 @@ export function bindHandler<Rules extends RouteRules>(
   const { permission, body, retryHint, isWrite = false, isRead = method === 'get' } = rules;
   const { params = emptySchema, query = emptySchema, headers = emptySchema } = rules;
   const headerNames = Object.keys(headers.shape);
+  const isShareable = shareableRoutes.includes(key);
   const readers = {
     params: createParamsReader(params),
     query: createQueryReader(query),
     headers: createHeadersReader(headers, { takesIdempotencyKey: isWrite }),
+  };
+  const respond: typeof handle = async (ctx, context, request) => {
+    const repeatRead = isRead
+      ? () => handle(ctx, context, { ...request, deadlineMs: requireTimeLeftMs(ctx) })
+      : undefined;
+    const joined = repeatRead && joinWaitingReads(ctx, repeatRead);
+    if (joined !== undefined) return joined;
+    await handle(ctx, context, request);
+    if (isShareable) ctx.set(sharedCallsHeader, String(sharedCallsMax));
+    const waiting = sendIfLarge(ctx, repeatRead);
+    if (waiting !== undefined) await waiting;
   };
   const run = async (ctx: Exchange, context: GatewayContext): Promise<void> => {
     ctx.state.routeName = routeName;
@@ -138,14 +151,7 @@ export function bindHandler<Rules extends RouteRules>(
       deadlineMs,
       idempotency,
     } as Parameters<typeof handle>[2];
-    const repeatRead = isRead
-      ? () => handle(ctx, context, { ...request, deadlineMs: requireTimeLeftMs(ctx) })
-      : undefined;
-    const joined = repeatRead && joinWaitingReads(ctx, repeatRead);
-    if (joined !== undefined) return joined;
-    await handle(ctx, context, request);
-    const waiting = sendIfLarge(ctx, repeatRead);
-    if (waiting !== undefined) await waiting;
+    await (ctx.state.callBody === undefined ? respond : handle)(ctx, context, request);
   };
   const declaration = {
     key,

@@ -2,6 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { z } from 'zod';
 import { getAcceptedSchema } from '../../api/core/request-body.ts';
+import { shareableRoutes, sharedCallsHeader } from '../../api/core/shared-calls.ts';
 import type {
   Response,
   RouteDefinition,
@@ -173,6 +174,7 @@ function describeResponses(
   const headers = referToHeaders([
     ...(route.isWrite ? writeHeaders : []),
     ...('consistency' in route.query.shape ? readHeaders : []),
+    ...(shareableRoutes.includes(route.key) ? ([sharedCallsHeader] as const) : []),
     ...ownHeaders,
   ]);
   return mapValues(responses(sharedSchemas), (schemaOrResponse, status) => {

@@ -125,14 +125,19 @@ export const json: Check = (value, path) => checkJson(value, [path], false);
 /** Like `json`, but accepts every value that defines its own JSON form, such as a URL or Buffer. */
 export const convertibleJson: Check = (value, path) => checkJson(value, [path], true);
 
+const isJsonScalar = (value: unknown): boolean =>
+  typeof value === 'string' ||
+  typeof value === 'boolean' ||
+  value === null ||
+  Number.isFinite(value);
+
 function checkJson(value: unknown, path: (string | number)[], trustsToJson: boolean): void {
-  if (value === null || ['string', 'boolean'].includes(typeof value)) return;
-  if (Number.isFinite(value)) return;
+  if (isJsonScalar(value)) return;
   const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
   if (type === 'Date' && Number.isFinite(Number(value))) return;
   const hasToJson = typeof Object(value).toJSON === 'function';
   if (hasToJson && trustsToJson && type !== 'Date') return;
-  if (typeof value !== 'object') reject(path.join('.'), value, 'JSON data');
+  if (typeof value !== 'object' || value === null) reject(path.join('.'), value, 'JSON data');
   if (type !== 'Object' && type !== 'Array') {
     throw new InvalidArgumentError(`${path.join('.')} has the type ${type}, expected JSON data`);
   }
@@ -146,6 +151,7 @@ function checkMembers(value: object, path: (string | number)[], trustsToJson: bo
     );
   }
   const isArray = Array.isArray(value);
+  if (!isArray && Object.values(value).every(isJsonScalar)) return;
   for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
     path.push(name);
     if (isArray || member !== undefined) checkJson(member, path, trustsToJson);

@@ -83,7 +83,7 @@ export function exchange(url: string, attempt: HttpAttempt): Promise<HttpRespons
   });
 }
 
-function toExchangeError(url: string, method: string, error: unknown): ClusterError {
+export function toExchangeError(url: string, method: string, error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
   const message = `no response from the gateway at ${url} (${cause.message || cause.code})`;
@@ -95,7 +95,7 @@ function toExchangeError(url: string, method: string, error: unknown): ClusterEr
  * Calls `onTimeout` after `delayMs`, and returns a function that cancels it. Timers run before I/O,
  * so a late one waits a little longer: it could otherwise discard a response with claimed jobs.
  */
-function startTimer(delayMs: number, onTimeout: () => void): () => void {
+export function startTimer(delayMs: number, onTimeout: () => void): () => void {
   const dueAtMs = performance.now() + delayMs;
   let timer = realTimers.setTimeout(() => {
     const lateMs = Math.max(1, performance.now() - dueAtMs);

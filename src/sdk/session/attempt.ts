@@ -9,6 +9,8 @@ export type Attempt = {
   readonly idempotencyKey: string | undefined;
   /** Prefers the leader's gateway. A request that cannot be repeated would fail with that leader. */
   readonly prefersLeader?: boolean;
+  /** Allows the attempt to share a request with concurrent ones. */
+  readonly isShareable?: boolean;
   /** Without a response by then, other requests go to the next endpoint. This one runs on. */
   readonly failOverAfterMs?: number;
 };

@@ -1,6 +1,7 @@
 import type { EventSourceMessage } from 'eventsource-parser';
 import { readGatewayRole } from '../../api/core/gateway-role.ts';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
+import { repeatAloneStatus } from '../../api/core/shared-calls.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { AccessOptions } from '../http/access-options.ts';
@@ -10,11 +11,16 @@ import { explainWrongPath, toError } from '../http/http-error.ts';
 import { exchange, type HttpResponse, type SlowResponse } from '../http/http-exchange.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
+import { CallCollector } from './call-collector.ts';
 import { LeaderTracker } from './leader-tracker.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
+import { type Member, SharedRequest } from './shared-request.ts';
+import { SharingPolicy } from './sharing-policy.ts';
 import { AbortScope } from './signals.ts';
 
 export type GatewayRequest<Body = unknown> = {
+  /** The route, such as `POST /v1/txn`. */
+  readonly key?: string;
   readonly method: string;
   readonly path: string;
   readonly body?: string | undefined;
@@ -39,6 +45,13 @@ type GatewayStreamOptions = Pick<
   readonly expects?: string;
 };
 
+type PendingCall = {
+  readonly request: GatewayRequest;
+  readonly attempt: Attempt;
+  resolve(body: unknown): void;
+  reject(error: unknown): void;
+};
+
 /** The gateway should time out first, because it can tell whether a write may still commit. */
 const gatewayDeadlineShare = 0.8;
 const gatewayDeadlineMaxMs = 60_000;
@@ -50,15 +63,21 @@ const successorChecksMs = { first: 1000, interval: 400 };
 
 /**
  * Sends requests to one of several gateways, and moves on to the next when that one fails. Writes
- * go to the leader's gateway while one of the endpoints is known to be that.
+ * go to the leader's gateway while one of the endpoints is known to be that. Concurrent calls share
+ * a request.
  */
 export class GatewayPool implements Endpoints {
-  /** Each request needs a connection, and a gateway accepts only so many. */
+  /** Each request may need a connection, and a gateway accepts only so many. */
   readonly concurrencyMax = 128;
   readonly retriesItself = false;
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
   readonly #leader: LeaderTracker;
+  readonly #writes = new CallCollector<PendingCall>(calls =>
+    this.#sendGroup(calls, this.#leader.url),
+  );
+  readonly #reads = new CallCollector<PendingCall>(calls => this.#sendGroup(calls, undefined));
+  readonly #sharing = new SharingPolicy();
   #index = 0;
   /** Aborts when the pool moves on, so that streams do not wait for a hung gateway. */
   #current = new AbortController();
@@ -78,23 +97,82 @@ export class GatewayPool implements Endpoints {
   }
 
   /** Makes one attempt, and returns the JSON body of the response. */
-  async request<Body>(request: GatewayRequest<Body>, attempt: Attempt): Promise<Body> {
-    return (await this.exchange(request, attempt)).body as Body;
+  request<Body>(request: GatewayRequest<Body>, attempt: Attempt): Promise<Body> {
+    return new Promise((resolve, reject) => {
+      const call = { request, attempt, resolve, reject };
+      const length = this.#sharing.measure(request, attempt);
+      if (length === undefined) void this.#sendAlone(call);
+      else (attempt.prefersLeader ? this.#writes : this.#reads).add(call, length);
+    });
   }
 
-  /** Like `request`, and also returns the text, in which numbers keep their precision. */
+  #sendAlone({ request, attempt, resolve, reject }: PendingCall): Promise<void> {
+    return this.exchange(request, attempt).then(({ body }) => resolve(body), reject);
+  }
+
+  async #sendGroup(group: readonly PendingCall[], leaderUrl: string | undefined): Promise<void> {
+    const calls = group.filter(({ attempt: { signal }, reject }) => {
+      if (signal.aborted) reject(signal.reason);
+      return !signal.aborted;
+    });
+    const url = leaderUrl ?? this.#url;
+    if (calls.length < 2 || !this.#sharing.isAcceptedBy(url)) {
+      await Promise.all(calls.map(call => this.#sendAlone(call)));
+      return;
+    }
+    const scope = new AbortScope();
+    const stopWatching = leaderUrl === undefined ? undefined : this.#abortIfDeposed(url, scope);
+    const sentAtMs = performance.now();
+    const members = calls.map(call => this.#createMember(call, url, sentAtMs));
+    await new SharedRequest(url, members, scope).send(this.#send);
+    stopWatching?.();
+  }
+
+  #createMember(pending: PendingCall, url: string, sentAtMs: number): Member {
+    const { request, attempt } = pending;
+    const { method, path, body } = request;
+    const current = this.#current;
+    const onError = (error: Error): void => {
+      if (!attempt.signal.aborted) this.#onFailure(url, current, error);
+      pending.reject(error);
+    };
+    const repeatAlone = (): void => {
+      const timeoutMs = Math.max(1, sentAtMs + attempt.timeoutMs - performance.now());
+      void this.#sendAlone({ ...pending, attempt: { ...attempt, timeoutMs } });
+    };
+    const deadlineMs = computeDeadlineMs(request, attempt);
+    return {
+      call: { method, path, body, deadlineMs, idempotencyKey: attempt.idempotencyKey },
+      attempt,
+      onError,
+      onRefused: () => {
+        this.#sharing.recordRefusal(url);
+        repeatAlone();
+      },
+      onResult: ({ status, body: result = null }, role) => {
+        if (status === repeatAloneStatus) {
+          this.#sharing.recordLargeRead(request);
+          return repeatAlone();
+        }
+        if (status >= 300 || !(request.expects in Object(result)))
+          return onError(toResponseError(url, status, JSON.stringify(result)));
+        if (attempt.prefersLeader) this.#leader.recordWrite(url, role);
+        pending.resolve(result);
+      },
+    };
+  }
+
+  /** Like `request`, but always alone. Also returns the text, in which numbers keep their precision. */
   async exchange(
     request: GatewayRequest,
     attempt: Attempt,
   ): Promise<{ readonly body: object; readonly text: string }> {
     const { method, path, body = null, contentType = 'application/json', expects } = request;
-    const { deadlineMaxMs = gatewayDeadlineMaxMs } = request;
     const { timeoutMs, waitMs = 0, signal, idempotencyKey } = attempt;
-    const deadlineMs = Math.min(deadlineMaxMs, Math.ceil(gatewayDeadlineShare * timeoutMs));
     const headers = {
-      ...request.headers,
       'x-gossip-raft': '1',
-      'x-deadline-ms': String(deadlineMs),
+      ...request.headers,
+      'x-deadline-ms': String(computeDeadlineMs(request, attempt)),
       ...(body !== null && { 'content-type': contentType }),
       ...(idempotencyKey !== undefined && { 'idempotency-key': idempotencyKey }),
     };
@@ -103,31 +181,32 @@ export class GatewayPool implements Endpoints {
     const timer = this.#failOverLater(attempt.failOverAfterMs);
     const slow = request.slowResponse;
     // A response that must not be discarded is awaited from a former leader too.
-    const watch = leaderUrl && !slow ? this.#abortIfDeposed(leaderUrl, attempt) : undefined;
+    const scope = leaderUrl && !slow ? new AbortScope(signal) : undefined;
+    const stopWatching = scope && this.#abortIfDeposed(url, scope, waitMs);
     try {
       const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(url, late, expects));
       const limits = {
         timeoutMs: waitMs + timeoutMs,
         slowResponse: slow && { ...slow, onLate },
-        signal: watch?.signal ?? signal,
+        signal: scope?.signal ?? signal,
       };
       const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
       const response = await exchange(url, httpAttempt);
       const parsed = parseResponse(url, response, expects);
       if (attempt.prefersLeader) this.#leader.recordWrite(url, readGatewayRole(response.headers));
+      this.#sharing.recordResponse(url, response.headers);
       return { body: parsed, text: response.text };
     } catch (error) {
       if (!signal.aborted) this.#onFailure(url, current, error);
       throw error;
     } finally {
       realTimers.clearTimeout(timer);
-      watch?.stop();
+      stopWatching?.();
     }
   }
 
   /** Ends an attempt at a silent leader once another endpoint leads, before its timeout does. */
-  #abortIfDeposed(url: string, { signal, waitMs = 0 }: Attempt) {
-    const scope = new AbortScope(signal);
+  #abortIfDeposed(url: string, scope: AbortScope, waitMs = 0): () => void {
     let isStopped = false;
     const check = async (): Promise<void> => {
       if (this.#leader.url === url) await this.#leader.searchBeside(url);
@@ -137,12 +216,11 @@ export class GatewayPool implements Endpoints {
       else if (this.#leader.url !== undefined) scope.abort();
     };
     let timer = realTimers.setTimeout(check, waitMs + successorChecksMs.first);
-    const stop = (): void => {
+    return () => {
       isStopped = true;
       realTimers.clearTimeout(timer);
       scope.detach();
     };
-    return { signal: scope.signal, stop };
   }
 
   #failOverLater(delayMs: number | undefined): NodeJS.Timeout | undefined {
@@ -213,6 +291,11 @@ export class GatewayPool implements Endpoints {
   }
 }
 
+const computeDeadlineMs = (
+  { deadlineMaxMs = gatewayDeadlineMaxMs }: GatewayRequest,
+  { timeoutMs }: Attempt,
+): number => Math.min(deadlineMaxMs, Math.ceil(gatewayDeadlineShare * timeoutMs));
+
 function limitStream(options: GatewayStreamOptions): GatewayStreamOptions {
   const { lastEventId, idleTimeoutMs = streamTimeouts.idleTimeoutMs } = options;
   const { connectTimeoutMs: maxMs } = streamTimeouts;
@@ -221,16 +304,21 @@ function limitStream(options: GatewayStreamOptions): GatewayStreamOptions {
 }
 
 function parseResponse(url: string, { status, text }: HttpResponse, expectedField: string): object {
-  if (status >= 300) throw explainWrongPath(url, toError(status, text, url));
+  if (status >= 300) throw toResponseError(url, status, text);
   try {
     const body: object = JSON.parse(text);
     if (expectedField in body) return body;
   } catch {
     // Reported below.
   }
+  throw toResponseError(url, status, text);
+}
+
+function toResponseError(url: string, status: number, text: string): Error {
+  if (status >= 300) return explainWrongPath(url, toError(status, text, url));
   // A proxy may have passed the request on before it garbled the response.
   const message = `the response from ${url} does not come from a gateway: ${text.slice(0, 200)}`;
-  throw new ClusterError('outcomeUnknown', message);
+  return new ClusterError('outcomeUnknown', message);
 }
 
 function toStreamError(url: string, error: unknown): Error {

@@ -15,6 +15,11 @@ export type RetryOptions = {
   readonly firstAttemptMs?: number | undefined;
   /** Attempts that time out get longer, up to this limit. Defaults to no limit. */
   readonly attemptMaxMs?: number;
+  /**
+   * Skips the concurrency limit and shares no request, so that a burst of calls cannot make a lease
+   * expire.
+   */
+  readonly isUrgent?: boolean;
   /** Makes one attempt only. */
   readonly isSingleAttempt?: boolean;
   /**
@@ -134,6 +139,8 @@ class RetryPolicy {
       signal,
       idempotencyKey,
       prefersLeader: isWrite && !isLast,
+      // A retry travels alone, so it succeeds even if the shared request was the problem.
+      isShareable: this.#failures === 0 && !isLast && waitMs === 0 && !this.#call.isUrgent,
     };
     if (this.#attemptMs >= limitMs) return attempt;
     return { ...attempt, failOverAfterMs: waitMs + this.#attemptMs };

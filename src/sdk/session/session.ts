@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { timerMaxMs } from '../../common/types.ts';
@@ -23,8 +24,6 @@ export type SessionOptions = {
 
 export type RequestOptions = WriteOptions &
   RetryOptions & {
-    /** Skips the concurrency limit, so that a burst of requests cannot make a lease expire. */
-    readonly isUrgent?: boolean;
     /**
      * Sends a write without an idempotency key. If true, applying it twice does no harm. If false, it
      * is not sent again after an attempt with an unknown outcome.
@@ -60,6 +59,8 @@ export class Session<Transport extends Endpoints = Endpoints> {
     this.#transport = transport;
     this.#options = options;
     this.#permits = new Semaphore(transport.concurrencyMax);
+    // A transport may listen to them once per request.
+    setMaxListeners(0, this.#closing.signal, this.#closed.signal);
   }
 
   /** The default time limit of a call. */
@@ -99,11 +100,10 @@ export class Session<Transport extends Endpoints = Endpoints> {
     const { limitMs = Number.POSITIVE_INFINITY } = options;
     const deadlineMs = performance.now() + timeoutMs;
     const latestDeadlineMs = performance.now() + limitMs;
-    const scope = new AbortScope(
-      callerSignal,
-      options.outlivesClose ? this.#closed.signal : this.closing,
-    );
-    const { signal } = scope;
+    const ownSignal = options.outlivesClose ? this.#closed.signal : this.closing;
+    // Creating a signal costs as much as the rest of a call.
+    const scope = callerSignal && new AbortScope(callerSignal, ownSignal);
+    const signal = scope?.signal ?? ownSignal;
     let hasPermit = false;
     try {
       if (!options.isUrgent) {
@@ -115,12 +115,12 @@ export class Session<Transport extends Endpoints = Endpoints> {
       const onRetry = (error: ClusterError): void => this.#reportRetry(error, options);
       const closing = this.closing.aborted && { firstAttemptMs: cleanUpAttemptMs };
       const call = {
-        ...options,
-        ...closing,
-        ...request,
         signal,
         deadlineMs,
         latestDeadlineMs,
+        ...options,
+        ...closing,
+        ...request,
         onRetry,
       };
       if (!needsSlot) return await sendWithRetries(this.#transport, call);
@@ -129,7 +129,7 @@ export class Session<Transport extends Endpoints = Endpoints> {
       );
     } finally {
       if (hasPermit) this.#permits.release();
-      scope.detach();
+      scope?.detach();
     }
   }
 

@@ -22,6 +22,7 @@ export const routeTable: readonly Row[] = [
   [users, 'GET /openapi.json'],
   [users, 'GET /v1/auth/whoami'],
   [users, 'GET /v1/endpoints'],
+  [users, 'POST /v1/calls', { calls: [{ method: 'GET', path: '/v1/kv' }] }],
   [monitors, 'GET /v1/diagnostics'],
   [monitors, 'GET /metrics'],
   [monitors, 'GET /v1/cluster'],

@@ -94,6 +94,24 @@ test('a user with write permission on a key prefix can only write keys under it,
   }
 });
 
+test('each call of a shared request needs its own permission', async t => {
+  const { token } = await gateway.addUserWithGrants('keys:write:app/');
+  const put = (key: string) => ({
+    method: 'POST',
+    path: '/v1/txn',
+    body: `{"then":[{"op":"put","key":"${key}","value":""}]}`,
+  });
+  const calls = [
+    put('other'),
+    put('app/a'),
+    { method: 'GET', path: '/v1/entries' },
+    { method: 'GET', path: '/v1/auth/users' },
+  ];
+  const text = await (await gateway.send(token, 'POST /v1/calls', { calls })).text();
+  for (const [call, status] of [403, 200, 403, 404].entries())
+    t.true(text.includes(`{"call":${call},"status":${status},`), text);
+});
+
 test("revoking a token ends that caller's long polls and event streams without affecting other callers", async t => {
   const acquire = 'POST /v1/locks/shared/acquire';
   const lock = await gateway.admin<{ token: number }>(acquire, { holder: 'admin', ttl: 60 });

@@ -25,6 +25,11 @@ export async function tourKeys(api: CheckedGateway): Promise<void> {
   await api.call('GET /v1/kv/{key}', { path });
   await api.call('GET /v1/kv/{key}', { path, headers: { 'if-none-match': `"${revision}"` } });
   await put('prev=true', '1');
+  await api.watch(
+    'POST /v1/calls',
+    { body: { calls: [{ method: 'GET', path: '/v1/kv' }] } },
+    'results',
+  );
   await api.send('PUT /v1/kv/{key}', { path, body: '2', headers: { 'if-none-match': '*' } });
   await api.call('POST /v1/kv/{key}/incr', { path });
   await api.call('POST /v1/kv/{key}/incr', { path: ['a/c'] });

@@ -9,6 +9,7 @@ import {
   respondWithResult,
   withMockGateways,
 } from './mock-gateways.ts';
+import { sharedCallCases } from './shared-call-cases.ts';
 import { aborted, take } from './streams.ts';
 
 const counter: MockGateway = (_, response) => respondWithResult(response, { value: '1' });
@@ -30,6 +31,7 @@ const grantingGateway: MockGateway = (_, response) =>
   respondWithResult(response, { lease: 1, token: 2 });
 
 export const clientSafetyCases: readonly Case[] = [
+  ...sharedCallCases,
   {
     title:
       'a write fails over past dead, unavailable and broken gateways under one idempotency key',

@@ -1,4 +1,4 @@
-import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
+import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { peekDeadlineMs } from '../request/parameters.ts';
 import { nameLine, RequestLines } from './request-lines.ts';
@@ -13,10 +13,16 @@ const queueTimeFraction = 1 / 3;
 
 const arrivalTimeKey = Symbol('request arrival time');
 const isShedKey = Symbol('request is shed');
-type TimedRequest = IncomingMessage & { [arrivalTimeKey]?: number; [isShedKey]?: boolean };
+const enqueueKey = Symbol('queue of the request');
+type Enqueue = (request: TimedRequest, arrivedAtMs: number, start: () => void) => void;
+type TimedRequest = IncomingMessage & {
+  [arrivalTimeKey]?: number;
+  [isShedKey]?: boolean;
+  [enqueueKey]?: Enqueue;
+};
 type Entry = {
   readonly request: TimedRequest;
-  readonly response: ServerResponse;
+  readonly start: () => void;
   readonly lateAtMs: number;
 };
 
@@ -26,6 +32,19 @@ export const getArrivalTimeMs = (request: TimedRequest): number =>
 
 /** Whether the request must be rejected as `overloaded`, because it was queued for too long. */
 export const isShed = (request: TimedRequest): boolean => request[isShedKey] === true;
+
+/** Queues a request again, for a further part of its work. */
+export function requeue(request: TimedRequest, start: () => void): void {
+  const enqueue = request[enqueueKey];
+  if (enqueue === undefined) start();
+  else enqueue(request, getArrivalTimeMs(request), start);
+}
+
+/** Gives a call the arrival time of the request that carries it, and sheds it with that. */
+export function inheritSchedule(call: TimedRequest, request: TimedRequest): void {
+  call[arrivalTimeKey] = getArrivalTimeMs(request);
+  call[isShedKey] = isShed(request);
+}
 
 /**
  * Spreads request handling over short event-loop iterations.
@@ -62,9 +81,9 @@ export function scheduleRequests(
     do {
       const next = lines.take(nowMs);
       if (next === undefined) return;
-      const { request, response } = next.request;
+      const { request, start } = next.request;
       request[isShedKey] = next.isShed;
-      handle(request, response);
+      start();
       nowMs = performance.now();
     } while (nowMs < endsAtMs);
     scheduleTimeSlice();
@@ -73,14 +92,16 @@ export function scheduleRequests(
     newSocket = socket;
     scheduleTimeSlice();
   });
-  return (request: TimedRequest, response) => {
-    const nowMs = performance.now();
-    request[arrivalTimeKey] = nowMs;
-    const lateAtMs = nowMs + queueTimeFraction * peekDeadlineMs(request);
+  const enqueue: Enqueue = (request, arrivedAtMs, start) => {
+    request[arrivalTimeKey] = arrivedAtMs;
+    request[enqueueKey] = enqueue;
+    const lateAtMs = arrivedAtMs + queueTimeFraction * peekDeadlineMs(request);
     const isNewConnection = !usedSockets.has(request.socket);
     if (isNewConnection) usedSockets.add(request.socket);
     const line = nameLine(request, isNewConnection);
-    lines.add(line, { request, response, lateAtMs }, () => isEssentialRequest(request));
+    lines.add(line, { request, start, lateAtMs }, () => isEssentialRequest(request));
     scheduleTimeSlice();
   };
+  return (request, response) =>
+    enqueue(request, performance.now(), () => handle(request, response));
 }

@@ -22,6 +22,7 @@ const discardLimitFactor = 8;
 export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer> {
   const { req: request, state } = ctx;
   const { maxBytes } = limit;
+  if (state.callBody !== undefined) return admitBody(ctx, state.callBody, limit);
   const encoding = request.headers['content-encoding']?.toLowerCase() ?? 'identity';
   if (encoding !== 'identity' && encoding !== 'gzip') {
     throw new RequestProblem(
@@ -37,13 +38,18 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
       ? await readGzip(ctx, maxBytes)
       : (readBuffered(request, maxBytes) ??
         (await readToEnd(request, ctx, { limit: maxBytes, length })));
-    const refusal = state.permit?.addBody(bytes.length);
-    if (refusal !== undefined) throw refusal;
-    return bytes;
+    return admitBody(ctx, bytes, limit);
   } catch (error) {
     limitRest(request, discardLimitFactor * maxBytes);
     throw toBodyError(error, limit);
   }
+}
+
+function admitBody({ state }: Exchange, bytes: Buffer, limit: BodyLimit): Buffer {
+  if (bytes.length > limit.maxBytes) throw tooLargeError(limit);
+  const refusal = state.permit?.addBody(bytes.length);
+  if (refusal !== undefined) throw refusal;
+  return bytes;
 }
 
 /** Returns the body synchronously if it is already fully buffered, which is the common case. */
@@ -126,12 +132,13 @@ async function readGzip(ctx: Exchange, limitBytes: number): Promise<Buffer> {
   }
 }
 
-function toBodyError(error: unknown, { maxBytes, hint }: BodyLimit): Error {
+const tooLargeError = ({ maxBytes, hint }: BodyLimit): Error =>
+  new RequestProblem('tooLarge', `the body is larger than ${maxBytes} bytes`, hint);
+
+function toBodyError(error: unknown, limit: BodyLimit): Error {
   if (error instanceof RequestProblem || error instanceof ClusterError) return error;
   const { type, code, message } = error as { type?: string; code?: string; message?: string };
-  if (type === 'entity.too.large') {
-    return new RequestProblem('tooLarge', `the body is larger than ${maxBytes} bytes`, hint);
-  }
+  if (type === 'entity.too.large') return tooLargeError(limit);
   const isBrokenGzip = code?.startsWith('Z_') === true;
   return new RequestProblem(
     'badBody',
