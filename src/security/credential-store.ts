@@ -77,6 +77,11 @@ export class CredentialStore {
     return this.#settings.tls;
   }
 
+  /** Whether `security.https` gives HTTPS clients another certificate than the process's own. */
+  get hasHttpsCertificate(): boolean {
+    return this.#settings.https !== undefined;
+  }
+
   /** Why the files on disk are not the ones in use. Undefined while they are. */
   get problem(): string | undefined {
     const { message, count = 0 } = this.#lastFailure ?? {};

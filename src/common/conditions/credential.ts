@@ -29,6 +29,14 @@ export const credentialConditions = {
     summary: "Some servers do not trust the CA of a member's certificate",
     remedy: 'Copy the current ca.pem to every server.',
   },
+  certificateLacksAddress: {
+    check: 'certificates',
+    severity: 'warning',
+    summary: "A server's certificate does not name its address, so HTTPS clients refuse it there",
+    remedy: 'Run "gossip-raft tls issue server NAME" and copy the new files to that server.',
+    // Peers verify the server's name instead, and clients may use another of its hosts.
+    isAdvisory: true,
+  },
   securityModeMismatch: {
     check: 'certificates',
     severity: 'warning',

@@ -4,6 +4,7 @@ import {
   formatAddress,
   isLoopback,
   type PeerAddress,
+  parseAddress,
 } from '../../common/addresses.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { startPolling } from '../../common/platform/polling.ts';
@@ -25,6 +26,7 @@ import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 import { listAdminAccessConditions } from './admin-access.ts';
 import { CallerTracker } from './caller-tracker.ts';
+import { listAddressConditions } from './certificate-address.ts';
 import { listGatewayConditions } from './gateway-credentials.ts';
 import { MemberCertificates } from './member-certificates.ts';
 import { reportTokenUses } from './report-token-use.ts';
@@ -139,8 +141,13 @@ export class ServerSecurity {
     const authState = getAuthState(applyLoop.state.states);
     // A follower's state may lack the newest tokens.
     const isLeader = host.view().role === 'leader';
+    const { identity, config } = host.view();
+    const address = config?.members.find(({ id }) => id === identity.id)?.address;
     return [
       ...own,
+      ...(address
+        ? listAddressConditions(identity.id, parseAddress(address).host, credentials)
+        : []),
       ...members.listConditions(),
       ...listGatewayConditions(callers),
       ...(isLeader ? listAdminAccessConditions(authState, host.wallNow()) : []),
