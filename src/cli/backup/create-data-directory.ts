@@ -1,4 +1,5 @@
 import { existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LogIndex, Position } from '../../common/types.ts';
 import { counterMax } from '../../common/types.ts';
@@ -14,9 +15,9 @@ import { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { createDataDirectory, openDataDirectory } from '../../storage/directory/data-directory.ts';
 import { installState, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { isDatabaseFile, isStateFile } from '../../storage/directory/owned-files.ts';
-import { lockDirectory } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { installFetchedSnapshot, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
+import { inheritingFileSystem, inheritOwner, lockForOwner } from './file-owner.ts';
 
 /** State of an old cluster, to be written into a data directory of a new cluster. */
 export type DirectoryContent = {
@@ -50,7 +51,8 @@ export async function restoreDirectory(
 ): Promise<void> {
   const isNew = !existsSync(path);
   createDataDirectory(path, nodeFileSystem);
-  const lock = lockDirectory(path);
+  if (isNew) inheritOwner(path);
+  const lock = lockForOwner(path);
   try {
     assertNoServerState(path);
     await replaceState(path, owner, content);
@@ -98,9 +100,10 @@ export async function replaceState(
     );
   }
   try {
-    return await installState(nodeFileSystem, path, staging =>
-      writeState(staging, owner, content, position),
-    );
+    return await installState(inheritingFileSystem, path, async staging => {
+      await writeState(staging, owner, content, position);
+      for (const name of readdirSync(staging)) inheritOwner(join(staging, name));
+    });
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     if (code !== 'ENOSPC' && code !== 'EDQUOT') throw cause;

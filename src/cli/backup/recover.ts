@@ -11,10 +11,11 @@ import { collectMachineMetrics, findMetric } from '../../machines/runtime/metric
 import { containRejections } from '../../server/core/contain-rejections.ts';
 import { createDataDirectory } from '../../storage/directory/data-directory.ts';
 import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
-import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
+import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { loadMachines } from '../machines/load-machines.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
+import { inheritingFileSystem, lockForOwner } from './file-owner.ts';
 import {
   assertDataDirectory,
   type DirectoryInspection,
@@ -42,10 +43,10 @@ export async function recover(directory: string, options: RecoverOptions): Promi
   assertDataDirectory(path);
   const isDryRun = options.dryRun === true;
   if (!isDryRun) createDataDirectory(path, nodeFileSystem);
-  const lock = isDryRun ? lockDirectoryForReading(path) : lockDirectory(path);
+  const lock = isDryRun ? lockDirectoryForReading(path) : lockForOwner(path);
   try {
     if (!isDryRun && nodeFileSystem.list(path).some(isPendingInstall)) {
-      await finishInstall(nodeFileSystem, path);
+      await finishInstall(inheritingFileSystem, path);
       print(`completed the interrupted restore or recovery of ${path}`);
     } else await recoverLocked(path, options);
   } finally {
