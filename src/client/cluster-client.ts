@@ -47,6 +47,8 @@ export type TransactOptions = {
 
 /** The key of a getter for this package's own code. */
 export const clusterIdKey = Symbol('clusterId');
+/** The key of a getter for this package's own code. */
+export const linkKey = Symbol('link');
 /** The key of an option for this package's own code. See `EncodedWrite.onBulk`. */
 export const onBulkKey = Symbol('onBulk');
 export type InternalTransactOptions = TransactOptions & {
@@ -165,6 +167,11 @@ export class ClusterClient {
   /** Empty until a server has responded. */
   get [clusterIdKey](): string {
     return this.#links.main.directory.cluster.clusterId;
+  }
+
+  /** The connections of this client, and the token that calls on them must forward. */
+  get [linkKey](): ClusterLink & { readonly token: ForwardedToken } {
+    return { ...this.#selectedLink, token: this.#forwardedToken };
   }
 
   /** Replaces the seed servers, for example after the configuration file has changed. */

@@ -45,7 +45,16 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
     types: ['transport'],
   },
   gateway: {
-    values: ['client', 'api', 'requests', 'orchestrator', 'machines', 'config', 'security'],
+    values: [
+      'client',
+      'api',
+      'requests',
+      'orchestrator',
+      'machines',
+      'config',
+      'security',
+      'storage/snapshot',
+    ],
     types: ['consensus', 'transport'],
   },
   etcd: {

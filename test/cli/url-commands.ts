@@ -78,6 +78,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     fails('trim', /pass --before SEQ or --older-than/),
     row('trim --before 2', /^trimmed 1 entry; the journal is empty/),
     row('log', /^$/),
+    row('backup new.backup', /new.backup: \d+ keys and \d+ entries/),
     row('snapshot --erase', /^n0 took a snapshot and erased deleted data in \d+ ms$/m),
   ],
   jobs: [
@@ -193,7 +194,6 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
 
 /** The commands that need the servers' gRPC ports, and the reason that they give. */
 export const grpcRows: readonly Row[] = [
-  fails('backup new.backup', /no HTTP route/),
   fails('restore --from-text logs.txt', /no HTTP route/),
   fails('import etcd $ADDRESS', /no HTTP route/),
   fails('import bullmq redis://$ADDRESS', /no HTTP route/),

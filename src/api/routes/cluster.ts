@@ -1,12 +1,12 @@
 import { z } from 'zod';
 import { findAddressError } from '../../common/addresses.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
-import type { NodeId } from '../../common/types.ts';
+import { counterMax, type NodeId } from '../../common/types.ts';
 import { diagnosticsSchema } from '../cluster/diagnostics-body.ts';
 import { endpointsSchema } from '../cluster/endpoints-body.ts';
 import { booleanParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
-import { integer, text, texts } from '../schemas/fields.ts';
+import { bytes, integer, text, texts } from '../schemas/fields.ts';
 import type { RouteGroup } from './definition.ts';
 
 const serverNameSchema = z
@@ -48,6 +48,10 @@ const replaceSchema = z
   });
 
 const snapshotSchema = z.strictObject({ erase: z.boolean().optional() });
+
+const backupRecordSchema = z.strictObject({
+  maxAgeMs: z.int({ error: 'expected a number of milliseconds' }).min(0).max(counterMax).optional(),
+});
 
 const transferSchema = z.strictObject({
   to: z.string({ error: 'expected the name of a server' }).optional(),
@@ -129,6 +133,28 @@ export const clusterGroup = {
         }),
       }),
       errors: ['outcomeUnknown', 'level'],
+    },
+    'GET /v1/backup': {
+      id: 'getBackup',
+      summary: 'Download a backup',
+      description:
+        'The body is a file for `gossip-raft restore`. If the backup fails after the response ' +
+        'has begun, the gateway closes the connection before the end of the body.',
+      permission: 'cluster:backup',
+      responses: () => ({ 200: { content: { 'application/octet-stream': bytes } } }),
+    },
+    'POST /v1/backup/record': {
+      id: 'recordBackup',
+      summary: 'Record that a backup has been stored, which resets the backup age',
+      permission: 'cluster:backup',
+      body: jsonBody(backupRecordSchema, '{"maxAgeMs":93600000}', { isOptional: true }),
+      retryHint: 'The request is safe to repeat.',
+      inputs: {
+        maxAgeMs:
+          'The age at which the backup is overdue, or 0 for never. Defaults to the last setting.',
+      },
+      responses: () => ({ 200: z.object({ recorded: z.literal(true) }) }),
+      errors: ['outcomeUnknown'],
     },
     'PUT /v1/members/{id}': {
       id: 'putMember',

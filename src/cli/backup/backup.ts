@@ -1,77 +1,91 @@
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, fstatSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
-import { openBackup } from '../../client/cluster/backup-stream.ts';
-import { ServerCalls } from '../../client/connection/server-calls.ts';
-import { ServerDirectory } from '../../client/connection/server-directory.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { partialBackupPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
+import { CorruptFileError } from '../../storage/fs/frames.ts';
+import {
+  type DecodedBackup,
+  encodeBackup,
+  partialBackupPath,
+  writeBackup,
+} from '../../storage/snapshot/backup-file.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { commandTimeoutMs } from '../support/command-timeout.ts';
-import { printNotice, printResult } from '../support/print.ts';
-import { openClient } from '../support/with-client.ts';
+import { isExpectedError } from '../support/fail.ts';
+import { print, printNotice } from '../support/print.ts';
+import { type BackupSource, withBackupSource } from './backup-source.ts';
 
 type BackupOptions = ClientOptions & {
   /** The age in milliseconds at which the backup is overdue, or 0 for never. */
   readonly maxAge?: number;
 };
 
-/** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
+/** `gossip-raft backup FILE`: writes a point-in-time backup to a file, or with `-` to stdout. */
 export async function createBackup(file: string, options: BackupOptions): Promise<void> {
-  const path = resolve(file);
-  if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
-  const { client } = await openClient(options);
-  const { clusterName, servers, security } = client.options;
-  client.close();
-  const serverDirectory = new ServerDirectory(clusterName, servers, security);
-  const progressBar = new SingleBar(
-    { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
-    Presets.shades_classic,
-  );
-  const stopCleaningUp = cleanUpOnSignal(path);
-  try {
-    const calls = new ServerCalls(serverDirectory);
-    const stream = await openBackup(calls, serverDirectory, commandTimeoutMs);
-    const { position, keys, firstSeq, lastSeq } = stream.header;
-    progressBar.start(keys + lastSeq - firstSeq + 1, 0);
-    const madeAt = new Date().toISOString();
-    const header = { clusterName, ...stream.header, madeAt };
-    const parts = withProgress(stream.parts, count => progressBar.increment(count));
-    const sizeBytes = await writeBackup(nodeFileSystem, path, header, parts);
-    progressBar.stop();
+  const isPiped = file === '-';
+  const path = isPiped ? file : resolve(file);
+  const name = isPiped ? 'standard output' : path;
+  if (isPiped && process.stdout.isTTY) {
+    throw new StartupError('standard output is a terminal; redirect it, or pass a file name');
+  }
+  if (!isPiped && existsSync(path))
+    throw new StartupError(`${path} already exists; choose another file name`);
+  const stopCleaningUp = cleanUpOnSignal(isPiped ? undefined : partialBackupPath(path));
+  const save = async (source: BackupSource): Promise<void> => {
+    const { header } = source;
+    const items = withProgress(source);
+    const sizeBytes = await (isPiped
+      ? encodeBackup({ write: writeToStdout }, header, items)
+      : writeBackup(nodeFileSystem, path, header, items));
     stopCleaningUp();
-    if (stream.canRecord) await recordCompletion(calls, options.maxAge);
-    else if (options.maxAge !== undefined)
-      printNotice(
-        '--max-age has no effect below feature level 9; upgrade all servers, and lift any hold on the level',
-      );
+    await recordCompletion(source, options.maxAge);
+    const { position, keys, firstSeq, lastSeq } = header;
     const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     const entries = Math.max(0, lastSeq - firstSeq + 1);
-    printResult(
-      options,
-      { file: path, keys, entries, index: position.index, size_bytes: sizeBytes },
-      `${path}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formattedSize}`,
+    const report = isPiped ? printNotice : print;
+    report(
+      options.json === true
+        ? JSON.stringify({
+            file: path,
+            keys,
+            entries,
+            index: position.index,
+            size_bytes: sizeBytes,
+          })
+        : `${name}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formattedSize}`,
     );
-  } catch (error) {
-    progressBar.stop();
+  };
+  await withBackupSource(options, save).catch(error => {
     throw asStartupError(error, path);
-  } finally {
-    serverDirectory.close();
+  });
+}
+
+async function writeToStdout(bytes: Uint8Array): Promise<void> {
+  const { stdout } = process;
+  try {
+    // On a file, `stdout.write` ignores a partial write, which a full disk causes.
+    if (fstatSync(stdout.fd).isFile()) return writeFileSync(stdout.fd, bytes);
+    await new Promise<void>((resolve, reject) => {
+      stdout.write(bytes, error => (error ? reject(error) : resolve()));
+    });
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    throw new StartupError(`standard output cannot be written (${code}); no backup was made`, {
+      cause,
+    });
   }
 }
 
 /** Resets the cluster's backup age. A failure is only reported, because the file is complete. */
-async function recordCompletion(calls: ServerCalls, maxAgeMs: number | undefined): Promise<void> {
+async function recordCompletion(source: BackupSource, maxAgeMs: number | undefined): Promise<void> {
   try {
-    await calls.callLeader(commandTimeoutMs, (leader, attemptMs) =>
-      leader.recordBackup(maxAgeMs, attemptMs),
-    );
+    await source.record(maxAgeMs);
   } catch (error) {
-    if (!(error instanceof ClusterError)) throw error;
+    if (!isExpectedError(error)) throw error;
     printNotice(
       `the backup is complete, but the cluster may not have recorded it: ${error.message}`,
     );
@@ -79,10 +93,10 @@ async function recordCompletion(calls: ServerCalls, maxAgeMs: number | undefined
 }
 
 /** Deletes the partial backup file and exits on a signal, until the returned function is called. */
-function cleanUpOnSignal(path: string): () => void {
+function cleanUpOnSignal(partialPath: string | undefined): () => void {
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   const cleanUp = (): void => {
-    rmSync(partialBackupPath(path), { force: true });
+    if (partialPath !== undefined) rmSync(partialPath, { force: true });
     process.stderr.write('stopped; no backup was made\n');
     process.exit(1);
   };
@@ -92,18 +106,26 @@ function cleanUpOnSignal(path: string): () => void {
   };
 }
 
-async function* withProgress(
-  parts: AsyncIterable<BackupItem>,
-  onProgress: (count: number) => void,
-): AsyncGenerator<BackupItem> {
-  for await (const part of parts) {
-    onProgress(part.type === 'record' ? part.keys : part.batch.count);
-    yield part;
+/** Shows a progress bar on stderr, if that is a terminal. */
+async function* withProgress({ header, items }: DecodedBackup): AsyncGenerator<BackupItem> {
+  const progressBar = new SingleBar(
+    { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
+    Presets.shades_classic,
+  );
+  progressBar.start(header.keys + header.lastSeq - header.firstSeq + 1, 0);
+  try {
+    for await (const item of items) {
+      progressBar.increment(item.type === 'record' ? item.keys : item.batch.count);
+      yield item;
+    }
+  } finally {
+    progressBar.stop();
   }
 }
 
 function asStartupError(error: unknown, path: string): unknown {
-  if (error instanceof ClusterError) return new StartupError(error.message);
+  if (error instanceof ClusterError || error instanceof RequestProblem) return error;
+  if (error instanceof CorruptFileError) return new StartupError(error.message);
   if (error instanceof CorruptBackupError) {
     return new StartupError(`the backup is incomplete: ${error.message}; no backup was made`);
   }

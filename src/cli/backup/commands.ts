@@ -8,7 +8,7 @@ export function addBackupCommands(program: Command): void {
   program
     .command('backup')
     .description('write a backup of a running cluster to a file')
-    .argument('<file>', 'backup file to create; must not exist')
+    .argument('<file>', 'backup file to create, which must not exist, or - for standard output')
     .option(
       '--max-age <duration>',
       'report the backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h)',
@@ -23,7 +23,10 @@ export function addBackupCommands(program: Command): void {
   program
     .command('restore')
     .description('create the data directories of a new cluster from a backup')
-    .argument('[file]', 'backup file; restore it before starting the servers')
+    .argument(
+      '[file]',
+      'backup file, or - for standard input; restore it before starting the servers',
+    )
     .option('--from-text <file>', 'replay a logs.txt into a running, empty cluster instead')
     .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())

@@ -1,5 +1,4 @@
-import { existsSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -9,14 +8,10 @@ import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
-import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
-import {
-  type BackupHeader,
-  readBackup,
-  readBackupHeader,
-} from '../../storage/snapshot/backup-file.ts';
+import { type BackupHeader, decodeBackup } from '../../storage/snapshot/backup-file.ts';
 import { printResult } from '../support/print.ts';
+import { type BackupInput, openBackupInput } from './backup-input.ts';
 import {
   assertNoServerState,
   type DirectoryContent,
@@ -37,24 +32,23 @@ type RestoreOptions = {
  * directories must not hold a server's state; other files in them are left alone.
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<void> {
-  const path = resolve(file);
-  if (!existsSync(path)) throw new StartupError(`backup file ${path} does not exist`);
   const configuration = loadConfiguration(resolve(options.config));
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const names = selectServers(configuration, options.server ?? []);
   const directories = names.map(name => join(dataRoot, name));
   directories.forEach(assertNoServerState);
+  const input = await openBackupInput(file, directories[0] ?? dataRoot);
   const progressBar = new SingleBar(
     { format: '{bar} {percentage}% of {name}, {eta_formatted} left' },
     Presets.shades_classic,
   );
   // The backup is read once per server, plus once up front so that a corrupt file creates nothing.
-  const backupSizeBytes = statSync(path).size;
-  progressBar.start(backupSizeBytes * (1 + names.length), 0, { name: file });
+  const backupSizeBytes = await input.file.sizeBytes();
+  progressBar.start(backupSizeBytes * (1 + names.length), 0, { name: basename(input.name) });
   try {
-    const { header, content } = await loadBackup(path);
-    assertRestorable(header, content, path);
+    const { header, content } = await loadBackup(input);
+    assertRestorable(header, content, input.name);
     const { states } = content.state;
     const warnings = checkRestoredSecurity(states, configuration);
     progressBar.increment(backupSizeBytes);
@@ -68,12 +62,13 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
     const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}`;
     printResult(
       options,
-      { file: path, servers: names, data_directory: dataRoot },
+      { file: input.path, servers: names, data_directory: dataRoot },
       `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}`,
     );
     printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
   } finally {
     progressBar.stop();
+    await input.file.close();
   }
 }
 
@@ -94,12 +89,13 @@ function selectServers(
 type LoadedBackup = { readonly header: BackupHeader; readonly content: DirectoryContent };
 
 /** Verifies the entire backup file and loads its state. */
-async function loadBackup(path: string): Promise<LoadedBackup> {
+async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
+  const { file, name: path } = input;
   const stateBuilder = new StateBuilder();
   try {
-    const header = await readBackupHeader(nodeFileSystem, path);
+    const { header, items } = await decodeBackup(file, path);
     const itemCounter = new BackupCounter();
-    for await (const part of readBackup(nodeFileSystem, path)) {
+    for await (const part of items) {
       itemCounter.add(part);
       if (part.type === 'record') stateBuilder.add(part.bytes);
     }
@@ -108,7 +104,7 @@ async function loadBackup(path: string): Promise<LoadedBackup> {
     const origin = `${header.clusterId ?? header.clusterName}-${position.index}-${checksum}`;
     requireSupportedLevel(path, stateBuilder.level);
     const state = stateBuilder.finish();
-    return { header, content: { position, state, origin, batches: () => readBatches(path) } };
+    return { header, content: { position, state, origin, batches: () => readBatches(input) } };
   } catch (error) {
     if (error instanceof MalformedBytes) {
       requireSupportedLevel(path, stateBuilder.level);
@@ -154,8 +150,8 @@ function assertRestorable(
   }
 }
 
-async function* readBatches(path: string): AsyncGenerator<ArchivedBatch> {
-  for await (const part of readBackup(nodeFileSystem, path)) {
+async function* readBatches({ file, name }: BackupInput): AsyncGenerator<ArchivedBatch> {
+  for await (const part of (await decodeBackup(file, name)).items) {
     if (part.type === 'batch') yield part.batch;
   }
 }

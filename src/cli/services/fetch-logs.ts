@@ -19,7 +19,7 @@ async function readGatewayLogs(gateway: Gateway, request: LogRequest): Promise<L
     ms === undefined ? undefined : new Date(ms).toISOString(),
   );
   const open = (tail: number) =>
-    gateway.openText(
+    gateway.openStream(
       routeRequest('GET /v1/deployments/{name}/logs', {
         params: { name: deployment },
         query: { service, instance, tail, follow, timestamps, since, until },

@@ -96,12 +96,12 @@ export class Gateway {
     return this.#pool.stream(path, signal);
   }
 
-  /** Makes one attempt to open a response in plain text, whose body has no time limit. */
-  async openText(
+  /** Makes one attempt to open a response whose body has no time limit until `connection` aborts. */
+  async openStream(
     request: RouteRequest,
+    connection = new AbortController(),
   ): Promise<{ readonly headers: IncomingHttpHeaders; readonly body: AsyncIterable<Uint8Array> }> {
     const path = requirePath(request);
-    const connection = new AbortController();
     const timeOut = (): void =>
       connection.abort(new Error(`timed out after ${singleAttemptTimeoutMs} ms`));
     const timer = setTimeout(timeOut, singleAttemptTimeoutMs);

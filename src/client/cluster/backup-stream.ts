@@ -9,8 +9,9 @@ import {
   ChunkAssembler,
   CorruptBackupError,
 } from '../../formats/backup-items.ts';
+import type { BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply__Output as Reply } from '../../transport/generated/gossipraft/BackupReply.ts';
-import { isDenial, readAccessStatus } from '../../transport/wire/access.ts';
+import { type ForwardedToken, isDenial, readAccessStatus } from '../../transport/wire/access.ts';
 import { readBackupChunk } from '../../transport/wire/backup.ts';
 import { readPosition } from '../../transport/wire/gossip.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
@@ -23,11 +24,13 @@ const idleTimeoutMs = 10_000;
 
 /** Describes the state that a backup captures. */
 export type BackupStreamHeader = {
+  readonly clusterName: string;
   readonly clusterId: string | undefined;
   readonly position: Position;
   readonly keys: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
+  readonly madeAt: string;
 };
 
 /** A point-in-time backup of the cluster. */
@@ -37,94 +40,146 @@ export type BackupStream = {
   readonly canRecord: boolean;
   /** Iteration rejects with a ClusterError if the backup is incomplete. */
   readonly parts: AsyncIterable<BackupItem>;
+  /** Frees what the server holds for this backup. Call it once `parts` is no longer read. */
+  close(): void;
 };
 
-type ReplyIterator = AsyncIterator<Reply>;
+/** Connections to the servers, and the token of a gateway's caller. */
+type BackupLink = {
+  readonly calls: ServerCalls;
+  readonly directory: ServerDirectory;
+  readonly token?: ForwardedToken;
+};
 
 /** Starts streaming a backup from the leader. Rejects with a ClusterError. */
 export async function openBackup(
-  calls: ServerCalls,
-  directory: ServerDirectory,
+  { calls, directory, token }: BackupLink,
   timeoutMs: number,
 ): Promise<BackupStream> {
-  let stream: ClientReadableStream<Reply> | undefined;
-  let leader: ServerConnection | undefined;
-  let replies: ReplyIterator | undefined;
-  const { header } = await calls.callLeader(timeoutMs, (connection, attemptMs) => {
-    stream?.cancel();
-    leader = connection;
-    stream = connection.backup();
-    replies = iterateReplies(stream);
-    return nextReply(replies, attemptMs).catch((error): Reply => {
+  const call = new BackupCall(token);
+  const requestHeader = (leader: ServerConnection, attemptMs: number): Promise<Reply> => {
+    call.start(leader);
+    return call.next(attemptMs).catch((error): Reply => {
       const refused = readAccessStatus(error);
       if (refused === undefined) throw error;
       return { refused };
     });
-  });
-  if (!header || replies === undefined || leader === undefined) {
-    throw new ClusterError('refused', 'the cluster does not support backups; upgrade its servers');
-  }
-  const { clusterId, keys, firstSeq, lastSeq } = header;
-  const metadata = {
-    position: readPosition(header.position, 'position'),
-    clusterId,
-    keys,
-    firstSeq,
-    lastSeq,
   };
-  const parts = streamParts(metadata, replies, leader, directory);
-  return { header: metadata, canRecord: header.canRecord, parts };
+  try {
+    const reply = await calls.callLeader(timeoutMs, requestHeader, { mayBeSlow: true });
+    if (!reply.header) {
+      throw new ClusterError(
+        'refused',
+        'the cluster does not support backups; upgrade its servers',
+      );
+    }
+    const { clusterId, keys, firstSeq, lastSeq, canRecord } = reply.header;
+    const header = {
+      clusterName: directory.cluster.clusterName,
+      position: readPosition(reply.header.position, 'position'),
+      clusterId,
+      keys,
+      firstSeq,
+      lastSeq,
+      madeAt: new Date().toISOString(),
+    };
+    const parts = streamParts(header, call, directory);
+    return { header, canRecord, parts, close: () => call.cancel() };
+  } catch (error) {
+    call.cancel();
+    throw error;
+  }
 }
 
-function iterateReplies(stream: ClientReadableStream<Reply>): ReplyIterator {
-  // The iterator reports errors. This listener keeps a cancelled stream from crashing the process.
-  stream.on('error', () => undefined);
-  return stream[Symbol.asyncIterator]() as ReplyIterator;
+/** Resets the cluster's backup age. A `maxAgeMs` of 0 means that the backup is never overdue. */
+export async function recordBackup(
+  { calls, token }: BackupLink,
+  maxAgeMs: number | undefined,
+  timeoutMs: number,
+): Promise<void> {
+  await calls.callLeader(
+    timeoutMs,
+    (leader, attemptMs) => leader.recordBackup(maxAgeMs, attemptMs, token),
+    { isChange: true },
+  );
+}
+
+/** The Backup call that currently supplies the data. Starting another cancels it. */
+class BackupCall {
+  serverId = '';
+  readonly #token: ForwardedToken;
+  #stream: ClientReadableStream<Reply> | undefined;
+  #replies: AsyncIterator<Reply> | undefined;
+
+  constructor(token: ForwardedToken) {
+    this.#token = token;
+  }
+
+  start(server: ServerConnection, range?: BackupRange): void {
+    this.cancel();
+    this.serverId = server.id;
+    // The iterator reports errors. This listener keeps a cancelled stream from crashing the process.
+    this.#stream = server.backup(range, this.#token).on('error', () => undefined);
+    this.#replies = this.#stream[Symbol.asyncIterator]();
+  }
+
+  async next(timeoutMs: number): Promise<Reply> {
+    const cancelTimer = new AbortController();
+    const result = await Promise.race([
+      this.#replies?.next(),
+      wait(timeoutMs, undefined, { signal: cancelTimer.signal, ref: false }),
+    ]).finally(() => cancelTimer.abort());
+    if (result === undefined) throw new Error(`the server sent nothing for ${timeoutMs / 1000} s`);
+    if (result.done === true) throw new Error('the stream ended before the backup was complete');
+    return result.value;
+  }
+
+  cancel(): void {
+    this.#stream?.cancel();
+  }
 }
 
 /** Streams the state from the leader, then the journal entries, which any server can supply. */
 async function* streamParts(
   metadata: BackupStreamHeader,
-  replies: ReplyIterator,
-  leader: ServerConnection,
+  call: BackupCall,
   directory: ServerDirectory,
 ): AsyncGenerator<BackupItem> {
   try {
-    yield* readSection(replies);
+    yield* readSection(call);
   } catch (error) {
     throwIfDenied(error);
-    const text = `the backup stream from ${leader.id} failed (${(error as Error).message})`;
+    const text = `the backup stream from ${call.serverId} failed (${(error as Error).message})`;
     throw new ClusterError('serverUnreachable', `${text}; no backup was made`);
   }
-  yield* streamJournal(metadata, { id: leader.id, replies }, directory);
+  yield* streamJournal(metadata, call, directory);
 }
 
 async function* streamJournal(
   { firstSeq, lastSeq, position }: BackupStreamHeader,
-  leader: { readonly id: string; readonly replies: ReplyIterator },
+  call: BackupCall,
   directory: ServerDirectory,
 ): AsyncGenerator<BackupItem> {
   /** The error of each server that has failed since the last progress. */
   const errors = new Map<string, string>();
-  let source = leader;
   let nextSeq = firstSeq;
   for (;;) {
     const startSeq = nextSeq;
     try {
-      for await (const part of readSection(source.replies)) {
+      for await (const part of readSection(call)) {
         if (part.type === 'batch') nextSeq = part.batch.firstSeq + part.batch.count;
         yield part;
       }
     } catch (error) {
       throwIfDenied(error);
       if (nextSeq > startSeq) errors.clear();
-      errors.set(source.id, (error as Error).message);
+      errors.set(call.serverId, (error as Error).message);
     }
     if (nextSeq > lastSeq) return;
     const fallbackServer = directory.connections.find(({ id }) => !errors.has(id));
     if (fallbackServer === undefined) throw unreadableError(nextSeq, lastSeq, errors);
     const range = { fromSeq: nextSeq, throughSeq: lastSeq, appliedIndex: position.index };
-    source = { id: fallbackServer.id, replies: iterateReplies(fallbackServer.backup(range)) };
+    call.start(fallbackServer, range);
   }
 }
 
@@ -149,11 +204,11 @@ function unreadableError(
  * Yields backup items until the server ends the section. Throws if they do not match the totals
  * that the server reports at the end.
  */
-async function* readSection(replies: ReplyIterator): AsyncGenerator<BackupItem> {
+async function* readSection(call: BackupCall): AsyncGenerator<BackupItem> {
   const assembler = new ChunkAssembler();
   const counter = new BackupCounter();
   for (;;) {
-    const { piece, end, refused } = await nextReply(replies, idleTimeoutMs);
+    const { piece, end, refused } = await call.next(idleTimeoutMs);
     if (refused) throw new Error(refused.detail);
     if (end?.totals) {
       assertTotalsMatch(counter.totals, end.totals);
@@ -167,15 +222,4 @@ async function* readSection(replies: ReplyIterator): AsyncGenerator<BackupItem> 
     counter.add(part);
     yield part;
   }
-}
-
-async function nextReply(replies: ReplyIterator, timeoutMs: number): Promise<Reply> {
-  const cancelTimer = new AbortController();
-  const result = await Promise.race([
-    replies.next(),
-    wait(timeoutMs, undefined, { signal: cancelTimer.signal, ref: false }),
-  ]).finally(() => cancelTimer.abort());
-  if (result === undefined) throw new Error(`the server sent nothing for ${timeoutMs / 1000} s`);
-  if (result.done === true) throw new Error('the stream ended before the backup was complete');
-  return result.value;
 }

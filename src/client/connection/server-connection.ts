@@ -229,16 +229,27 @@ export class ServerConnection {
   }
 
   /** Streams a full backup from the leader or, with `range`, only those journal entries. */
-  backup(range?: BackupRange): ClientReadableStream<BackupReply> {
+  backup(range?: BackupRange, token?: ForwardedToken): ClientReadableStream<BackupReply> {
     return this.#pool.openLongStream(client =>
-      client.backup({ ...this.#getCluster(), range: range ?? null }, this.#createMetadata()),
+      client.backup(
+        { ...this.#getCluster(), range: range ?? null, ...writeToken(token) },
+        this.#createMetadata(token),
+      ),
     );
   }
 
-  recordBackup(maxAgeMs: number | undefined, timeoutMs: number): Promise<RecordBackupReply> {
-    const request = { ...this.#getCluster(), ...(maxAgeMs === undefined ? {} : { maxAgeMs }) };
+  recordBackup(
+    maxAgeMs: number | undefined,
+    timeoutMs: number,
+    token?: ForwardedToken,
+  ): Promise<RecordBackupReply> {
+    const request = {
+      ...this.#getCluster(),
+      ...(maxAgeMs === undefined ? {} : { maxAgeMs }),
+      ...writeToken(token),
+    };
     return this.#callUnary(timeoutMs, (options, done) =>
-      this.#client.recordBackup(request, this.#createMetadata(), options, done),
+      this.#client.recordBackup(request, this.#createMetadata(token), options, done),
     );
   }
 
@@ -260,8 +271,11 @@ export class ServerConnection {
     return this.#pool.main;
   }
 
-  #createMetadata(): Metadata {
-    return this.#credentials?.createMetadata() ?? new Metadata();
+  /** Backup calls repeat their `token` here, because servers up to 0.6.0 lack the request's field. */
+  #createMetadata(token?: ForwardedToken): Metadata {
+    const metadata = this.#credentials?.createMetadata() ?? new Metadata();
+    if (token) metadata.set('authorization', `Bearer ${token}`);
+    return metadata;
   }
 
   /**

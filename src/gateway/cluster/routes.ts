@@ -1,3 +1,4 @@
+export { backupRoutes } from './backup-routes.ts';
 export { diagnosticsRoutes } from './diagnostics-routes.ts';
 export { endpointRoutes } from './endpoint-routes.ts';
 export { healthRoutes } from './health-routes.ts';

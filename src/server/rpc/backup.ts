@@ -48,7 +48,7 @@ export const createBackupHandler =
   (context: ServerContext, auditor = new RequestAuditor(context)) =>
   (call: Call) => {
     const { requests, applyLoop, host, access } = context;
-    const caller = new RpcCaller(call);
+    const caller = new RpcCaller(call).forward(call.request.token);
     const stopMonitoring = access.monitor(caller, backupRule, refusal => denyStream(call, refusal));
     for (const event of ['cancelled', 'close']) call.on(event, stopMonitoring);
     const serve = (send: () => Promise<void>): void => {

@@ -15,16 +15,21 @@ export class CorruptFileError extends Error {
   override readonly name = 'CorruptFileError';
 }
 
+/** Receives consecutive writes. The buffer is reused once a write has resolved. */
+export type FrameSink = Pick<LogFile, 'write'>;
+/** Serves consecutive reads. No frame is larger than `sizeBytes`. */
+export type FrameSource = Pick<LogFile, 'read' | 'sizeBytes'>;
+
 export class FrameWriter {
   frameCount = 0;
   sizeBytes = 0;
-  readonly #file: LogFile;
+  readonly #file: FrameSink;
   /** Reused for every write to avoid garbage collection pressure. */
   readonly #buffer = new ByteWriter();
   readonly #header = Buffer.alloc(frameHeaderBytes);
   #crc = 0;
 
-  constructor(file: LogFile, magic: Uint8Array) {
+  constructor(file: FrameSink, magic: Uint8Array) {
     this.#file = file;
     this.#buffer.raw(magic);
   }
@@ -57,14 +62,14 @@ export class FrameWriter {
 
 export class FrameReader {
   frameCount = 0;
-  readonly #file: LogFile;
+  readonly #file: FrameSource;
   readonly #path: string;
   #buffer = Buffer.alloc(0);
   #offset = 0;
   #crc = 0;
   #fileBytes: number | undefined;
 
-  constructor(file: LogFile, path: string) {
+  constructor(file: FrameSource, path: string) {
     this.#file = file;
     this.#path = path;
   }

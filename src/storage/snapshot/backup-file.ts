@@ -13,18 +13,25 @@ import {
   splitIntoChunks,
 } from '../../formats/backup-items.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
+import {
+  CorruptFileError,
+  FrameReader,
+  type FrameSink,
+  type FrameSource,
+  FrameWriter,
+} from '../fs/frames.ts';
 
 /*
  * Backup file format: a header frame, chunks of state records and journal batches, and a trailer
  * frame with totals. The first byte of each frame is its kind. In format 1, each frame holds an
  * entire item and the trailer has only a frame count. In formats 1 and 2, records are JSON.
+ * A stream cannot be deleted when its backup fails, so it ends with the cause instead of a trailer.
  */
 const backupMagic = Buffer.from('GRAFTBAK');
 const formatVersion = 3;
 const flushThresholdBytes = mebibyte;
 const chunkHeaderBytes = 24;
-const frameTags = { header: 'H', record: 'R', batch: 'B', end: 'E' } as const;
+const frameTags = { header: 'H', record: 'R', batch: 'B', end: 'E', failure: 'F' } as const;
 
 export type BackupHeader = {
   /** Name of the cluster that was backed up. */
@@ -72,7 +79,22 @@ async function writeBackupFile(
 ): Promise<number> {
   fileSystem.remove(path);
   const file = await fileSystem.openLogFile(path);
-  const writer = new FrameWriter(file, backupMagic);
+  try {
+    const sizeBytes = await encodeBackup(file, header, items);
+    await file.datasync();
+    return sizeBytes;
+  } finally {
+    await file.close();
+  }
+}
+
+/** Writes a backup to a file or stream, and returns its size. Only a complete one gets a trailer. */
+export async function encodeBackup(
+  sink: FrameSink,
+  header: BackupHeader,
+  items: AsyncIterable<BackupItem>,
+): Promise<number> {
+  const writer = new FrameWriter(sink, backupMagic);
   const counter = new BackupCounter();
   let itemCount = 0;
   try {
@@ -89,11 +111,13 @@ async function writeBackupFile(
     assertBackupComplete(totals, header);
     const frameCount = writer.frameCount;
     writer.add(encodeKind('end'), Buffer.from(JSON.stringify({ frames: frameCount, totals })));
-    await writer.flush();
-    await file.datasync();
-  } finally {
-    await file.close();
+  } catch (error) {
+    writer.add(encodeKind('failure'), Buffer.from((error as Error).message));
+    // The sink itself may be the cause.
+    await writer.flush().catch(() => undefined);
+    throw error;
   }
+  await writer.flush();
   return writer.sizeBytes;
 }
 
@@ -115,19 +139,6 @@ const decodeChunk = (kind: BackupItem['type'], frame: Buffer): BackupItemChunk =
   data: frame.subarray(chunkHeaderBytes),
 });
 
-/** Reads only the header. Throws a CorruptFileError if it is invalid. */
-export async function readBackupHeader(
-  fileSystem: FileSystem,
-  path: string,
-): Promise<BackupHeader> {
-  const file = await fileSystem.openToRead(path);
-  try {
-    return (await readPreamble(new FrameReader(file, path), path)).header;
-  } finally {
-    await file.close();
-  }
-}
-
 /**
  * Yields the verified items in order. Throws a CorruptFileError for a corrupt or incomplete file,
  * possibly only after the last item.
@@ -138,17 +149,37 @@ export async function* readBackup(
 ): AsyncGenerator<BackupItem> {
   const file = await fileSystem.openToRead(path);
   try {
-    yield* readItems(new FrameReader(file, path), path);
-  } catch (error) {
-    if (!(error instanceof CorruptBackupError)) throw error;
-    throw new CorruptFileError(`${path} is corrupt: ${error.message}`);
+    yield* (await decodeBackup(file, path)).items;
   } finally {
     await file.close();
   }
 }
 
-async function* readItems(reader: FrameReader, path: string): AsyncGenerator<BackupItem> {
-  const { header, isChunked } = await readPreamble(reader, path);
+export type DecodedBackup = {
+  readonly header: BackupHeader;
+  readonly items: AsyncIterable<BackupItem>;
+};
+
+/** Like `readBackup`, for an open file or a stream. Errors call it `name`. */
+export async function decodeBackup(source: FrameSource, name: string): Promise<DecodedBackup> {
+  const reader = new FrameReader(source, name);
+  const preamble = await readPreamble(reader, name);
+  async function* verifyItems(): AsyncGenerator<BackupItem> {
+    try {
+      yield* readItems(reader, name, preamble);
+    } catch (error) {
+      if (!(error instanceof CorruptBackupError)) throw error;
+      throw new CorruptFileError(`${name} is corrupt: ${error.message}`);
+    }
+  }
+  return { header: preamble.header, items: verifyItems() };
+}
+
+async function* readItems(
+  reader: FrameReader,
+  path: string,
+  { header, isChunked }: Preamble,
+): AsyncGenerator<BackupItem> {
   const assembler = new ChunkAssembler();
   const counter = new BackupCounter();
   for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
@@ -161,7 +192,7 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
       if (await reader.isAtEnd()) return;
       throw new CorruptFileError(`${path} has extra data after the end of the backup`);
     }
-    const kind = decodeKind(frameTag);
+    const kind = decodeKind(frameTag, frameBody, path);
     const item = isChunked
       ? assembler.add(decodeChunk(kind, frameBody))
       : decodeItem(kind, frameBody);
@@ -172,9 +203,11 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
   throw new CorruptFileError(`${path} is truncated`);
 }
 
-function decodeKind(frameTag: string): BackupItem['type'] {
+function decodeKind(frameTag: string, frameBody: Buffer, path: string): BackupItem['type'] {
   if (frameTag === frameTags.record) return 'record';
   if (frameTag === frameTags.batch) return 'batch';
+  if (frameTag === frameTags.failure)
+    throw new CorruptFileError(`${path} is incomplete: ${frameBody}`);
   throw new CorruptBackupError(
     `a frame (data block) has the unknown type ${JSON.stringify(frameTag)}`,
   );

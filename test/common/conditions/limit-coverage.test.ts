@@ -90,6 +90,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Compose files',
   ],
   'describes an order; requests that are shed are reported as `overloaded`': ['HTTP requests'],
+  'makes the command wait; refused requests are reported as `overloaded`': ['`GET /v1/backup`'],
   'is reached only by an admin, whose membership change is refused': ['Members'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };

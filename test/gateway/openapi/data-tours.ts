@@ -15,6 +15,8 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
   await api.call('POST /v1/snapshots', { body: { erase: false } });
+  await api.call('GET /v1/backup');
+  await api.call('POST /v1/backup/record', { body: { maxAgeMs: 0 } });
 }
 
 export async function tourKeys(api: CheckedGateway): Promise<void> {

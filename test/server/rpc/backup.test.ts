@@ -77,7 +77,7 @@ async function startCluster(
 }
 
 async function runBackup(directory: ServerDirectory): Promise<string[]> {
-  const { parts } = await openBackup(new ServerCalls(directory), directory, 5000);
+  const { parts } = await openBackup({ calls: new ServerCalls(directory), directory }, 5000);
   const received: BackupItem[] = [];
   for await (const part of parts) received.push(part);
   return received.flatMap(part =>

@@ -9,8 +9,8 @@ import {
 import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
 import {
   type BackupHeader,
+  decodeBackup,
   readBackup,
-  readBackupHeader,
   writeBackup,
 } from '../../../src/storage/snapshot/backup-file.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
@@ -31,6 +31,8 @@ async function readItems(disk: SimulatedDisk): Promise<BackupItem[]> {
   for await (const item of readBackup(disk, path)) items.push(item);
   return items;
 }
+const readHeader = async (disk: SimulatedDisk): Promise<BackupHeader> =>
+  (await decodeBackup(await disk.openToRead(path), path)).header;
 const toStrings = (items: readonly BackupItem[]): string[] =>
   items.map(item => Buffer.from(item.type === 'record' ? item.bytes : item.batch.data).toString());
 
@@ -49,7 +51,7 @@ test('writeBackup splits a 42 MiB record into chunks of at most 256 KiB, and rea
     offset += 8 + sizeBytes;
   }
   t.deepEqual(toStrings(await readItems(disk)), toStrings(items));
-  t.deepEqual(await readBackupHeader(disk, path), {
+  t.deepEqual(await readHeader(disk), {
     ...sampleHeader,
     keys: sampleHeader.keys + 1,
     formatVersion: 3,
@@ -100,7 +102,7 @@ test('writeBackup fails and leaves no file if the keys or journal entries do not
 
 test('a backup in format version 1 is readable', async t => {
   const disk = new SimulatedDisk(new Map([[path, readFileSync('test/fixtures/format-1.backup')]]));
-  const header = await readBackupHeader(disk, path);
+  const header = await readHeader(disk);
   t.is(header.clusterName, 'gossip-raft');
   t.is(header.clusterId, undefined);
   t.deepEqual(header.position, { term: 1 as Term, index: 11 as LogIndex });
