@@ -16,3 +16,12 @@ export const pages = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...manual]
 /** Returns the first capture group of every match. */
 export const captureAll = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, capture = '']) => capture);
+
+/** Returns the code blocks between a heading and the next one. Throws if there are none. */
+export function readCodeBlocks(path: string, heading: string): [string, ...string[]] {
+  const sections = readPage(path).split(/^##+ /m);
+  const section = sections.find(text => text.startsWith(`${heading}\n`)) ?? '';
+  const [first, ...others] = captureAll(section, /^```.*\n([\s\S]*?)^```$/gm);
+  if (first === undefined) throw new Error(`${path} has no code under "${heading}"`);
+  return [first, ...others];
+}

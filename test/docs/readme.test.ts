@@ -1,0 +1,67 @@
+import { execFile } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { freePorts } from '../fixtures/free-ports.ts';
+import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
+import { startProgram } from '../fixtures/programs.ts';
+import type { ClusterBody } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
+import { readCodeBlocks, readPage } from './pages.ts';
+
+const configuration = 'cluster-configuration.json';
+
+testUnless(missingProgram('curl'))(
+  "the README's first example replicates two entries and adds a fourth server",
+  async t => {
+    const [httpPort, ...ports] = await freePorts(5);
+    const useFreePorts = (text: string): string =>
+      text
+        .replace('start-client.sh', '$& 8000')
+        .replaceAll(
+          /\b(?:8000|5005([1-4]))\b/g,
+          (_, digit) => `${digit ? ports[digit - 1] : httpPort}`,
+        );
+    const [
+      start = '',
+      put = '',
+      response = '',
+      edited = '',
+      startFourth = '',
+      check = '',
+      ...unused
+    ] = readCodeBlocks('README.md', 'Run a cluster').map(useFreePorts);
+    t.deepEqual(unused, []);
+
+    const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-readme-'));
+    t.teardown(() => rmSync(cwd, { recursive: true }));
+    for (const script of ['start-server.sh', 'start-client.sh']) cpSync(script, join(cwd, script));
+    symlinkSync(resolve('dist'), join(cwd, 'dist'));
+    // A reader who has followed the example has n3 in the file already.
+    const { n3: _, ...nodes } = JSON.parse(useFreePorts(readPage(configuration))).nodes;
+    writeFileSync(join(cwd, configuration), JSON.stringify({ nodes }));
+    const run = async (script: string) =>
+      (await promisify(execFile)('sh', ['-ec', script], { cwd })).stdout;
+    const startAndAwaitVoters = async (lines: string, count: number): Promise<void> => {
+      for (const line of lines.trim().split('\n')) startProgram(t, line.split(' '), { cwd });
+      const hasVoters = async (): Promise<boolean> => {
+        const status = await fetch(`http://127.0.0.1:${httpPort}/v1/cluster`);
+        const { health, members } = (await status.json()) as ClusterBody;
+        return health === 'GREEN' && members.filter(({ voter }) => voter).length === count;
+      };
+      await until(`${count} voters`, () => hasVoters().catch(() => false), 60_000);
+    };
+
+    await startAndAwaitVoters(start, 3);
+    const actual = JSON.parse(await run(put));
+    const { term, index, leader, batch } = actual;
+    t.deepEqual(actual, { ...JSON.parse(response), term, index, leader, batch });
+
+    writeFileSync(join(cwd, configuration), edited);
+    await startAndAwaitVoters(startFourth, 4);
+    t.regex(await run(check), /n3 .*\{"hello":"world"\}.*\{"answer":42\}/s);
+    const copy = await fetch(`http://127.0.0.1:${httpPort}/v1/entries?server=n3`);
+    t.like(await copy.json(), { entries: [{ seq: 1 }, { seq: 2 }] });
+  },
+);
