@@ -1,8 +1,10 @@
 /* This module encodes what both disk and wire carry: journal batches, and `backup-items.ts`. */
 
+import { type BatchSelection, continueAfter, matchesFilter } from '../common/journal-filter.ts';
 import { joinJsonArray, readStoredBatch } from '../common/codec/stored-json.ts';
 
 const batchHeaderBytes = 40;
+const nameOffset = batchHeaderBytes + 2;
 
 /** Journal entries that were appended together. `data` holds them as a JSON array. */
 export type ArchivedBatch = {
@@ -13,27 +15,49 @@ export type ArchivedBatch = {
   readonly firstSeq: number;
   readonly count: number;
   readonly data: Uint8Array;
+  readonly stream?: string | undefined;
 };
 
-/** Encodes the fixed-size header that precedes a batch's data in a file. */
-export function encodeBatchHeader({ index, term, wallMs, firstSeq, count }: ArchivedBatch): Buffer {
-  const header = Buffer.allocUnsafe(batchHeaderBytes);
+/**
+ * Encodes the header that precedes a batch's data in a file. The name of a stream follows the fixed
+ * fields, and a negated term announces it. Other batches keep the format of release 0.1.
+ */
+export function encodeBatchHeader(batch: ArchivedBatch): Buffer {
+  const { index, term, wallMs, firstSeq, count, stream } = batch;
+  const sizeBytes = stream === undefined ? batchHeaderBytes : nameOffset + Buffer.byteLength(stream);
+  const header = Buffer.allocUnsafe(sizeBytes);
   header.writeDoubleLE(index, 0);
-  header.writeDoubleLE(term, 8);
+  header.writeDoubleLE(stream === undefined ? term : -term, 8);
   header.writeDoubleLE(wallMs, 16);
   header.writeDoubleLE(firstSeq, 24);
   header.writeDoubleLE(count, 32);
+  if (stream !== undefined) header.writeUInt16LE(header.write(stream, nameOffset), batchHeaderBytes);
   return header;
 }
 
-export const decodeBatch = (frame: Buffer): ArchivedBatch => ({
-  index: frame.readDoubleLE(0),
-  term: frame.readDoubleLE(8),
-  wallMs: frame.readDoubleLE(16),
-  firstSeq: frame.readDoubleLE(24),
-  count: frame.readDoubleLE(32),
-  data: frame.subarray(batchHeaderBytes),
-});
+export function decodeBatch(frame: Buffer): ArchivedBatch {
+  const index = frame.readDoubleLE(0);
+  const term = frame.readDoubleLE(8);
+  const wallMs = frame.readDoubleLE(16);
+  const firstSeq = frame.readDoubleLE(24);
+  const count = frame.readDoubleLE(32);
+  if (term >= 0)
+    return { index, term, wallMs, firstSeq, count, data: frame.subarray(batchHeaderBytes) };
+  const dataOffset = nameOffset + frame.readUInt16LE(batchHeaderBytes);
+  const stream = frame.toString('utf8', nameOffset, dataOffset);
+  return { index, term: -term, wallMs, firstSeq, count, data: frame.subarray(dataOffset), stream };
+}
+
+export const isSelected = (selection: BatchSelection, batch: ArchivedBatch): boolean =>
+  batch.firstSeq <= selection.lastSeq &&
+  batch.firstSeq + batch.count > selection.firstSeq &&
+  matchesFilter(selection, batch);
+
+/** Returns what remains of a selection once the batch is read. */
+export const continueAfterBatch = (
+  selection: BatchSelection,
+  { firstSeq, count }: ArchivedBatch,
+): BatchSelection => continueAfter(selection, { firstSeq, lastSeq: firstSeq + count - 1 });
 
 /** Removes the entries before `seq` from a batch that contains `seq` or starts after it. */
 export function sliceBatch(batch: ArchivedBatch, seq: number): ArchivedBatch {

@@ -87,8 +87,10 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     });
     const sources = { fileSystem, directory: path, log, archive: otherStorage.archive };
     diskSpace.estimateCompactionBytes = () => estimateCompactionBytes(sources);
+    otherStorage.archive.indexAhead();
     const close = async (): Promise<void> => {
       diskSpace.stop();
+      await otherStorage.archive.close();
       await log.close();
       directory.lock.release();
     };

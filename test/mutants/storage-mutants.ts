@@ -200,7 +200,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'a gap between archive files is ignored',
-    inFile(archive, 'if (file.firstSeq > nextSeq)', 'if (file.firstSeq < nextSeq)'),
+    inFile(archive, ' || file.firstSeq > seq', ''),
   ),
   mutant(
     'an archive file truncated at a frame boundary is accepted',

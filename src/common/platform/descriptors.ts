@@ -42,7 +42,7 @@ export function getDescriptorBudget(): DescriptorBudget {
   return processBudget;
 }
 
-function readOpenFilesMax(): number {
+export function readOpenFilesMax(): number {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');
     return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);

@@ -1,3 +1,4 @@
+import { type BatchSelection } from '../../common/journal-filter.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type {
@@ -88,6 +89,8 @@ export type Archive = {
   skip(gap: { lastSeq: number; firstSeq: number; throughIndex: number }): Promise<void>;
   /** Reads batches, starting with the one that contains sequence number `from`. */
   read(from: number): AsyncIterable<ArchivedBatch>;
+  /** Reads the selected batches. The range must lie within the archive. */
+  select(selection: BatchSelection): AsyncIterable<ArchivedBatch>;
 };
 
 export type SavedSnapshot = { readonly sizeBytes: number };

@@ -1,4 +1,5 @@
-import { type ArchivedBatch, sliceBatch } from '../../formats/journal-batch.ts';
+import { type BatchSelection } from '../../common/journal-filter.ts';
+import { type ArchivedBatch, isSelected, sliceBatch } from '../../formats/journal-batch.ts';
 import type { Archive } from '../../host/core/environment.ts';
 
 const endOf = ({ firstSeq, count }: ArchivedBatch): number => firstSeq + count;
@@ -63,6 +64,11 @@ export class SimulatedArchive implements Archive {
 
   async *read(from: number): AsyncGenerator<ArchivedBatch> {
     for (const batch of this.#batches) if (endOf(batch) > from) yield batch;
+  }
+
+  async *select(selection: BatchSelection): AsyncGenerator<ArchivedBatch> {
+    const batches = this.#batches.filter(batch => isSelected(selection, batch));
+    yield* selection.isDescending ? batches.reverse() : batches;
   }
 
   clear(): void {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { CorruptFileError, FrameReader } from '../fs/frames.ts';
+import { CorruptFileError, type FramePosition, FrameReader } from '../fs/frames.ts';
 
 /* A journal archive file is a sequence of frames, each holding a batch and its log position. */
 export const archiveMagic = Buffer.from('GRAFTJNL');
@@ -19,6 +19,9 @@ export type ArchiveFile = {
 
 const archiveNamePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
 export const isArchiveName = (name: string): boolean => archiveNamePattern.test(name);
+
+export const toIndexPath = (archivePath: string): string => archivePath.replace(/\.jrn$/, '.idx');
+export const isIndexName = (name: string): boolean => /^entries(-\d+){4}\.idx$/.test(name);
 
 /** Returns the log index, first and last sequence number, and timestamp in a file's name. */
 export const parseFileName = (name: string): number[] | undefined =>
@@ -42,10 +45,14 @@ export async function listArchiveFiles(
   return files.sort((a, b) => a.firstSeq - b.firstSeq);
 }
 
+/** Receives a batch, and the position after it in its file. */
+export type BatchListener = (batch: ArchivedBatch, end: FramePosition) => void;
+
 /** Yields a file's batches. Throws a CorruptFileError unless they cover the range in its name. */
 export async function* readArchiveFile(
   fileSystem: Pick<FileSystem, 'openToRead'>,
   file: ArchiveFile,
+  onBatch?: BatchListener,
 ): AsyncGenerator<ArchivedBatch> {
   const { path, firstSeq, lastSeq } = file;
   const openedFile = await fileSystem.openToRead(path);
@@ -59,6 +66,7 @@ export async function* readArchiveFile(
         throw new CorruptFileError(
           `${path} has unexpected sequence numbers: expected entry ${nextSeq}, found ${batch.firstSeq}`,
         );
+      onBatch?.(batch, reader.position);
       yield batch;
       nextSeq += batch.count;
     }

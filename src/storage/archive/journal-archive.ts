@@ -1,3 +1,6 @@
+import { ArchiveIndex } from './archive-index.ts';
+import { type BatchSelection, continueAfter } from '../../common/journal-filter.ts';
+import { binarySearch } from '../../common/collections/binary-search.ts';
 import { basename, join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
 import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
@@ -6,6 +9,7 @@ import { CorruptFileError } from '../fs/frames.ts';
 import type { ArchiveManifest } from '../metadata/metadata-document.ts';
 import {
   type ArchiveFile,
+  type BatchListener, isIndexName, toIndexPath,
   listArchiveFiles,
   parseFileName,
   readArchiveFile,
@@ -50,6 +54,8 @@ export class JournalArchive {
   /** Serializes writes, so that only one file is written at a time. */
   #writeQueue: Promise<void> = Promise.resolve();
   readonly #writer: ArchiveWriter;
+  readonly #index: ArchiveIndex;
+  #indexesAhead = false;
   #expiredBefore = 1;
 
   private constructor(
@@ -61,6 +67,10 @@ export class JournalArchive {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
     this.#writer = new ArchiveWriter(fileSystem, directory);
+    this.#index = new ArchiveIndex(fileSystem, {
+      scan: (file, onBatch) => this.readFile(file, fileSystem, onBatch),
+      includes: file => this.#files.includes(file),
+    });
     this.#files = files;
     this.#manifestStore = store;
     this.#manifest = computeManifest(files, store.archiveFloor);
@@ -76,11 +86,34 @@ export class JournalArchive {
     // A crash during `rewriteOldestFile` leaves a file next to its shorter replacement.
     const files = foundFiles.filter(({ lastSeq }, at) => lastSeq !== foundFiles[at + 1]?.lastSeq);
     for (const file of foundFiles) if (!files.includes(file)) fileSystem.remove(file.path);
+    const indexNames = new Set(files.map(({ path }) => basename(toIndexPath(path))));
+    for (const name of fileSystem.list(directory).filter(isIndexName))
+      if (!indexNames.has(name)) fileSystem.remove(join(directory, name));
     const archive = new JournalArchive(fileSystem, directory, files, store);
     if (files.length > 0) await archive.#saveManifest(archive.#manifest);
     // Finish any removal that a crash interrupted.
     await archive.#removeBefore(archive.#manifest.firstSeq);
     return archive;
+  }
+
+  /** Indexes the present and all later files in the background, instead of at their first read. */
+  indexAhead(): void {
+    this.#indexesAhead = true;
+    for (const file of this.#files.toReversed()) this.#index.prepare(file);
+  }
+
+  close(): Promise<void> {
+    return this.#index.close();
+  }
+
+  #addFile(file: ArchiveFile): void {
+    this.#files = [...this.#files, file].sort((a, b) => a.firstSeq - b.firstSeq);
+    if (this.#indexesAhead) this.#index.prepare(file);
+  }
+
+  async #removeFile(path: string): Promise<void> {
+    await this.#index.remove(path);
+    await this.#fileSystem.inBackground.remove(path);
   }
 
   #saveManifest(manifest: ArchiveManifest): Promise<void> {
@@ -160,7 +193,7 @@ export class JournalArchive {
   }
 
   async #clear(): Promise<void> {
-    for (const path of this.#corruptFiles.keys()) await this.#fileSystem.inBackground.remove(path);
+    for (const path of this.#corruptFiles.keys()) await this.#removeFile(path);
     this.#corruptFiles.clear();
     await this.#removeBefore(Number.POSITIVE_INFINITY);
     this.#throughIndex = 0;
@@ -243,7 +276,7 @@ export class JournalArchive {
   ): Promise<void> {
     const { firstSeq, lastSeq } = this.#manifest;
     const newFile = await this.#writer.finish(pendingFile, lastBatch, throughIndex);
-    this.#files.push(newFile);
+    this.#addFile(newFile);
     // A gap means that the peer we fetched from has deleted all older entries, so delete ours too.
     const followsGap = newFile.firstSeq > lastSeq + 1;
     const { lastSeq: newLastSeq } = newFile;
@@ -268,7 +301,7 @@ export class JournalArchive {
     return this.#enqueue(async () => {
       if (gap.firstSeq !== this.lastSeq + 1) return;
       const { lastSeq, throughIndex } = gap;
-      this.#files.push(await this.#writeRangeFile(gap, batches, throughIndex));
+      this.#addFile(await this.#writeRangeFile(gap, batches, throughIndex));
       await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
     });
   }
@@ -297,39 +330,53 @@ export class JournalArchive {
     if (gap.firstSeq < this.#manifest.firstSeq)
       throw new Error(`journal entry ${gap.firstSeq} was dropped during its download`);
     const newFile = await this.#writeRangeFile(gap, batches);
-    this.#files = [...this.#files, newFile].sort((a, b) => a.firstSeq - b.firstSeq);
+    this.#addFile(newFile);
     for (const path of this.#corruptFiles.keys()) {
       const { lastSeq } = parseRange(path);
       if (lastSeq < gap.firstSeq || lastSeq > gap.lastSeq) continue;
       this.#corruptFiles.delete(path);
-      if (path !== newFile.path) await this.#fileSystem.inBackground.remove(path);
+      if (path !== newFile.path) await this.#removeFile(path);
     }
   }
 
   /** Yields batches from the one containing `fromSeq` on. Throws a CorruptFileError at a gap. */
   async *read(fromSeq: number): AsyncGenerator<ArchivedBatch> {
     let nextSeq = Math.max(fromSeq, this.#manifest.firstSeq);
-    for (const file of [...this.#files]) {
-      if (file.lastSeq < nextSeq) continue;
-      if (file.firstSeq > nextSeq)
-        throw new CorruptFileError(`the file with journal entry ${nextSeq} is missing`);
-      for await (const batch of this.readFile(file)) {
-        const endSeq = batch.firstSeq + batch.count;
-        if (endSeq > fromSeq) yield batch;
-        nextSeq = Math.max(nextSeq, endSeq);
-      }
+    // Files are added and replaced during a long read, so each is looked up when it is needed.
+    while (nextSeq <= this.lastSeq) {
+      const file = this.#requireFile(nextSeq);
+      yield* nextSeq <= file.firstSeq
+        ? this.readFile(file)
+        : this.#index.select(file, { firstSeq: nextSeq, lastSeq: file.lastSeq });
+      nextSeq = file.lastSeq + 1;
     }
-    if (nextSeq <= this.lastSeq)
-      throw new CorruptFileError(`the file with journal entry ${nextSeq} is missing`);
+  }
+
+  /** Yields the selected batches. Throws a CorruptFileError at a gap, which might hold some. */
+  async *select(selection: BatchSelection): AsyncGenerator<ArchivedBatch> {
+    for (let rest = selection; rest.firstSeq <= rest.lastSeq; ) {
+      const file = this.#requireFile(rest.isDescending ? rest.lastSeq : rest.firstSeq);
+      if (this.#index.mayMatch(file, rest)) yield* this.#index.select(file, rest);
+      rest = continueAfter(rest, file);
+    }
+  }
+
+  #requireFile(seq: number): ArchiveFile {
+    const files = this.#files;
+    const file = files[binarySearch(0, files.length, at => (files[at]?.lastSeq ?? 0) >= seq)];
+    if (file === undefined || file.firstSeq > seq)
+      throw new CorruptFileError(`the file with journal entry ${seq} is missing`);
+    return file;
   }
 
   /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
   async *readFile(
     file: ArchiveFile,
     fileSystem: Pick<FileSystem, 'openToRead'> = this.#fileSystem,
+    onBatch?: BatchListener,
   ): AsyncGenerator<ArchivedBatch> {
     try {
-      yield* readArchiveFile(fileSystem, file);
+      yield* readArchiveFile(fileSystem, file, onBatch);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (!(error instanceof CorruptFileError) && code !== 'ENOENT') throw error;
@@ -386,24 +433,25 @@ export class JournalArchive {
       if (file === undefined || file.firstSeq >= firstSeq) return;
       const range = { firstSeq, lastSeq: file.lastSeq };
       const copy = await this.#writeRangeFile(range, this.readFile(file), file.throughIndex);
-      this.#files = [copy, ...this.#files.filter(other => other !== file)];
-      await this.#fileSystem.inBackground.remove(file.path);
+      this.#files = this.#files.filter(other => other !== file);
+      this.#addFile(copy);
+      await this.#removeFile(file.path);
       await this.#fileSystem.inBackground.syncDirectory(this.#directory);
     });
   }
 
   /** Removes files oldest first, so that a crash leaves no gap. */
   async #removeBefore(firstSeq: number): Promise<void> {
-    const { remove, syncDirectory } = this.#fileSystem.inBackground;
+    const { syncDirectory } = this.#fileSystem.inBackground;
     for (const path of this.#corruptFiles.keys()) {
       if (parseRange(path).lastSeq >= firstSeq) continue;
       this.#corruptFiles.delete(path);
-      await remove(path);
+      await this.#removeFile(path);
     }
     for (let oldestFile = this.#files[0]; oldestFile !== undefined; oldestFile = this.#files[0]) {
       if (oldestFile.lastSeq >= firstSeq) return;
       this.#files.shift();
-      await remove(oldestFile.path);
+      await this.#removeFile(oldestFile.path);
       await syncDirectory(this.#directory);
     }
   }

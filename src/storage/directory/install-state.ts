@@ -1,3 +1,4 @@
+import { isIndexName } from '../archive/archive-file.ts';
 import { join } from 'node:path';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isQuarantineName } from '../fs/quarantine.ts';
@@ -91,7 +92,7 @@ function moveOldState(
     .list(directory)
     .filter(
       name =>
-        isStateFile(name) || isDatabaseFile(name) || isQuarantineName(name) || isEvidenceName(name),
+        isStateFile(name) || isIndexName(name) || isDatabaseFile(name) || isQuarantineName(name) || isEvidenceName(name),
     );
   if (names.length === 0) return undefined;
   const backupDirectory = join(directory, `before-recovery-${timestamp}`);

@@ -60,6 +60,25 @@ export class FrameWriter {
   }
 }
 
+/** The start of a frame, and the checksum to which it is chained. */
+export type FramePosition = { readonly offset: number; readonly crc: number };
+
+/** Splits whole frames that follow the checksum `previousCrc`. Throws a CorruptFileError. */
+export function splitFrames(bytes: Buffer, previousCrc: number): Buffer[] {
+  const payloads: Buffer[] = [];
+  let [offset, crc] = [0, previousCrc];
+  while (offset + frameHeaderBytes <= bytes.length) {
+    const end = offset + frameHeaderBytes + bytes.readUInt32LE(offset);
+    const payload = bytes.subarray(offset + frameHeaderBytes, end);
+    crc = crc32(payload, crc);
+    if (crc !== bytes.readUInt32LE(offset + 4)) break;
+    payloads.push(payload);
+    offset = end;
+  }
+  if (offset !== bytes.length) throw new CorruptFileError('a frame has a wrong checksum');
+  return payloads;
+}
+
 export class FrameReader {
   frameCount = 0;
   readonly #file: FrameSource;
@@ -72,6 +91,11 @@ export class FrameReader {
   constructor(file: FrameSource, path: string) {
     this.#file = file;
     this.#path = path;
+  }
+
+  /** The position of the next frame. */
+  get position(): FramePosition {
+    return { offset: this.#offset - this.#buffer.length, crc: this.#crc };
   }
 
   async readMagic(magic: Uint8Array, fileType: string): Promise<void> {

@@ -1,3 +1,4 @@
+import { isStreamName } from '../../common/journal-filter.ts';
 import { asBuffer } from '../../common/codec/byte-string.ts';
 import type { Position } from '../../consensus/state/types.ts';
 import type {
@@ -64,15 +65,15 @@ export function readTransferHeader(header: WireHeader, resumeOffset: number): Tr
  * message would look like a stall.
  */
 export function* writeTransferredBatch(
-  batch: TransferredBatch,
+  { stream = '', ...batch }: TransferredBatch,
   { takesParts }: Pick<TransferRequest, 'takesParts'>,
 ): Generator<WireReply> {
   if (!takesParts || batch.data.length <= chunkMaxBytes) {
-    yield { batch: { ...batch, data: asBuffer(batch.data) } };
+    yield { batch: { ...batch, stream, data: asBuffer(batch.data) } };
     return;
   }
   for (const { bytes, piece } of splitIntoChunks(batch.data)) {
-    yield { batch: { ...batch, data: asBuffer(bytes) }, piece };
+    yield { batch: { ...batch, stream, data: asBuffer(bytes) }, piece };
   }
 }
 
@@ -83,6 +84,7 @@ type TransferredBatch = {
   readonly firstSeq: number;
   readonly count: number;
   readonly data: Uint8Array;
+  readonly stream?: string | undefined;
 };
 
 /** Decodes a journal batch. Returns undefined while chunks are missing. */
@@ -95,6 +97,9 @@ export function readTransferredBatch(
   const entryCount = requireCount<number>(batch.count, 'count');
   if (firstSeq === 0 || entryCount === 0)
     throw new MalformedMessage('first_seq and count of a journal batch must be at least 1');
+  const { stream } = batch;
+  if (stream && !isStreamName(stream))
+    throw new MalformedMessage('the stream of a journal batch has an invalid name');
   const data = piece === null ? batch.data : assembler.add(String(firstSeq), batch.data, piece);
   if (data === undefined) return undefined;
   return {
@@ -104,5 +109,6 @@ export function readTransferredBatch(
     firstSeq,
     count: entryCount,
     data,
+    ...(stream ? { stream } : {}),
   };
 }

@@ -1,0 +1,62 @@
+/* The rules for selecting journal entries, which storage, servers and clients share. */
+
+export const streamNameMaxBytes = 256;
+export const streamNameRule = `1 to ${streamNameMaxBytes} bytes of text without control characters`;
+
+export const isStreamName = (name: string): boolean =>
+  /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= streamNameMaxBytes;
+
+export const consumerNameMaxLength = 100;
+export const consumerNameRule = `1 to ${consumerNameMaxLength} letters, digits or the characters . _ : -`;
+
+export const isConsumerName = (name: string): boolean =>
+  /^[\w.:-]+$/.test(name) && name.length <= consumerNameMaxLength;
+
+/** The lock that the active process of a consumer holds. Grants on it cover the consumer too. */
+export const toConsumerLock = (name: string): string => `consumers:${name}`;
+
+export type StreamFilter = {
+  /** Selects the entries of this stream. */
+  readonly stream?: string | undefined;
+  /** Selects the entries of all streams whose names start with this text. */
+  readonly prefix?: string | undefined;
+};
+
+export type JournalFilter = StreamFilter & {
+  /** Selects the entries from this time on, in milliseconds since 1970. */
+  readonly sinceMs?: number | undefined;
+  /** Selects the entries before this time. */
+  readonly untilMs?: number | undefined;
+};
+
+/** The batches that pass a filter and overlap an inclusive range of sequence numbers. */
+export type BatchSelection = JournalFilter & {
+  readonly firstSeq: number;
+  readonly lastSeq: number;
+  readonly isDescending?: boolean | undefined;
+};
+
+export const isFiltered = ({ stream, prefix, sinceMs, untilMs }: JournalFilter): boolean =>
+  (stream ?? prefix ?? sinceMs ?? untilMs) !== undefined;
+
+/** Whether the filter accepts any time from `minMs` to `maxMs`. */
+export const overlapsPeriod = (filter: JournalFilter, minMs: number, maxMs: number): boolean =>
+  (filter.sinceMs === undefined || maxMs >= filter.sinceMs) &&
+  (filter.untilMs === undefined || minMs < filter.untilMs);
+
+export const matchesFilter = (
+  filter: JournalFilter,
+  { stream, wallMs }: { readonly stream?: string | undefined; readonly wallMs: number },
+): boolean =>
+  (filter.stream === undefined || stream === filter.stream) &&
+  (filter.prefix === undefined || stream?.startsWith(filter.prefix) === true) &&
+  overlapsPeriod(filter, wallMs, wallMs);
+
+/** Returns what remains of a selection once the entries from `firstSeq` to `lastSeq` are read. */
+export const continueAfter = (
+  selection: BatchSelection,
+  { firstSeq, lastSeq }: Pick<BatchSelection, 'firstSeq' | 'lastSeq'>,
+): BatchSelection =>
+  selection.isDescending
+    ? { ...selection, lastSeq: firstSeq - 1 }
+    : { ...selection, firstSeq: lastSeq + 1 };
