@@ -308,6 +308,14 @@ groups:
         annotations:
           summary: A server cannot delete trimmed or expired journal entries from its files{{ with $labels.server }} ({{ . }}){{ end }}
           description: Free disk space for a snapshot, let running backups finish, and check that the cluster has a leader. The server keeps retrying.
+      - alert: GossipRaftConsumerOvertaken
+        expr: max by (job, server) (gossip_raft_condition{code="consumerOvertaken"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Retention or a trim has dropped journal entries that a consumer had not reached{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Accept the loss with "gossip-raft consumer move NAME oldest", or remove the consumer. Keep entries for longer than a consumer can be stopped.
       - alert: GossipRaftQuotaLow
         expr: max by (job, server) (gossip_raft_condition{code="quotaLow"}) == 1
         for: 5m

@@ -87,6 +87,21 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'Add the flow again. Its upload must finish within five minutes.',
   ],
   flowTooLarge: ['tooLarge', 'the flow has over 100,000 jobs', 'Split it into smaller flows.'],
+  'invalidGrant a grant on journal takes no prefix': [
+    'aborted',
+    'a grant on a prefix of streams needs feature level 15',
+    'Finish upgrading the servers.',
+  ],
+  consumerFilter: [
+    'consumerConflict',
+    'a consumer of this name exists with another stream or prefix',
+    'Choose another name, or remove it with "gossip-raft consumer remove NAME".',
+  ],
+  consumerRestored: [
+    'consumerConflict',
+    'the cluster was restored, and no longer has the entries that were read',
+    "Nothing was changed. Read again from the consumer's stored position.",
+  ],
   tooManySchedules: [
     'tooManySchedules',
     'the cluster has reached the maximum number of schedules',
@@ -201,6 +216,38 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     const more = reason === '-' ? {} : { reason };
     return ['machineFailed', message.join(' '), 'Nothing was changed.', more];
   },
+  streamConflict: last => [
+    'streamConflict',
+    `"after" does not match: ${last === '0' ? 'the stream has no entries' : `the stream's last entry is ${last}`}`,
+    'Nothing was stored. Read the stream again, and pass the sequence number of its last entry.',
+    { last },
+  ],
+  streamRestored: last => [
+    'streamConflict',
+    'the cluster was restored, and no longer has the entry that "after" names',
+    'Nothing was stored. Read the stream again from its start.',
+    { last },
+  ],
+  consumerNotFound: name => [
+    'consumerNotFound',
+    `there is no consumer "${name}"`,
+    'List the consumers with "gossip-raft consumer list" or GET /v1/consumers.',
+  ],
+  consumerMoved: next => [
+    'consumerConflict',
+    `the consumer has moved to ${next}`,
+    'Nothing was changed. Read again from that position.',
+  ],
+  tooManyConsumers: max => [
+    'aborted',
+    `the cluster has reached the limit of ${max} consumers`,
+    'Remove unused ones, or let one consumer read a prefix.',
+  ],
+  futurePosition: nextSeq => [
+    'badParameter',
+    `a consumer cannot be beyond the end of the journal: the next entry will be ${nextSeq}`,
+    `To skip every existing entry, pass ${nextSeq}.`,
+  ],
   futureEntry: nextSeq => [
     'badParameter',
     `cannot trim entries that do not exist yet: the next entry will be ${nextSeq}`,

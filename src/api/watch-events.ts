@@ -1,7 +1,8 @@
-import { decodeUtf8Bytes, toBuffer } from '../common/codec/byte-string.ts';
+import { toBuffer } from '../common/codec/byte-string.ts';
 import { getJobId } from '../machines/jobs/job.ts';
 import { parseLockName } from '../machines/kv/reserved.ts';
 import type { WatchChange } from '../machines/runtime/registry.ts';
+import { serializeEntryLine } from './journal/entry-json.ts';
 import { toItemBody, toKeyField } from './kv/item-body.ts';
 
 export type KeyChange = WatchChange<'keys'>;
@@ -60,11 +61,11 @@ export const serializeJobEvent: EventSerializer<WatchChange<'jobs'>> = job => {
 };
 
 /** Serializes a journal entry as an `entry` event, without parsing it, so numbers stay exact. */
-export const serializeJournalEvent: EventSerializer<WatchChange<'journal'>, string> = entry => {
-  // A line break would end the event's data. In JSON, it can only be whitespace between tokens.
-  const data = decodeUtf8Bytes(entry.data).replaceAll(/[\r\n]/g, ' ');
-  return ['entry', `{"seq":${entry.seq},"term":${entry.term},"data":${data}}`, entry.seq];
-};
+export const serializeJournalEvent: EventSerializer<WatchChange<'journal'>, string> = entry => [
+  'entry',
+  serializeEntryLine(entry),
+  entry.seq,
+];
 
 /** Encodes a batch of changes as server-sent events. */
 export function encodeChanges<Change>(

@@ -27,7 +27,8 @@ import { parseDescription, type ServerDescription } from './connection/server-de
 import { type WorkListener, WorkStream } from './connection/work-stream.ts';
 import type { JournalPage } from './read/journal-page.ts';
 import { type Read, type ReadOptions, sendQuery } from './read/query.ts';
-import { type JournalRange, readJournal, readJournalAt } from './read/read-journal.ts';
+import { readJournal, readJournalAt } from './read/read-journal.ts';
+import type { JournalRange } from './read/select-entries.ts';
 import { ClusterWatch, type WatchOptions } from './watch/cluster-watch.ts';
 import { changeMembers } from './write/change-members.ts';
 import type { CommandPipeline } from './write/command-pipeline.ts';

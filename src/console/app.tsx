@@ -11,6 +11,7 @@ import { KeysPage } from './pages/data/keys-page.tsx';
 import { LeasesPage } from './pages/data/leases-page.tsx';
 import { LocksPage } from './pages/data/locks-page.tsx';
 import { MachinesPage } from './pages/data/machines-page.tsx';
+import { StreamsPage } from './pages/data/streams-page.tsx';
 import { QueuesPage } from './pages/queues/queues-page.tsx';
 import { SchedulesPage } from './pages/queues/schedules-page.tsx';
 import { WorkersPage } from './pages/queues/workers-page.tsx';
@@ -41,6 +42,7 @@ const pagesByPath: ReadonlyMap<string, ComponentType<PageProps>> = new Map([
   ['/data/leases', LeasesPage],
   ['/data/locks', LocksPage],
   ['/data/journal', JournalPage],
+  ['/data/streams', StreamsPage],
   ['/data/machines', MachinesPage],
   ['/queues', QueuesPage],
   ['/queues/schedules', SchedulesPage],

@@ -1,7 +1,7 @@
 /* This module encodes what both disk and wire carry: journal batches, and `backup-items.ts`. */
 
-import { type BatchSelection, continueAfter, matchesFilter } from '../common/journal-filter.ts';
 import { joinJsonArray, readStoredBatch } from '../common/codec/stored-json.ts';
+import { type BatchSelection, continueAfter, matchesFilter } from '../common/journal-filter.ts';
 
 const batchHeaderBytes = 40;
 const nameOffset = batchHeaderBytes + 2;
@@ -24,14 +24,16 @@ export type ArchivedBatch = {
  */
 export function encodeBatchHeader(batch: ArchivedBatch): Buffer {
   const { index, term, wallMs, firstSeq, count, stream } = batch;
-  const sizeBytes = stream === undefined ? batchHeaderBytes : nameOffset + Buffer.byteLength(stream);
+  const sizeBytes =
+    stream === undefined ? batchHeaderBytes : nameOffset + Buffer.byteLength(stream);
   const header = Buffer.allocUnsafe(sizeBytes);
   header.writeDoubleLE(index, 0);
   header.writeDoubleLE(stream === undefined ? term : -term, 8);
   header.writeDoubleLE(wallMs, 16);
   header.writeDoubleLE(firstSeq, 24);
   header.writeDoubleLE(count, 32);
-  if (stream !== undefined) header.writeUInt16LE(header.write(stream, nameOffset), batchHeaderBytes);
+  if (stream !== undefined)
+    header.writeUInt16LE(header.write(stream, nameOffset), batchHeaderBytes);
   return header;
 }
 

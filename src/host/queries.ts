@@ -14,12 +14,8 @@ import { type ServicesState, servicesSlot } from '../machines/services/state.ts'
 import { describeCaller, type RequestCaller } from './core/describe-caller.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
-import {
-  firstRetainedSeq,
-  getJournal,
-  readJournal,
-  UnreadableJournalError,
-} from './core/journal-reader.ts';
+import { listConsumers, type SelectRequest, startSelect } from './core/journal-queries.ts';
+import { UnreadableJournalError } from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
 import {
@@ -251,12 +247,8 @@ export class QueryExecutor {
         throw new UpgradingError(upgradeMessage);
       };
     }
-    if (name === 'journal.entries') {
-      return this.#readJournal(query as QueryFields<'journal.entries'>);
-    }
-    if (name === 'journal.firstWithin') {
-      return this.#findFirstWithin(query as QueryFields<'journal.firstWithin'>);
-    }
+    const journalRead = this.#startJournalRead(name, query);
+    if (journalRead !== undefined) return journalRead;
     if (name === 'services.duties') {
       const assignments = this.#readAssignments(query as QueryFields<'services.duties'>);
       return () => assignments;
@@ -381,27 +373,26 @@ export class QueryExecutor {
     };
   }
 
-  /**
-   * Determines the range of journal entries now and reads them later, which is safe because journal
-   * entries are immutable.
-   */
-  #readJournal({ from, limit }: QueryFields<'journal.entries'>) {
+  /** Returns undefined for a query that does not depend on the journal's files. */
+  #startJournalRead(name: QueryName, query: unknown): (() => unknown) | undefined {
     const { applyLoop, log, archive, timers, retention } = this.#context;
-    const { state } = applyLoop;
-    const { lastSeq } = getJournal(state);
-    const range = { from, limit, throughSeq: lastSeq };
-    return async (): Promise<QueryResult<'journal.entries'>> => {
-      await retention.expire();
-      const entries = await readJournal({ state, log, archive, timers }, range);
-      return { entries, lastSeq, firstKept: firstRetainedSeq({ state, archive }) };
-    };
-  }
-
-  #findFirstWithin({ ageMs }: QueryFields<'journal.firstWithin'>) {
-    const { applyLoop, log, archive, timers } = this.#context;
-    const cutoffWallMs = logClockNow(this.#context).wallMs - ageMs;
-    const ages = new JournalAges({ state: applyLoop.state, log, archive, timers });
-    return async () => ({ seq: await ages.findFirstAfter(cutoffWallMs) });
+    const sources = { state: applyLoop.state, log, archive, timers };
+    switch (name) {
+      case 'journal.entries':
+      case 'journal.select':
+        return startSelect(sources, retention, query as SelectRequest);
+      case 'journal.consumers': {
+        const consumers = listConsumers(sources, query as QueryFields<typeof name>);
+        return () => consumers;
+      }
+      case 'journal.firstWithin': {
+        const { ageMs } = query as QueryFields<typeof name>;
+        const cutoffWallMs = logClockNow(this.#context).wallMs - ageMs;
+        return async () => ({ seq: await new JournalAges(sources).findFirstAfter(cutoffWallMs) });
+      }
+      default:
+        return undefined;
+    }
   }
 }
 

@@ -16,7 +16,14 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
     types: ['client', 'config'],
   },
   requests: {
-    values: ['api', 'machines', 'client/arguments', 'client/cluster', 'orchestrator/compose'],
+    values: [
+      'api',
+      'machines',
+      'client/arguments',
+      'client/cluster',
+      'client/read',
+      'orchestrator/compose',
+    ],
     types: ['client', 'config'],
   },
   formats: { values: ['machines'] },

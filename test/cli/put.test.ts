@@ -104,8 +104,8 @@ const toTexts = (...texts: readonly string[]) =>
 
 test('an import halves a request that is too large, and stops at the object that cannot fit', async t => {
   const arrays: string[] = [];
-  const append = (array: Buffer) => {
-    const count = JSON.parse(array.toString()).length;
+  const append = (objects: readonly { bytes: Buffer }[]) => {
+    const [count, array] = [objects.length, `[${objects.map(({ bytes }) => bytes).join()}]`];
     if (array.length > 20) return Promise.reject(new RequestProblem('tooLarge', 'too large', ''));
     arrays.push(array.toString());
     return Promise.resolve({ first: 10 * arrays.length, last: 10 * arrays.length + count - 1 });

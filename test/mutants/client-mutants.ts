@@ -57,6 +57,6 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'a journal watch skips the entries that retention has dropped',
-    inFile('host/core/journal-watch.ts', 'entries[0]?.seq !== from', 'entries.length === 0'),
+    inFile('host/core/journal-watch.ts', 'firstKept > from', 'entries.length === 0'),
   ),
 ];

@@ -20,7 +20,7 @@ export const hashMutants: readonly Mutant[] = [
   mutant(
     'state hash: the contents of journal entries are left out',
     inFile(
-      'machines/journal/machine.ts',
+      'machines/journal/appends.ts',
       'extendChecksum(checksum, data, start, start + checksumStepBytes)',
       'state.checksum',
     ),

@@ -39,6 +39,7 @@ import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
 import { stepMutants } from './step-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
+import { streamMutants } from './stream-mutants.ts';
 import { textFileMutants } from './text-file-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
 import { treeMutants } from './tree-mutants.ts';
@@ -93,5 +94,6 @@ export const mutants: readonly Mutant[] = [
   ...treeMutants,
   ...optimizationMutants,
   ...storageMutants,
+  ...streamMutants,
   ...transportMutants,
 ];

@@ -198,10 +198,7 @@ export const storageMutants: readonly Mutant[] = [
       'const lastSeq = newestFile?.lastSeq ?? 0;',
     ),
   ),
-  mutant(
-    'a gap between archive files is ignored',
-    inFile(archive, ' || file.firstSeq > seq', ''),
-  ),
+  mutant('a gap between archive files is ignored', inFile(archive, ' || file.firstSeq > seq', '')),
   mutant(
     'an archive file truncated at a frame boundary is accepted',
     inFile(

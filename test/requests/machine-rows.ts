@@ -263,7 +263,15 @@ export const operationRows: OperationRows = {
     const count = scaled(10_000_000);
     return { batchId: `batch-${Date.now()}`, count, data: Buffer.from(emptyObjects(count)) };
   }),
-  'journal.trim': load('journal', { before: 2 }, constant),
+  'journal.appendToStream': load('streams', ({ scaled }) => {
+    const count = scaled(10_000_000);
+    return { batchId: 'b', stream: 'large', count, data: Buffer.from(emptyObjects(count)) };
+  }),
+  'journal.trim': load('streams', { before: 2 }),
+  'journal.forgetStreams': load('streams', { before: 2 ** 40 }, { ...serversOnly, ...consumes }),
+  'journal.openConsumer': load('streams', { name: 'c', next: 0 }, constant),
+  'journal.moveConsumer': load('streams', { name: 'c', next: 0 }, constant),
+  'journal.removeConsumer': load('streams', { name: 'c' }, { ...constant, ...consumes }),
 
   'keys.put': load('empty', { key: 'new/0', value: jsonText(16 * mebibyte) }, consumes),
   'keys.delete': load('keys', allKeys, consumes),

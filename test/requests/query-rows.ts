@@ -84,6 +84,14 @@ export const queryRows: QueryRows = {
     from: lastEntry - 10_000,
     ...longPage,
   })),
+  'journal.select': load('streams', {
+    from: 2 ** 40,
+    ...longPage,
+    prefix: 's/',
+    isDescending: true,
+  }),
+  'journal.streams': load('streams', { prefix: '', start: '', ...page }),
+  'journal.consumers': load('streams', {}, constant),
   'journal.firstWithin': load('journal', { ageMs: 1 }),
   'journal.batch': load('journal', { batchId: 'batch-0' }, constant),
 

@@ -57,6 +57,8 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     ({ lastEntry }) => [`/v1/entries/tail?from=${lastEntry - 1_000_000}`],
     isEndless,
   ),
+  'GET /v1/streams': coveredBy('query journal.streams'),
+  'GET /v1/consumers': constant,
   'POST /v1/entries/trim': coveredBy('query journal.firstWithin'),
 
   'PUT /v1/kv/*key': load('empty', () => ['/v1/kv/new/0', jsonText(bodyMaxBytes)], consumes),

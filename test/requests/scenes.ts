@@ -193,6 +193,19 @@ export const scenes = {
     facts.lastEntry = result?.op === 'journal.append' ? result.last : 0;
   },
 
+  /** One entry in each stream below `s/`, and the consumer `c`. */
+  async streams(store, { scaled }) {
+    const batch = {
+      op: 'journal.appendToStream',
+      batchId: 'b',
+      count: 1,
+      data: Buffer.from('[{}]'),
+    } as const;
+    for (let page = 0; page < scaled(50); page += 1)
+      await store.run(...times(1000, index => ({ ...batch, stream: `s/${page}/${index}` })));
+    await store.run({ op: 'journal.openConsumer', name: 'c', next: 0 });
+  },
+
   /** The queue `ready`, with one group for every ten jobs. */
   async readyJobs(store, { scaled }) {
     await clearQueue(store, 'ready');

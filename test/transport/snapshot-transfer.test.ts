@@ -5,7 +5,7 @@ import { status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
 import { systemTimers } from '../../src/common/platform/system-timers.ts';
 import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/state/types.ts';
-import { journalSlot } from '../../src/machines/journal/machine.ts';
+import { journalSlot } from '../../src/machines/journal/state.ts';
 import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import { captureState } from '../../src/machines/runtime/encoding/snapshot-records.ts';
@@ -245,9 +245,14 @@ test('a snapshot transfer rejects replies with an unrequested offset or invalid 
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data: Buffer.from('[1,2]') };
   const read = (fields: object) => {
     const assembler = new ChunkAssembler();
-    return readTransferredBatch({ batch: { ...batch, ...fields }, piece: null }, assembler);
+    return readTransferredBatch(
+      { batch: { ...batch, stream: '', ...fields }, piece: null },
+      assembler,
+    );
   };
   t.deepEqual(read({}), batch);
+  t.deepEqual(read({ stream: 'a' }), { ...batch, stream: 'a' });
+  t.throws(() => read({ stream: 'a'.repeat(257) }));
   for (const field of ['index', 'term', 'wallMs', 'firstSeq', 'count']) {
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) {
       t.throws(() => read({ [field]: value }), undefined, field);

@@ -21,6 +21,9 @@ export const requestProblems = {
   methodNotAllowed: { status: 405, title: 'Invalid request method' },
   notLeader: { status: 421, title: 'Not a leader' },
   batchNotFound: { status: 404, title: 'No such batch' },
+  streamConflict: { status: 409, title: 'The stream has changed' },
+  consumerConflict: { status: 409, title: 'Consumer conflict' },
+  consumerNotFound: { status: 404, title: 'No such consumer' },
   keyNotFound: { status: 404, title: 'No such key' },
   stillThere: { status: 409, title: 'The data directory is still in use' },
   notMember: { status: 503, title: 'Not a cluster member' },
@@ -97,6 +100,12 @@ export class RequestProblem extends Error {
     this.more = more;
   }
 
+  /** For `streamConflict`: the sequence number of the stream's last entry, or 0 if it has none. */
+  get last(): number | undefined {
+    const { last } = this.more;
+    return last === undefined ? undefined : Number(last);
+  }
+
   /** For `machineFailed`: the `code` of the error that the state machine threw, if it had one. */
   get reason(): string | undefined {
     return this.more['reason'];
@@ -119,9 +128,14 @@ export type Problem = {
   readonly batch?: string;
 };
 
-/** Returns the `oldest_revision` field for an error about compacted history. */
-export const oldestRevisionField = ({ oldest }: Pick<ClusterError, 'oldest'>): object =>
-  oldest === undefined ? {} : { oldest_revision: oldest };
+/** Returns the fields that tell a reader where it can continue after a compaction or a restore. */
+export const toResumeFields = ({
+  oldest,
+  lastShared,
+}: Pick<ClusterError, 'oldest' | 'lastShared'>): object => ({
+  ...(oldest === undefined ? {} : { oldest_revision: oldest }),
+  ...(lastShared === undefined ? {} : { last_shared: lastShared }),
+});
 
 /** The HTTP status and title of every error code. */
 export const problemTypes = {

@@ -115,7 +115,7 @@ const batchBody = (
   schema: z.ZodType,
   example: string,
   readBatch: (body: Uint8Array) => Steps<EntryBatch>,
-): RequestBody<EntryBatch> => ({
+): RequestBody<EntryBatch> & Required<Pick<RequestBody<EntryBatch>, 'parse' | 'example'>> => ({
   schema,
   example,
   mediaTypes: jsonTypes(example),

@@ -1,20 +1,23 @@
 import { z } from 'zod';
 import { counterMax } from '../../common/types.ts';
-import { integerParam } from '../core/fields.ts';
-import { jsonBody, objectArrayBody, singleObjectBody } from '../core/request-body.ts';
+import { jsonBody, singleObjectBody } from '../core/request-body.ts';
+import {
+  appendQuery,
+  consumersQuery,
+  pageQuery,
+  seqParam,
+  streamsQuery,
+  tailQuery,
+} from '../journal/fields.ts';
+import { entriesBody } from '../journal/ndjson.ts';
 import { eventStream, integer, leader } from '../schemas/fields.ts';
 import type { RouteGroup } from './definition.ts';
 
-const limitMax = 10_000;
-
-const defaultLimit = 100;
 /**
  * Maximum characters in a batch ID. It fits the UUIDs that the gateway generates, and keeps the ID
  * within 256 bytes of UTF-8.
  */
 const batchIdMaxLength = 64;
-
-const sequenceNumber = (min: number) => integerParam({ min, max: Number.MAX_SAFE_INTEGER });
 
 const positiveInteger = z.int().min(1).max(counterMax);
 export const trimSchema = z.strictObject({
@@ -25,6 +28,14 @@ export const trimSchema = z.strictObject({
 const append = {
   permission: 'journal:write',
   isWrite: true,
+  query: appendQuery,
+  inputs: {
+    stream: 'The stream to which the entries belong.',
+    after:
+      "Append only if the stream's last entry has this sequence number, or with 0, if it has none.",
+    history: 'The `history` of the page that gave `after`.',
+  },
+  errors: ['streamConflict'],
   retryHint:
     'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' +
     'to make retries safe.',
@@ -33,12 +44,20 @@ const append = {
 export const journalGroup = {
   tag: 'Journal',
   description: 'An append-only log of JSON objects.',
+  inputs: {
+    stream: 'Only the entries of this stream.',
+    prefix: 'Only the streams whose names start with this text.',
+    since: 'Only entries from this time on.',
+    history:
+      'The `history` of the response that gave `from`. It lets the cluster detect a restore.',
+  },
   routes: {
     'POST /put_all': {
       id: 'appendEntries',
       summary: 'Append an array of objects atomically',
       ...append,
-      body: objectArrayBody,
+      description: 'With `Content-Type: application/x-ndjson`, the body has one object per line.',
+      body: entriesBody,
       responses: ({ acknowledgement }) => ({ 200: acknowledgement }),
     },
     'POST /put_key': {
@@ -52,26 +71,42 @@ export const journalGroup = {
       id: 'listEntries',
       summary: 'Read a page of entries',
       permission: 'journal:read',
-      query: z.strictObject({
-        from: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).default(1),
-        limit: integerParam({ min: 1, max: limitMax }).default(defaultLimit),
-        server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
-      }),
+      query: pageQuery,
       inputs: {
-        from: 'The first sequence number.',
+        from: 'The first sequence number. Defaults to the oldest, or with `descend` the newest.',
+        until: 'Only entries before this time.',
+        order: '`descend` returns the newest entries first.',
         server: "Read this server's own copy, which may be stale.",
       },
       responses: ({ entryPage }) => ({ 200: entryPage }),
-      errors: ['unknownServer', 'unreadable'],
+      errors: ['unknownServer', 'unreadable', 'restored'],
     },
     'GET /v1/entries/tail': {
       id: 'tailEntries',
       summary: 'Stream entries as they commit',
       permission: 'journal:read',
-      query: z.strictObject({ from: sequenceNumber(1).optional() }),
-      headers: z.strictObject({ 'Last-Event-ID': sequenceNumber(0).optional() }),
-      inputs: { from: 'The first sequence number. By default, only new entries are sent.' },
+      query: tailQuery,
+      headers: z.strictObject({ 'Last-Event-ID': seqParam(0).optional() }),
+      inputs: {
+        from: 'The first sequence number. Without it and `since`, only new entries are sent.',
+      },
       responses: ({ entry }) => ({ 200: eventStream({ entry }) }),
+      errors: ['restored'],
+    },
+    'GET /v1/streams': {
+      id: 'listStreams',
+      summary: 'List the streams with their last sequence numbers',
+      permission: 'journal:read',
+      query: streamsQuery,
+      responses: ({ streamPage }) => ({ 200: streamPage }),
+    },
+    'GET /v1/consumers': {
+      id: 'listConsumers',
+      summary: 'List the consumers with their positions and lag',
+      permission: 'locks:read',
+      query: consumersQuery,
+      inputs: { name: 'Only this consumer.' },
+      responses: ({ consumerList }) => ({ 200: consumerList }),
     },
     'POST /v1/entries/trim': {
       id: 'trimEntries',

@@ -41,7 +41,7 @@ export const endEvent = named(
 export const eventStream = (events: Readonly<Record<string, z.ZodType>>) => ({
   description: 'Server-sent events. Reconnect with `Last-Event-ID` to resume.',
   events: {
-    start: z.object({ after: integer }),
+    start: z.object({ after: integer, history: text.optional().describe('Only for the journal.') }),
     ...events,
     progress: z.object({ through: integer }),
     end: endEvent,

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { type ByteString, encodeUtf8, toByteString } from '../../common/codec/byte-string.ts';
 import {
   findJsonMember,
@@ -17,6 +16,7 @@ import { toInputText } from '../custom/call-fields.ts';
 import { toAddOperation } from '../jobs/add-operation.ts';
 import { toNewJob } from '../jobs/new-jobs.ts';
 import { toSendOperation, toValueLimit } from '../jobs/steps.ts';
+import { toAppendOperation } from '../journal/append-operation.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
 import { secondsToMs } from '../kv/lease-fields.ts';
@@ -89,11 +89,11 @@ function* parseRawOperation(
   switch (body.op) {
     case 'put_all': {
       const array = (yield* findJsonMemberInSteps(text, 'entries')) ?? text;
-      const { count, data } = findBatch?.(array) ?? {
+      const batch = findBatch?.(array) ?? {
         count: countObjects(body.entries),
         data: array,
       };
-      return { op: 'journal.append', batchId: randomUUID(), count, data };
+      return toAppendOperation(batch, body);
     }
     case 'add_jobs': {
       const texts = yield* splitJsonMember(text, 'jobs');
@@ -221,6 +221,16 @@ function parseOperation(body: Exclude<OperationBody, RawJsonOperation>): Operati
       return { op: 'leases.grant', ttlMs: body.ttlMs };
     case 'revoke':
       return { op: 'leases.revoke', leases: body.leases };
+    case 'open_consumer': {
+      const { name, stream, prefix, next } = body;
+      return { op: 'journal.openConsumer', name, stream, prefix, next };
+    }
+    case 'move_consumer': {
+      const { name, next, from, history } = body;
+      return { op: 'journal.moveConsumer', name, next, from, history };
+    }
+    case 'remove_consumer':
+      return { op: 'journal.removeConsumer', name: body.name };
     case 'cancel_job':
       return { op: 'jobs.change', action: 'cancel', id: body.job };
     case 'promote_job':

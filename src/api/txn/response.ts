@@ -61,9 +61,12 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
       return { value: item.value ?? '', ...toItemMetadata(item) };
     }
     case 'put_all': {
-      const { batchId: batch, first, last } = expectResult('journal.append', result);
+      const op = operation.stream === undefined ? 'journal.append' : 'journal.appendToStream';
+      const { batchId: batch, first, last } = expectResult(op, result);
       return { batch, first, last };
     }
+    case 'open_consumer':
+      return { next: expectResult('journal.openConsumer', result).next };
     case 'grant': {
       const { lease, ttlMs } = expectResult('leases.grant', result);
       return { lease, ttl_ms: ttlMs };
@@ -80,6 +83,8 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
     }
     case 'call':
       return toResultField(expectResult('custom.call', result).result);
+    case 'move_consumer':
+    case 'remove_consumer':
     case 'complete_job':
     case 'complete_step':
     case 'send':

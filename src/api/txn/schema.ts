@@ -10,6 +10,14 @@ import { machineName } from '../custom/call-fields.ts';
 import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-fields.ts';
 import { newJobsSchema } from '../jobs/new-jobs.ts';
 import { messageSchema, stepNameSchema } from '../jobs/steps.ts';
+import {
+  checkAppendTarget,
+  checkStreamFilter,
+  consumerName,
+  historyName,
+  streamFilterFields,
+  streamName,
+} from '../journal/fields.ts';
 import { contentType } from '../kv/content-type.ts';
 import { lockName as lock } from '../kv/key-parameters.ts';
 import { holder, lease, lockTtl, token, ttlMs, validateTtlOrLease } from '../kv/lease-fields.ts';
@@ -144,7 +152,31 @@ const operationSchema = z.discriminatedUnion('op', [
     key,
     by: z.number({ error: 'expected an integer' }).int().default(1),
   }),
-  z.strictObject({ op: z.literal('put_all'), entries: z.array(z.unknown()) }),
+  z
+    .strictObject({
+      op: z.literal('put_all'),
+      entries: z.array(z.unknown()),
+      stream: streamName.optional(),
+      after: nonNegativeInt.optional(),
+      history: historyName.optional(),
+    })
+    .superRefine(checkAppendTarget),
+  z
+    .strictObject({
+      op: z.literal('open_consumer'),
+      name: consumerName,
+      ...streamFilterFields,
+      next: nonNegativeInt.default(0),
+    })
+    .superRefine(checkStreamFilter),
+  z.strictObject({
+    op: z.literal('move_consumer'),
+    name: consumerName,
+    next: nonNegativeInt,
+    from: nonNegativeInt.optional(),
+    history: historyName.optional(),
+  }),
+  z.strictObject({ op: z.literal('remove_consumer'), name: consumerName }),
   z.strictObject({ op: z.literal('grant'), ttlMs }),
   z.strictObject({
     op: z.literal('revoke'),

@@ -3,9 +3,11 @@ import { createWriteStream, existsSync, renameSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { serializeEntryLine } from '../../api/journal/entry-json.ts';
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { getJournalState } from '../../host/core/journal-reader.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { customState, isActive, listRecords } from '../../machines/custom/state.ts';
 import { stringifyValue } from '../../machines/custom/stored-value.ts';
@@ -110,17 +112,15 @@ async function* generateLines(
       yield toJsonLine({ type: 'missing', from: chunk.from, to: chunk.to });
       continue;
     }
-    const { firstSeq, term, data } = chunk.batch;
-    for (const [offset, object] of readStoredBatch(data).entries()) {
+    const { batch } = chunk;
+    for (const [offset, data] of readStoredBatch(batch.data).entries()) {
       counts.objects += 1;
-      // Copy the JSON unparsed, to preserve numbers that do not fit in a double. Line breaks in
-      // valid JSON are whitespace, and would split the record.
-      const text = Buffer.from(object)
-        .toString()
-        .replace(/[\r\n]/g, ' ');
-      yield `{"type":"object","seq":${firstSeq + offset},"term":${term},"data":${text}}\n`;
+      const entry = serializeEntryLine({ ...batch, seq: batch.firstSeq + offset, data });
+      yield `{"type":"object",${entry.slice(1)}\n`;
     }
   }
+  for (const consumer of getJournalState(inspection.sources.state).consumers.values())
+    yield toJsonLine({ type: 'consumer', ...consumer });
   yield toJsonLine({ type: 'end', ...counts, missing: problems });
 }
 

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
-/** Registers `put`, `log` and `trim`. */
+/** Registers `put`, `log`, `trim`, `stream` and `consumer`. */
 export function addJournalCommands(program: Command): void {
   program
     .command('put')
@@ -12,6 +12,18 @@ export function addJournalCommands(program: Command): void {
       'one object, an array of objects or NDJSON; read from stdin if omitted or -',
     )
     .option('--skip <count>', 'leave out the first objects, to resume an import', integerParser(0))
+    .option('--stream <name>', 'append to this stream')
+    .option(
+      '--after <seq>',
+      "append only if this is the stream's last entry; 0 for none",
+      integerParser(0),
+    )
+    .addOption(
+      new Option('--from-log', 'read the output of "log --json", and keep its streams').conflicts([
+        'stream',
+        'after',
+      ]),
+    )
     .addOption(configOption())
     .action(async (file: string | undefined, options) =>
       (await import('./put.ts')).putEntries(file, options),
@@ -26,9 +38,26 @@ export function addJournalCommands(program: Command): void {
         .conflicts('from'),
     )
     .option('--limit <count>', 'stop after this many entries', integerParser(1))
+    .option('--stream <name>', 'print only this stream')
+    .addOption(
+      new Option('--prefix <text>', 'print only the streams that start with this').conflicts(
+        'stream',
+      ),
+    )
+    .option('--since <time>', 'start at a time, or a duration ago, such as 2h')
+    .addOption(
+      new Option('--until <time>', 'end before a time, or a duration ago').conflicts('follow'),
+    )
+    .addOption(
+      new Option('--reverse', 'print the newest entries first').conflicts(['follow', 'tail']),
+    )
     .option('-f, --follow', 'keep printing new entries, also across failovers')
     .addOption(configOption())
     .action(async options => (await import('./log.ts')).printLog(options));
+  addAdminCommands(program);
+}
+
+function addAdminCommands(program: Command): void {
   program
     .command('trim')
     .description('delete the oldest journal entries on every server')
@@ -40,4 +69,35 @@ export function addJournalCommands(program: Command): void {
     )
     .addOption(configOption())
     .action(async options => (await import('./trim.ts')).trimJournal(options));
+  program
+    .command('stream')
+    .description("inspect the journal's streams")
+    .command('list')
+    .description('list the streams with the sequence numbers of their last entries')
+    .option('--prefix <text>', 'list only the names that start with this')
+    .addOption(configOption())
+    .action(async options => (await import('./streams.ts')).listStreams(options));
+  const consumer = program.command('consumer').description("manage the journal's consumers");
+  consumer
+    .command('list')
+    .description('list the consumers with their positions and lag')
+    .addOption(configOption())
+    .action(async options => (await import('./consumers.ts')).listConsumers(options));
+  consumer
+    .command('move')
+    .description('set the next entry of a consumer, to skip entries or process them again')
+    .argument('<name>', 'the consumer')
+    .argument('<position>', 'a sequence number, "oldest" or "end"')
+    .addOption(configOption())
+    .action(async (name: string, position: string, options) =>
+      (await import('./consumers.ts')).moveConsumer(name, position, options),
+    );
+  consumer
+    .command('remove')
+    .description('delete the position of a consumer, and stop its processes')
+    .argument('<name>', 'the consumer')
+    .addOption(configOption())
+    .action(async (name: string, options) =>
+      (await import('./consumers.ts')).removeConsumer(name, options),
+    );
 }

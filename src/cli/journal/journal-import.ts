@@ -7,9 +7,12 @@ import { InputError, type ObjectText } from './object-splitter.ts';
 const outageTimeoutMs = 30_000;
 const limitCodes: readonly string[] = ['tooLarge', 'wrongShape'];
 
-type Journal = {
-  append(array: Buffer, timeoutMs: number): Promise<Readonly<Record<'first' | 'last', number>>>;
-};
+export type AppendObjects = (
+  objects: readonly ObjectText[],
+  timeoutMs: number,
+) => Promise<Readonly<Record<'first' | 'last', number>>>;
+
+type Journal = { readonly append: AppendObjects };
 
 /**
  * Appends objects in order and counts them. One request is in flight at a time, so after a failure
@@ -41,7 +44,7 @@ export class JournalImport {
     if (firstObject === undefined) return;
     const timeoutMs = this.stored === 0 ? commandTimeoutMs : outageTimeoutMs;
     try {
-      const { first, last } = await this.#journal.append(toArray(objects), timeoutMs);
+      const { first, last } = await this.#journal.append(objects, timeoutMs);
       this.stored += objects.length;
       this.firstSeq ??= first;
       this.lastSeq = last;
@@ -60,11 +63,3 @@ export class JournalImport {
     }
   }
 }
-
-const [openBracket, comma, closeBracket] = [Buffer.from('['), Buffer.from(','), Buffer.from(']')];
-
-const toArray = (objects: readonly ObjectText[]): Buffer =>
-  Buffer.concat([
-    ...objects.flatMap(({ bytes }, index) => [index === 0 ? openBracket : comma, bytes]),
-    closeBracket,
-  ]);

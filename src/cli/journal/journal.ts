@@ -1,75 +1,74 @@
-import { routeRequest } from '../../api/calls/route-request.ts';
-import { RequestProblem } from '../../api/core/problem.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
-import { readWatch } from '../../sdk/client/grpc-streams.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
+import { followEntries, type TailPosition } from '../../sdk/client/journal-entries.ts';
+import type { ClientSession, EntryPageBody, QueryParameters } from '../../sdk/client/transport.ts';
+import { type RequestOptions, Session } from '../../sdk/session/session.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { Gateway } from '../support/gateway.ts';
 
-export const withJournal = createApiRunner(() => import('../../gateway/journal/routes.ts'));
+export const withJournal = createApiRunner(async () => ({
+  ...(await import('../../gateway/journal/routes.ts')),
+  ...(await import('../../gateway/txn/routes.ts')),
+}));
 
-/** `data` is the JSON text as it was stored. It is never parsed, so numbers keep their precision. */
-export type Entry = { readonly seq: number; readonly term: number; readonly data: string };
-
-/** Appends a JSON array exactly once, retrying for `timeoutMs`, and returns its sequence numbers. */
-export async function appendEntries(api: Api, array: Buffer, timeoutMs: number) {
-  const maxBytes = api.servers?.configuration.limits.bodyMaxBytes ?? array.length;
-  if (array.length > maxBytes) {
-    const detail = `the request has ${array.length} bytes; limits.bodyMaxBytes is ${maxBytes}`;
-    throw new RequestProblem('tooLarge', detail, 'Send smaller objects.');
-  }
-  try {
-    return await api.call(
-      'POST /put_all',
-      { text: array.toString(), expects: 'first' },
-      { timeoutMs },
-    );
-  } catch (error) {
-    // `put` reports the error itself, together with what it has stored.
-    throw api.target instanceof Gateway ? api.target.addAdvice(error) : error;
-  }
+/** Runs operations, given as JSON, in one transaction, and returns their results. */
+export async function runOperations(
+  api: Api,
+  operations: readonly string[],
+  options?: RequestOptions,
+): Promise<readonly object[]> {
+  const text = `{"then":[${operations.join()}]}`;
+  return (await api.call('POST /v1/txn', { text, expects: 'results' }, options)).results;
 }
 
-/** `firstKept` and `last` are the bounds of the whole journal. */
-export async function readPage(api: Api, from: number, limit: number) {
-  const text = await api.callForText('GET /v1/entries', {
-    query: { from, limit },
-    expects: 'first_kept',
-  });
-  const { first_kept: firstKept, last }: Record<'first_kept' | 'last', number> = JSON.parse(text);
+/** The entries are JSON text. They are never parsed, so numbers keep their precision. */
+export type TextPage = Omit<EntryPageBody, 'entries'> & { readonly entries: readonly string[] };
+
+export async function readPage(
+  api: Api,
+  query: QueryParameters,
+  options?: RequestOptions,
+): Promise<TextPage> {
+  const text = await api.callForText('GET /v1/entries', { query, expects: 'first_kept' }, options);
   const entries = splitJsonArray(findJsonMember(Buffer.from(text), 'entries') ?? Buffer.of());
-  return { entries: entries.map(parseEntry), firstKept, last };
+  return { ...JSON.parse(text), entries: entries.map(decodeUtf8Bytes) };
 }
 
-/** Yields each entry after a sequence number once. Reconnects for as long as it takes. */
-export async function* followEntries(
+export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<TextPage> =>
+  readPage(api, { stream, prefix, from: Number.MAX_SAFE_INTEGER, limit: 1 });
+
+/** Every release sends `seq` as the first member of an entry, and `data` as the last. */
+export const getSeq = (entry: string): number => Number.parseInt(entry.slice('{"seq":'.length), 10);
+export const getData = (entry: string): string =>
+  entry.slice(entry.indexOf(',"data":') + ',"data":'.length, -1);
+
+/** Yields each entry from a position once. Reconnects for as long as it takes. */
+export async function* tailEntries(
   { target }: Api,
-  after: number,
-): AsyncGenerator<readonly Entry[]> {
-  if (target instanceof Gateway) return yield* followAtGateway(target, after);
-  const subject = { machine: 'journal', filter: {}, after } as const;
-  const batches = readWatch(target.client, subject, new AbortController().signal, entry => ({
-    ...entry,
-    data: decodeUtf8Bytes(entry.data),
-  }));
+  filter: QueryParameters,
+  position: TailPosition,
+): AsyncGenerator<readonly string[]> {
+  const follow = (session: ClientSession, onRetry?: () => void) =>
+    followEntries(
+      session,
+      { signal: session.closing, onRetry, hasConnected: true },
+      filter,
+      position,
+    );
+  const batches =
+    target instanceof Gateway
+      ? target.reportOutages(onRetry => follow(target.session, onRetry))
+      : follow(await createGrpcSession(target));
   for await (const { changes } of batches) yield changes;
 }
 
-function followAtGateway(gateway: Gateway, after: number): AsyncGenerator<readonly Entry[]> {
-  let cursor = after;
-  // Any other event yields an empty list, which tells the session that it is connected.
-  return gateway.follow(async function* (signal) {
-    const request = routeRequest('GET /v1/entries/tail', { query: { from: cursor + 1 } });
-    for await (const { event, data } of gateway.streamEvents(request, signal)) {
-      const entries = event === 'entry' ? [parseEntry(Buffer.from(data))] : [];
-      cursor = entries[0]?.seq ?? cursor;
-      yield entries;
-    }
+async function createGrpcSession({ client }: NonNullable<Api['servers']>): Promise<ClientSession> {
+  const { GrpcTransport } = await import('../../sdk/client/grpc-transport.ts');
+  return new Session(new GrpcTransport(client), {
+    timeoutMs: commandTimeoutMs,
+    onRetry: undefined,
   });
-}
-
-function parseEntry(json: Uint8Array): Entry {
-  const { seq, term } = JSON.parse(decodeUtf8Bytes(json));
-  return { seq, term, data: decodeUtf8Bytes(findJsonMember(json, 'data') ?? Buffer.of()) };
 }

@@ -1,16 +1,32 @@
 import { pipeline } from 'node:stream/promises';
+import { logTimeSchema } from '../../api/services/log-period.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
+import { timerMaxMs } from '../../common/types.ts';
+import type { QueryParameters } from '../../sdk/client/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { toJsonLine } from '../support/print.ts';
-import { type Entry, followEntries, readPage, withJournal } from './journal.ts';
+import {
+  getData,
+  getSeq,
+  readBounds,
+  readPage,
+  type TextPage,
+  tailEntries,
+  withJournal,
+} from './journal.ts';
 
-type LogOptions = ClientOptions & {
-  readonly from?: number;
-  readonly tail?: number;
-  readonly limit?: number;
-  readonly follow?: boolean;
-};
+type LogOptions = ClientOptions &
+  StreamFilter & {
+    readonly from?: number;
+    readonly tail?: number;
+    readonly limit?: number;
+    readonly since?: string;
+    readonly until?: string;
+    readonly reverse?: boolean;
+    readonly follow?: boolean;
+  };
 
 const pageLimit = 5000;
 
@@ -24,10 +40,10 @@ export const printLog = (options: LogOptions): Promise<void> =>
   });
 
 async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<string> {
-  const format = ({ seq, term, data }: Entry): string =>
+  const format = (entry: string): string =>
     options.json === true
-      ? `{"seq":${seq},"term":${term},"data":${toJsonLine(data)}}\n`
-      : `${seq}\t${toJsonLine(data)}\n`;
+      ? `${toJsonLine(entry)}\n`
+      : `${getSeq(entry)}\t${toJsonLine(getData(entry))}\n`;
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
   for await (const entries of readEntries(api, options)) {
     if (entries.length > 0) yield entries.slice(0, remaining).map(format).join('');
@@ -37,24 +53,75 @@ async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<str
 }
 
 /** Yields the entries that exist now and then, with `follow`, the new ones. */
-async function* readEntries(
+async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<readonly string[]> {
+  const { stream, prefix, reverse, follow, limit = pageLimit } = options;
+  const filter = {
+    stream,
+    prefix,
+    since: parseTime(options, 'since'),
+    until: parseTime(options, 'until'),
+  };
+  const bounds = await readBounds(api, options);
+  const query = {
+    ...filter,
+    order: reverse ? 'descend' : undefined,
+    limit: Math.min(pageLimit, limit),
+  };
+  // With --follow, the existing entries outlast an outage too.
+  const patience = follow ? { timeoutMs: timerMaxMs } : {};
+  let { history, last } = bounds;
+  let from: number | null = await findStart(api, filter, bounds, options);
+  // Without --from, retention may move the start until the first page is read.
+  let isFixed = options.from !== undefined;
+  while (from !== null && from >= 1 && from <= last) {
+    const page: TextPage = await readPage(api, { ...query, from, history }, patience);
+    if (isFixed) requireRetained(page, from);
+    last = Math.min(last, page.last);
+    yield page.entries.filter(entry => getSeq(entry) <= last);
+    [from, history, isFixed] = [page.next, page.history, true];
+  }
+  if (follow === true) yield* tailEntries(api, filter, { from: last + 1, history });
+}
+
+function requireRetained(
+  { entries: [entry = ''], first_kept: firstKept }: TextPage,
+  from: number,
+): void {
+  if (from >= firstKept || getSeq(entry) === from) return;
+  throw new StartupError(`retention has dropped entry ${from}; continue with --from ${firstKept}`);
+}
+
+async function findStart(
   api: Api,
-  { from, tail = Number.POSITIVE_INFINITY, limit = pageLimit, follow }: LogOptions,
-): AsyncGenerator<readonly Entry[]> {
-  const { firstKept, last } = await readPage(api, Number.MAX_SAFE_INTEGER, 1);
-  let next = from ?? Math.max(1, firstKept, last + 1 - tail);
-  if (next > last + 1) {
-    throw new StartupError(`entry ${next} does not exist; the next entry will be ${last + 1}`);
+  filter: QueryParameters,
+  { last }: TextPage,
+  { from, tail, reverse }: LogOptions,
+): Promise<number> {
+  if (from !== undefined && from > last + 1)
+    throw new StartupError(`entry ${from} does not exist; the next entry will be ${last + 1}`);
+  if (reverse) return Math.min(from ?? last, last);
+  if (tail === undefined) return from ?? 1;
+  if (Object.values(filter).every(value => value === undefined))
+    return Math.max(1, last + 1 - tail);
+  let start = last + 1;
+  for (let count = 0; count < tail && start > 1; ) {
+    const limit = Math.min(pageLimit, tail - count);
+    const { entries, next } = await readPage(api, {
+      ...filter,
+      order: 'descend',
+      from: start - 1,
+      limit,
+    });
+    count += entries.length;
+    start = (next ?? 0) + 1;
   }
-  while (next <= last) {
-    const page = await readPage(api, next, Math.min(pageLimit, limit, last + 1 - next));
-    if (page.entries[0]?.seq !== next) {
-      throw new StartupError(
-        `retention has dropped entry ${next}; continue with --from ${page.firstKept}`,
-      );
-    }
-    yield page.entries;
-    next += page.entries.length;
-  }
-  if (follow === true) yield* followEntries(api, last);
+  return start;
+}
+
+function parseTime(options: LogOptions, flag: 'since' | 'until'): string | undefined {
+  const text = options[flag];
+  if (text === undefined) return undefined;
+  const time = logTimeSchema.safeParse(text);
+  if (time.success) return new Date(time.data).toISOString();
+  throw new StartupError(`--${flag} is "${text}", ${time.error.issues[0]?.message}`);
 }

@@ -5,12 +5,13 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { isExpectedError } from '../support/fail.ts';
 import { printNotice, printResult } from '../support/print.ts';
-import { appendEntries, withJournal } from './journal.ts';
+import { type AppendOptions, createAppender } from './append-objects.ts';
+import { withJournal } from './journal.ts';
 import { JournalImport } from './journal-import.ts';
 import { InputError } from './object-splitter.ts';
 import { readObjects } from './read-objects.ts';
 
-type PutOptions = ClientOptions & { readonly skip?: number };
+type PutOptions = ClientOptions & AppendOptions & { readonly skip?: number };
 type Input = {
   readonly name: string;
   /** Undefined for a pipe. */
@@ -27,10 +28,7 @@ export async function putEntries(file: string | undefined, options: PutOptions):
   const input = selectInput(file);
   const { skip = 0 } = options;
   await withJournal(options, async api => {
-    const progress = new JournalImport(
-      { append: (array, timeoutMs) => appendEntries(api, array, timeoutMs) },
-      skip,
-    );
+    const progress = new JournalImport({ append: createAppender(api, options) }, skip);
     const failure = (await runImport(input, progress)) ?? checkCount(input, progress, skip);
     const { stored, skipped, uncertain, firstSeq = null, lastSeq = null } = progress;
     const error = failure === undefined ? null : { line: null, ...failure };

@@ -78,14 +78,23 @@ export class Gateway {
   }
 
   /** Yields the items of a stream, and reopens it however long an outage lasts. */
-  async *follow<Item>(open: (signal: AbortSignal) => AsyncIterable<Item>): AsyncGenerator<Item> {
+  follow<Item>(open: (signal: AbortSignal) => AsyncIterable<Item>): AsyncGenerator<Item> {
     const { closing: signal } = this.session;
+    return this.reportOutages(onRetry =>
+      this.session.follow({ signal, onRetry }, () => open(signal)),
+    );
+  }
+
+  /** Yields the items of a stream that reconnects, and prints one notice per outage. */
+  async *reportOutages<Item>(
+    follow: (onRetry: () => void) => AsyncIterable<Item>,
+  ): AsyncGenerator<Item> {
     let isConnected = true;
     const onRetry = (): void => {
       if (isConnected) printNotice(`lost the connection to ${this.url}; reconnecting`);
       isConnected = false;
     };
-    for await (const item of this.session.follow({ signal, onRetry }, () => open(signal))) {
+    for await (const item of follow(onRetry)) {
       isConnected = true;
       yield item;
     }

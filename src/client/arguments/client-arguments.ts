@@ -6,6 +6,8 @@ import {
   stringSchema,
 } from '../../common/errors/arguments.ts';
 import { assertSecrets } from '../../common/errors/invalid-argument.ts';
+import { historyCodec } from '../../machines/journal/state.ts';
+import { streamFilterFields } from '../../machines/journal/streams.ts';
 import { idempotencyCodec } from '../../machines/runtime/command.ts';
 import { filterCodec, queryCodec, queryNames, watchNames } from '../../machines/runtime/query.ts';
 import { transactionCodec } from '../../machines/runtime/transaction.ts';
@@ -26,7 +28,16 @@ const idSchema = stringSchema;
 const serversSchema = z.array(
   z.object({ id: idSchema, host: stringSchema, port: integerSchema(1, 65_535) }),
 );
-const journalRangeSchema = optionsSchema({ from: integerSchema(0), limit: integerSchema(0) });
+const journalRangeSchema = optionsSchema({
+  from: integerSchema(0),
+  limit: integerSchema(0),
+  stream: codecSchema(streamFilterFields.stream),
+  prefix: codecSchema(streamFilterFields.prefix),
+  sinceMs: z.int().optional(),
+  untilMs: z.int().optional(),
+  isDescending: z.boolean().optional(),
+  history: codecSchema(historyCodec).optional(),
+});
 const memberChangeSchema = z.discriminatedUnion('type', [
   optionsSchema({
     type: z.literal('put'),

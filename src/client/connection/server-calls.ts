@@ -252,6 +252,7 @@ const refusalCodes: Readonly<Partial<Record<Refused['reason'], ClusterErrorCode>
   REFUSAL_EMPTYING: 'stillNeeded',
   REFUSAL_TOO_STALE: 'tooStale',
   REFUSAL_FORGOTTEN: 'forgotten',
+  REFUSAL_RESTORED: 'restored',
   REFUSAL_FUTURE: 'future',
   REFUSAL_OVERLOADED: 'overloaded',
   REFUSAL_UNSAFE: 'unsafeChange',

@@ -1,22 +1,24 @@
-import type { Read, ReadView } from './query.ts';
+import type { ReadView } from './query.ts';
 
-/** A page of consecutive journal entries, with the bounds of the journal. */
+/** A page of journal entries, with the bounds of the journal. */
 export type JournalPage = {
   readonly entries: readonly {
     readonly seq: number;
     readonly term: number;
     readonly data: Uint8Array;
+    /** The time of the append. Undefined from a server up to 0.6.0. */
+    readonly wallMs?: number | undefined;
+    readonly stream?: string | undefined;
   }[];
   /** Sequence number of the newest entry in the journal. */
   readonly lastSeq: number;
   /** Sequence number of the oldest retained entry. */
   readonly firstKept: number;
+  /** The `from` of the next page, if more entries may match. */
+  readonly next?: number | undefined;
+  /** Pass it beside a later `from` to detect a restore. Undefined below feature level 15. */
+  readonly history?: string | undefined;
 } & ReadView;
-
-export const toJournalPage = ({ answer, view }: Read<'journal.entries'>): JournalPage => ({
-  ...answer,
-  ...view,
-});
 
 /**
  * Returns the first sequence number missing from a page, or undefined if there is no gap. A page

@@ -1,14 +1,11 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
-import { findGap, type JournalPage, toJournalPage } from './journal-page.ts';
+import type { JournalPage } from './journal-page.ts';
 import { sendQuery } from './query.ts';
+import { type JournalRange, type QuerySender, selectEntries } from './select-entries.ts';
 
-export type JournalRange = { readonly from: number; readonly limit: number };
 type JournalRequest = JournalRange & { readonly token?: ForwardedToken };
-
-/** A range past the end of the journal, used to read only its bounds. */
-export const journalBounds = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
 
 /**
  * Reads a linearizable page of journal entries. If the leader has a corrupt or missing file, it
@@ -25,18 +22,23 @@ export async function readJournal(
   const remainingMs = (): number => Math.max(1, deadline - Date.now());
   const errors: string[] = [];
   try {
-    return requireNoGap(await readFromLeader(calls, range, timeoutMs), range.from);
+    return await readFromLeader(calls, range, timeoutMs);
   } catch (error) {
     recordOrRethrow(error, errors);
   }
-  const bounds = await readFromLeader(calls, { ...range, ...journalBounds }, remainingMs());
-  const from = Math.max(range.from, bounds.firstKept);
-  if (from > bounds.lastSeq) return bounds;
+  const bounds = await readFromLeader(calls, { ...range, limit: 0 }, remainingMs());
+  const { next: from } = bounds;
+  if (from === undefined) return bounds;
   for (const server of servers.filter(id => id !== bounds.server)) {
     try {
-      const page = await readJournalAt(calls, server, { ...range, from }, remainingMs());
-      const entries = page.entries.filter(({ seq }) => seq <= bounds.lastSeq);
-      if (entries[0]?.seq === from) return { ...bounds, entries };
+      const page = await readJournalAt(
+        calls,
+        server,
+        { ...range, from, history: undefined },
+        remainingMs(),
+      );
+      const merged = mergeWithBounds(page, bounds, { ...range, from });
+      if (merged !== undefined) return merged;
     } catch (error) {
       recordOrRethrow(error, errors);
     }
@@ -44,38 +46,40 @@ export async function readJournal(
   throw new ClusterError('unreadable', errors.join('; '));
 }
 
+/** Returns undefined if the server has dropped entries that the page needs, or not yet applied them. */
+function mergeWithBounds(
+  page: JournalPage,
+  bounds: JournalPage,
+  { from, isDescending }: JournalRange,
+): JournalPage | undefined {
+  const { lastSeq, firstKept } = bounds;
+  const oldestNeeded = isDescending ? (page.next ?? firstKept) : from;
+  if (page.firstKept > oldestNeeded || page.lastSeq < from) return undefined;
+  const entries = page.entries.filter(({ seq }) => seq <= lastSeq);
+  const next = page.next ?? (isDescending ? undefined : page.lastSeq + 1);
+  return { ...bounds, entries, next: (next ?? 0) > lastSeq ? undefined : next };
+}
+
 /** Reads a page without gaps from one server, whose data may be stale. */
-export async function readJournalAt(
+export const readJournalAt = (
   calls: ServerCalls,
   server: string,
   range: JournalRequest,
   timeoutMs: number,
-): Promise<JournalPage> {
-  const options = { consistency: 'local', server, token: range.token } as const;
-  const page = await sendQuery(calls, 'journal.entries', range, options, timeoutMs);
-  return requireNoGap(toJournalPage(page), range.from);
-}
+): Promise<JournalPage> =>
+  selectEntries(bindQuery(calls, range), range, { consistency: 'local', server }, timeoutMs);
 
-const readFromLeader = async (
+const readFromLeader = (
   calls: ServerCalls,
   range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> =>
-  toJournalPage(
-    await sendQuery(
-      calls,
-      'journal.entries',
-      range,
-      { consistency: 'quorum', token: range.token },
-      timeoutMs,
-    ),
-  );
+  selectEntries(bindQuery(calls, range), range, { consistency: 'quorum' }, timeoutMs);
 
-function requireNoGap(page: JournalPage, from: number): JournalPage {
-  const missingSeq = findGap(page, from);
-  if (missingSeq === undefined) return page;
-  throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
-}
+const bindQuery = (calls: ServerCalls, { token }: JournalRequest): QuerySender => ({
+  query: (name, query, options, timeoutMs) =>
+    sendQuery(calls, name, query, { ...options, token }, timeoutMs),
+});
 
 function recordOrRethrow(error: unknown, errors: string[]): void {
   const isClusterError = error instanceof ClusterError;

@@ -1,4 +1,5 @@
 import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { matchesFilter } from '../../common/journal-filter.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import {
   firstUserKey,
@@ -81,6 +82,14 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     topicPrefix: () => '',
     topics: () => [''],
     matches: () => true,
+    revision: ({ seq }) => seq,
+    sizeBytes: ({ data }) => changeOverheadBytes + data.length,
+  },
+  'journal.select': {
+    widen: ({ history }) => ({ stream: undefined, prefix: undefined, sinceMs: undefined, history }),
+    topicPrefix: ({ stream, prefix }) => stream ?? prefix ?? '',
+    topics: ({ stream = '' }) => [stream],
+    matches: matchesFilter,
     revision: ({ seq }) => seq,
     sizeBytes: ({ data }) => changeOverheadBytes + data.length,
   },

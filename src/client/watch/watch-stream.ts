@@ -185,7 +185,9 @@ export class GrpcWatchStream<Name extends WatchName> {
    * report them.
    */
   #isPermanentRefusal({ reason }: Refused): boolean {
-    if (reason === 'REFUSAL_WRONG_CLUSTER') this.#wrongClusterCount += 1;
+    // A server that is still catching up may not have reached the current history.
+    if (reason === 'REFUSAL_WRONG_CLUSTER' || reason === 'REFUSAL_RESTORED')
+      this.#wrongClusterCount += 1;
     if (reason === 'REFUSAL_UNREADABLE') this.#unreadableCount += 1;
     const { connections } = this.#options.directory;
     const refusalCount = Math.max(this.#wrongClusterCount, this.#unreadableCount);

@@ -10,4 +10,12 @@ export const retentionConditions = {
       'Free disk space for a snapshot, let running backups finish, and check that the cluster has ' +
       'a leader. The server keeps retrying.',
   },
+  consumerOvertaken: {
+    check: 'disk',
+    severity: 'warning',
+    summary: 'Retention or a trim has dropped journal entries that a consumer had not reached',
+    remedy:
+      'Accept the loss with "gossip-raft consumer move NAME oldest", or remove the consumer. ' +
+      'Keep entries for longer than a consumer can be stopped.',
+  },
 } as const satisfies ConditionDefinitions;

@@ -89,6 +89,12 @@ export const clusterErrors = {
     title: 'Revision compacted',
     hint: 'Read the current keys, then watch from the revision in that response.',
   },
+  restored: {
+    status: 410,
+    outcome: 'rejected',
+    title: 'The cluster was restored',
+    hint: 'Undo what you derived from the entries after last_shared, then continue after that entry.',
+  },
   future: {
     status: 400,
     outcome: 'rejected',
@@ -162,16 +168,27 @@ export class ClusterError extends Error {
   readonly batchId: string | undefined;
   /** For the code `forgotten`: the oldest revision that has not been compacted. */
   readonly oldest: number | undefined;
+  /** For the code `restored`: the last journal entry that is still the same, if it is known. */
+  readonly lastShared: number | undefined;
 
   constructor(
     code: ClusterErrorCode,
     message: string,
-    { batchId, oldest }: { readonly batchId?: string; readonly oldest?: number | undefined } = {},
+    {
+      batchId,
+      oldest,
+      lastShared,
+    }: {
+      readonly batchId?: string;
+      readonly lastShared?: number | undefined;
+      readonly oldest?: number | undefined;
+    } = {},
   ) {
     super(message);
     this.code = code;
     this.batchId = batchId;
     this.oldest = oldest;
+    this.lastShared = lastShared;
   }
 
   get outcome(): Outcome {

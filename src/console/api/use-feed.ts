@@ -53,6 +53,8 @@ class Follower {
   readonly request: RouteRequest;
   feed: Feed = { events: [], status: 'connecting' };
   #lastEventId: string | undefined;
+  /** The journal's history, in which that ID is valid. */
+  #history: string | undefined;
   #eventCount = 0;
 
   constructor(request: RouteRequest) {
@@ -72,7 +74,9 @@ class Follower {
 
   async #read(signal: AbortSignal): Promise<void> {
     const lastEventId = this.#lastEventId;
-    const { body } = await send(this.request, { accept: 'text/event-stream', lastEventId, signal });
+    const history = this.#history === undefined ? '' : `&history=${this.#history}`;
+    const request = { ...this.request, path: `${this.request.path}${history}` };
+    const { body } = await send(request, { accept: 'text/event-stream', lastEventId, signal });
     if (body === null) return;
     // A stream that cannot resume starts over, and may repeat events.
     this.feed = { events: lastEventId === undefined ? [] : this.feed.events, status: 'live' };
@@ -91,6 +95,7 @@ class Follower {
     const events = [...this.feed.events];
     for (const { id, event: name = '', data } of messages) {
       this.#lastEventId = id ?? this.#lastEventId;
+      if (name === 'start') this.#history = parseJson<{ history?: string }>(data).history;
       if (name === 'end' || controlEvents.has(name)) continue;
       this.#eventCount += 1;
       events.push({ number: this.#eventCount, name, data });

@@ -34,6 +34,7 @@ const scrape = shareReport(1, async ({ client, metrics, conditions }: GatewayCon
     'metrics',
     metrics.services.observe(await readServiceHealth(client, view)),
   );
+  await metrics.consumers.refresh(client, view);
   return Buffer.from(await metrics.text());
 });
 

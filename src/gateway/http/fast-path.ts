@@ -60,16 +60,17 @@ export function createRouteMatcher(
     return { route, method: route.method.toUpperCase(), start, hasName: name !== undefined };
   });
   return ({ method, url = '' }) => {
+    const queryStart = url.indexOf('?');
+    const path = queryStart < 0 ? url : url.slice(0, queryStart);
     const match = patterns.find(
       pattern =>
         pattern.method === method &&
-        (pattern.hasName ? url.startsWith(pattern.start) : url === pattern.start),
+        (pattern.hasName ? path.startsWith(pattern.start) : path === pattern.start),
     );
-    if (match === undefined) return undefined;
+    if (match === undefined || !plainUrlPattern.test(url)) return undefined;
     const { route, start, hasName } = match;
     if (!hasName) return { route, captures: [] };
-    const queryStart = url.indexOf('?');
-    const name = url.slice(start.length, queryStart < 0 ? url.length : queryStart);
-    return name !== '' && plainUrlPattern.test(url) ? { route, captures: [name] } : undefined;
+    const name = path.slice(start.length);
+    return name === '' ? undefined : { route, captures: [name] };
   };
 }

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import {
   createProblem,
-  oldestRevisionField,
   type Problem,
   RequestProblem,
+  toResumeFields,
 } from '../../api/core/problem.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import { discardUpload } from '../../common/memory/pace-upload.ts';
@@ -70,7 +70,11 @@ function shed(ctx: Exchange, { limiter }: GatewayContext): void {
 function toProblem(error: unknown, { requestId: request, retryHint }: GatewayState): Problem {
   if (error instanceof RequestProblem) {
     const { code, message: detail, hint, more } = error;
-    return { ...createProblem({ code, detail, hint, request, outcome: 'rejected' }), ...more };
+    return {
+      ...createProblem({ code, detail, hint, request, outcome: 'rejected' }),
+      ...more,
+      ...(error.last === undefined ? {} : { last: error.last }),
+    };
   }
   if (error instanceof ClusterError) {
     const { code, message: detail, outcome, batchId: batch } = error;
@@ -78,7 +82,7 @@ function toProblem(error: unknown, { requestId: request, retryHint }: GatewaySta
     const hint = shouldUseRouteHint ? retryHint : clusterErrors[code].hint;
     return {
       ...createProblem({ code, detail, hint, request, outcome, batch }),
-      ...oldestRevisionField(error),
+      ...toResumeFields(error),
     };
   }
   return createProblem({

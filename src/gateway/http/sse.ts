@@ -27,6 +27,8 @@ type EventStream<Name extends WatchName> = {
   readonly after: number;
   /** Sends periodic `progress` events instead of keep-alive comments. */
   readonly sendsProgress: boolean;
+  /** Further members of the `start` event. */
+  readonly startFields?: object;
   /** Encoded events to send right after the `start` event. */
   readonly initialEvents?: string;
 };
@@ -44,7 +46,7 @@ export type AccessProbe = (
 export async function streamEvents<Name extends WatchName>(
   ctx: Exchange,
   { watches, client, gatewayClient }: GatewayContext,
-  { subject, after, sendsProgress, initialEvents = '' }: EventStream<Name>,
+  { subject, after, sendsProgress, startFields, initialEvents = '' }: EventStream<Name>,
 ): Promise<SseResponse> {
   ctx.respond = false;
   const { res } = ctx;
@@ -56,7 +58,7 @@ export async function streamEvents<Name extends WatchName>(
     return reader;
   }
   reader.write(
-    `retry:${reconnectDelayMs}\n\n${formatEvent('start', after, { after })}${initialEvents}`,
+    `retry:${reconnectDelayMs}\n\n${formatEvent('start', after, { after, ...startFields })}${initialEvents}`,
   );
   const pingTimer = setInterval(() => {
     if (sendsProgress) reader.write(formatProgress(reader.seen));
@@ -86,11 +88,7 @@ export async function streamEventsFrom<Name extends WatchName>(
   // status and buffered events would have been sent.
   await confirmAccess(context, caller => runAccessProbe(caller, probe, deadlineMs));
   context.streams.admit(ctx);
-  const newestRevision = context.watches.newestRevision(
-    context.client,
-    stream.subject.machine,
-    deadlineMs,
-  );
+  const newestRevision = context.watches.newestRevision(context.client, stream.subject, deadlineMs);
   // A resuming client does not need the current revision, so it can reconnect without a leader.
   const optionalNewestRevision = newestRevision.catch(() => undefined);
   const startRevision = seen ?? (await newestRevision);

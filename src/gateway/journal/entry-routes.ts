@@ -1,38 +1,20 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { journalGroup } from '../../api/routes/journal.ts';
-import type { JournalPage } from '../../client/read/journal-page.ts';
-import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
+import { listConsumers, listStreams, readEntryPage } from '../../requests/journal-reads.ts';
 import { type Route, route } from '../http/route.ts';
 
-/** Builds the JSON by concatenation, so entries keep their exact bytes, including large numbers. */
-function serializePage(page: JournalPage, from: number, isLocal: boolean): string {
-  const entries = page.entries.map(
-    ({ seq, term, data }) => `{"seq":${seq},"term":${term},"data":${decodeUtf8Bytes(data)}}`,
-  );
-  const lastPageSeq = page.entries.at(-1)?.seq ?? Math.max(from, page.firstKept) - 1;
-  const nextSeq = lastPageSeq < page.lastSeq ? lastPageSeq + 1 : null;
-  const viewField = isLocal
-    ? `,"view":${JSON.stringify({
-        server: page.server,
-        applied: page.appliedIndex,
-        known_commit: page.knownCommitIndex,
-        behind: Math.max(0, page.knownCommitIndex - page.appliedIndex),
-      })}`
-    : '';
-  const firstKeptField = `"first_kept":${page.firstKept}`;
-  return `{"entries":[${entries.join(',')}],"next":${nextSeq},"last":${page.lastSeq},${firstKeptField}${viewField}}`;
-}
-
-/** Routes to read journal entries and to check whether a batch committed. */
+/** Routes to read entries, streams and consumers, and to check whether a batch committed. */
 export const entriesRoutes: readonly Route[] = [
   route(journalGroup, 'GET /v1/entries', async (ctx, { client }, { query, deadlineMs }) => {
-    const { server, ...range } = query;
-    const page =
-      server === undefined
-        ? await client.readEntries(range, deadlineMs)
-        : await client.readEntriesAt(server, range, deadlineMs);
+    const page = await readEntryPage(client, query, deadlineMs);
     ctx.type = 'application/json';
-    ctx.body = serializePage(page, range.from, server !== undefined);
+    ctx.body = page;
+  }),
+  route(journalGroup, 'GET /v1/streams', async (ctx, { client }, { query, deadlineMs }) => {
+    ctx.body = await listStreams(client, query, deadlineMs);
+  }),
+  route(journalGroup, 'GET /v1/consumers', async (ctx, { client }, { query, deadlineMs }) => {
+    ctx.body = await listConsumers(client, query, deadlineMs);
   }),
   route(journalGroup, 'GET /v1/batches/{uuid}', async (ctx, { client }, { params, deadlineMs }) => {
     const { uuid: batch } = params;

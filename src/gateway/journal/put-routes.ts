@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { toAppendOperation } from '../../api/journal/append-operation.ts';
 import { journalGroup } from '../../api/routes/journal.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type Route, route } from '../http/route.ts';
@@ -6,15 +6,13 @@ import { runOperation } from '../http/transact.ts';
 
 const createPutRoute = (key: 'POST /put_all' | 'POST /put_key'): Route =>
   route(journalGroup, key, async (ctx, context, request) => {
-    const { count, data, wasRepaired } = request.body;
-    const batchId = randomUUID();
-    const operation = { op: 'journal.append', batchId, count, data } as const;
+    const operation = toAppendOperation(request.body, request.query);
     const appliedTransaction = await runOperation(ctx, context, operation, request).catch(
       (error: unknown) => {
-        throw attachBatchId(error, batchId);
+        throw attachBatchId(error, operation.batchId);
       },
     );
-    if (wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
+    if (request.body.wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
     const { term, index, leader, answer } = appliedTransaction;
     const { first, last, batchId: batch } = answer;
     ctx.body = {

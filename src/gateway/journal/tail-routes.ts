@@ -1,23 +1,28 @@
 import { journalGroup } from '../../api/routes/journal.ts';
 import { serializeJournalEvent } from '../../api/watch-events.ts';
-import { journalBounds } from '../../client/read/read-journal.ts';
+import { prepareTail, readBounds } from '../../requests/journal-reads.ts';
 import { gatewayRoute, type Route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
-
-const subject = { machine: 'journal', filter: {}, serialize: serializeJournalEvent } as const;
-const probe: AccessProbe = (caller, ...options) =>
-  caller.query('journal.entries', journalBounds, ...options);
 
 /** Streams journal entries as server-sent events. Event IDs are sequence numbers. */
 export const tailRoutes: readonly Route[] = [
   gatewayRoute(
     journalGroup,
     'GET /v1/entries/tail',
-    async (ctx, context, { query: { from }, headers, deadlineMs }) => {
+    async (ctx, context, { query, headers, deadlineMs }) => {
       // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
-      const seen = headers['Last-Event-ID'] ?? (from === undefined ? undefined : from - 1);
-      const stream = { subject, probe, sendsProgress: false };
-      await streamEventsFrom(ctx, context, stream, { seen, deadlineMs });
+      const lastEventId = headers['Last-Event-ID'];
+      const from =
+        lastEventId === undefined ? query.from : Math.min(lastEventId + 1, Number.MAX_SAFE_INTEGER);
+      const { after, history, ...feed } = await prepareTail(
+        context.client,
+        { ...query, from },
+        deadlineMs,
+      );
+      const probe: AccessProbe = (caller, ...options) => readBounds(caller, query, ...options);
+      const subject = { ...feed, serialize: serializeJournalEvent };
+      const stream = { subject, probe, sendsProgress: false, startFields: { history } };
+      await streamEventsFrom(ctx, context, stream, { seen: after, deadlineMs });
     },
   ),
 ];

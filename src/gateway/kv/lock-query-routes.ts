@@ -64,7 +64,7 @@ export const lockQueryRoutes: readonly Route[] = [
       // Read the revision first, so a change between the two reads is sent twice rather than lost.
       const newestRevision = await context.watches.newestRevision(
         context.client,
-        'keys',
+        { machine: 'keys' },
         deadlineMs,
       );
       const args = { lock, limit: 1 };

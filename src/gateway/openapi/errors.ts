@@ -21,6 +21,8 @@ export const problemSchema = named(
       request: text.describe("The request ID, as it appears in the gateway's log."),
       batch: text.optional().describe('The ID for `GET /v1/batches/{uuid}`.'),
       state: text.optional().describe('Sent with `batchNotFound`.'),
+      last_shared: integer.optional().describe('Sent with `restored`, if it is known.'),
+      last: integer.optional().describe('Sent with `streamConflict`.'),
       oldest_revision: integer.optional().describe('Sent with `forgotten`.'),
       reason: text
         .optional()

@@ -1,5 +1,5 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { oldestRevisionField } from '../../api/core/problem.ts';
+import { toResumeFields } from '../../api/core/problem.ts';
 import { sliceEventsAfter, type WatchMessage } from '../../api/watch-events.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
@@ -263,7 +263,7 @@ export class SharedWatch<Name extends WatchName> {
       },
       onEnd: error => {
         this.leave(reader);
-        reader.end(error.code, error.message, oldestRevisionField(error));
+        reader.end(error.code, error.message, toResumeFields(error));
       },
     });
     this.#catchUpWatches.set(reader, watch);
@@ -291,7 +291,7 @@ export class SharedWatch<Name extends WatchName> {
     if (affectedReaders.length < readers.length) this.#skipTo(oldest);
     for (const reader of affectedReaders) {
       this.leave(reader);
-      reader.end(code, error.message, oldestRevisionField(error));
+      reader.end(code, error.message, toResumeFields(error));
     }
   }
 

@@ -1,9 +1,10 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
-import { journalBounds } from '../../client/read/read-journal.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
 import type { BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
+import { readBounds } from '../../requests/journal-reads.ts';
 import type { WatchSubject } from './paced-watch.ts';
 import { SharedWatch, type WatchReader } from './shared-watch.ts';
 import type { StreamLimiter } from './stream-limiter.ts';
@@ -11,6 +12,8 @@ import type { StreamLimiter } from './stream-limiter.ts';
 const revisionTimeoutMs = 1000;
 /** Limit on the replay buffers of all watches together, as a multiple of one full buffer. */
 const replayBuffersMax = 16;
+
+type Feed = { readonly machine: WatchName; readonly filter?: unknown };
 
 /** A shared watch on any state machine. */
 type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount' | 'isSuspended'>;
@@ -33,8 +36,8 @@ export class WatchHub {
   }
 
   /** Returns the state machine's current revision, using a linearizable read. */
-  newestRevision(caller: ClusterClient, machine: WatchName, timeoutMs: number): Promise<number> {
-    return this.#readRevision(caller, machine, { consistency: 'lease' }, timeoutMs);
+  newestRevision(caller: ClusterClient, feed: Feed, timeoutMs: number): Promise<number> {
+    return this.#readRevision(caller, feed, { consistency: 'lease' }, timeoutMs);
   }
 
   /** Subscribes the reader to changes after `reader.seen`. Returns a function that unsubscribes. */
@@ -48,7 +51,7 @@ export class WatchHub {
     const watchKey = JSON.stringify([caller.token, subject.machine, subject.filter]);
     const canJoin = (): boolean => this.#watches.get(watchKey)?.isSuspended === false;
     if (!canJoin()) {
-      const after = await this.#getStartRevision(caller, subject.machine, reader.seen);
+      const after = await this.#getStartRevision(caller, subject, reader.seen);
       // Another request may have opened the watch during the await.
       if (!canJoin()) this.#openShared(caller, watchKey, { subject, after, owner: reader.owner });
     }
@@ -77,21 +80,19 @@ export class WatchHub {
    * Picks the starting revision of a shared watch: the current revision on any server. Starting at
    * the first reader's revision would delay later readers if it were far in the past or future.
    */
-  #getStartRevision(caller: ClusterClient, machine: WatchName, seen: number): Promise<number> {
+  #getStartRevision(caller: ClusterClient, feed: Feed, seen: number): Promise<number> {
     const readOptions = { consistency: 'local' } as const;
-    return this.#readRevision(caller, machine, readOptions, revisionTimeoutMs).catch(() => seen);
+    return this.#readRevision(caller, feed, readOptions, revisionTimeoutMs).catch(() => seen);
   }
 
   async #readRevision(
     caller: ClusterClient,
-    machine: WatchName,
+    { machine, filter }: Feed,
     readOptions: ReadOptions,
     timeoutMs: number,
   ): Promise<number> {
-    if (machine === 'journal') {
-      const read = await caller.query('journal.entries', journalBounds, readOptions, timeoutMs);
-      return read.answer.lastSeq;
-    }
+    if (machine === 'journal' || machine === 'journal.select')
+      return (await readBounds(caller, filter as StreamFilter, readOptions, timeoutMs)).lastSeq;
     if (machine === 'jobs' || machine === 'jobs.details') {
       const { answer } = await caller.query('jobs.newest', {}, readOptions, timeoutMs);
       return answer.revision;

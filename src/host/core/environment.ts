@@ -1,5 +1,5 @@
-import { type BatchSelection } from '../../common/journal-filter.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
+import type { BatchSelection } from '../../common/journal-filter.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type {
   Entry,

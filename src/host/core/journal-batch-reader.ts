@@ -37,15 +37,17 @@ export async function* readLargeBatch(
   { server, timers }: { readonly server: object; readonly timers: Timers },
   batch: ArchivedBatch,
   from: number,
+  direction: 1 | -1 = 1,
 ): AsyncGenerator<BatchPart> {
   const chunks = (await getChunkIndex(server, timers, batch)) ?? [];
-  const needed = chunks.slice(chunks.findLastIndex(({ firstElement }) => firstElement <= from));
+  const first = chunks.findLastIndex(({ firstElement }) => firstElement <= from);
+  const needed = direction < 0 ? chunks.slice(0, first + 1).reverse() : chunks.slice(first);
   for (const { start, end, firstElement } of needed) {
     await timers.yieldToEventLoop();
     const array = Buffer.concat([arrayStart, batch.data.subarray(start, end), arrayEnd]);
     if (!scanJson(array).isValid) break;
     yield { offset: firstElement, payloads: splitJsonArray(array), isWhole: false };
-    if (end === chunks.at(-1)?.end) return;
+    if (end === needed.at(-1)?.end) return;
   }
   yield { offset: 0, payloads: readStoredBatch(batch.data), isWhole: true };
 }

@@ -1,22 +1,22 @@
-import { readStoredBatch } from '../../common/codec/stored-json.ts';
-import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, sliceBatch } from '../../formats/journal-batch.ts';
-import { type JournalState, journalSlot } from '../../machines/journal/machine.ts';
-import type { JournalPosition } from '../../machines/journal/position-table.ts';
+import { isAppend } from '../../machines/journal/appends.ts';
+import type { AppendPosition } from '../../machines/journal/position-table.ts';
+import { type JournalState, journalSlot } from '../../machines/journal/state.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
 import { decodeLegacyAppend } from '../../machines/runtime/legacy/old-appends.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Archive, Timers } from './environment.ts';
-import { type BatchPart, batchChunkBytes, readLargeBatch } from './journal-batch-reader.ts';
 
 /** One journal entry, with its data exactly as the client sent it. */
 export type JournalEntry = {
   readonly seq: number;
   readonly term: number;
   readonly data: Uint8Array;
+  readonly wallMs: number;
+  readonly stream: string | undefined;
 };
 
 /** The stores that hold journal entries: the log for recent ones, the archive for older ones. */
@@ -29,17 +29,8 @@ export type JournalSources = {
 
 /** Maximum size of one log read. The reader yields to the event loop between reads. */
 const chunkMaxBytes = 256 * 1024;
-/** A page ends once it reaches this size, so even a larger entry can be returned. */
-const pageMaxBytes = 4 * mebibyte;
 /** The log is considered broken after this many consecutive empty reads. */
 const emptyReadsMax = 100;
-
-type Page = {
-  readonly entries: JournalEntry[];
-  bytes: number;
-  readonly limit: number;
-  nextSeq: number;
-};
 
 /**
  * Thrown when journal entries cannot be read because a file is missing or corrupt, or sequence
@@ -62,9 +53,12 @@ export const getJournal = ({
 }: ReplicatedState): Pick<JournalState, 'lastSeq' | 'places'> =>
   legacy?.journal ?? (states[journalSlot.name] as JournalState);
 
+export const getJournalState = ({ states }: ReplicatedState): JournalState =>
+  states[journalSlot.name] as JournalState;
+
 /** Returns the sequence number before which the cluster has trimmed the journal. */
-export const firstUntrimmedSeq = ({ states }: ReplicatedState): number =>
-  (states[journalSlot.name] as JournalState).firstSeq;
+export const firstUntrimmedSeq = (state: ReplicatedState): number =>
+  getJournalState(state).firstSeq;
 
 /** Returns the sequence number of the oldest journal entry that is neither trimmed nor expired. */
 export const firstRetainedSeq = ({
@@ -72,28 +66,6 @@ export const firstRetainedSeq = ({
   archive,
 }: Pick<JournalSources, 'state' | 'archive'>): number =>
   Math.max(firstUntrimmedSeq(state), archive.expiredBefore, archive.firstSeq ?? 1);
-
-/**
- * Reads up to `limit` retained journal entries with sequence numbers from `from` to `throughSeq`.
- * Throws UnreadableJournalError rather than skipping an entry.
- */
-export async function readJournal(
-  sources: JournalSources,
-  {
-    from,
-    limit,
-    throughSeq,
-  }: { readonly from: number; readonly limit: number; readonly throughSeq: number },
-): Promise<readonly JournalEntry[]> {
-  const startSeq = Math.max(from, firstRetainedSeq(sources));
-  const page: Page = { entries: [], bytes: 0, limit, nextSeq: startSeq };
-  for await (const batch of readBatches(sources, startSeq, throughSeq, { keepsTrimmed: true })) {
-    if (batch.data.length > batchChunkBytes) await fillPageInParts(sources, batch, page);
-    else fillPage(batch, { offset: 0, payloads: readStoredBatch(batch.data), isWhole: true }, page);
-    if (isFull(page)) break;
-  }
-  return page.entries;
-}
 
 /**
  * Yields the consecutive batches that cover sequence numbers `from` to `throughSeq`, from the
@@ -159,13 +131,18 @@ async function* readArchiveOrLog(
       cursorSeq = Math.max(cursorSeq, endSeq);
     }
   } catch (error) {
-    if (error instanceof UnreadableJournalError) throw error;
-    // An archive file disappears when it is replaced by a copy without its dropped entries.
-    const wasReplaced = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    if (!(error instanceof LogCompactedError) && !wasReplaced)
-      throw new UnreadableJournalError(cursorSeq, (error as Error).message);
+    requireMoved(error, cursorSeq);
     yield* readArchiveOrLog(sources, cursorSeq);
   }
+}
+
+/** Throws UnreadableJournalError unless the read failed because entry `seq` is now in another file. */
+export function requireMoved(error: unknown, seq: number): void {
+  if (error instanceof UnreadableJournalError) throw error;
+  // An archive file disappears when it is replaced by a copy without its dropped entries.
+  const wasReplaced = (error as NodeJS.ErrnoException).code === 'ENOENT';
+  if (!(error instanceof LogCompactedError) && !wasReplaced)
+    throw new UnreadableJournalError(seq, (error as Error).message);
 }
 
 /** Thrown when the log is compacted during a read. The missing data is then in the archive. */
@@ -206,7 +183,7 @@ export function findJournalGap(
   return { firstSeq, lastSeq: nextLocation.first - 1, throughIndex: nextLocation.index - 1 };
 }
 
-/** Yields batches from the log, starting at the log entry that contains sequence number `seq`. */
+/** Yields batches from the log, starting with the one that contains sequence number `seq`. */
 async function* readLogBatches(
   sources: JournalSources,
   seq: number,
@@ -214,33 +191,18 @@ async function* readLogBatches(
 ): AsyncGenerator<ArchivedBatch> {
   const { state, log } = sources;
   const journal = getJournal(state);
-  const [firstLocation] = seq > journal.lastSeq ? [] : journal.places.fromSeq(seq);
-  if (firstLocation === undefined || firstLocation.index > throughIndex) return;
-  // Start at the first batch of the log entry, because the batches of one transaction can only be
-  // identified by counting them.
-  const locations = journal.places.fromIndex(firstLocation.index)[Symbol.iterator]();
-  let location: JournalPosition | undefined = locations.next().value;
-  if (location === undefined) return;
+  if (seq > journal.lastSeq) return;
+  const locations = journal.places.fromSeq(seq)[Symbol.iterator]();
+  let location: AppendPosition | undefined = locations.next().value;
+  if (location === undefined || location.index > throughIndex) return;
   if (location.index < log.firstIndex) {
     throw new UnreadableJournalError(seq, `it precedes the first log index, ${log.firstIndex}`);
   }
   for await (const entry of readLogEntries(sources, location.index, throughIndex)) {
     if (location?.index !== entry.index) continue;
-    const findAppend = createAppendLookup(entry);
+    const getBatch = createBatchLookup(entry);
     while (location?.index === entry.index) {
-      const { index, term, wallMs } = entry;
-      const append = findAppend(location);
-      if (append === undefined) {
-        throw new UnreadableJournalError(location.first, `log entry ${index} does not contain it`);
-      }
-      yield {
-        index,
-        term,
-        wallMs,
-        firstSeq: location.first,
-        count: append.count,
-        data: append.data,
-      };
+      yield getBatch(location);
       location = locations.next().value;
     }
     // Stop early: the rest of the log has no journal entries and may be gigabytes long.
@@ -248,29 +210,33 @@ async function* readLogBatches(
   }
 }
 
-type JournalAppend = { readonly count: number; readonly data: Uint8Array };
+type JournalAppend = Pick<ArchivedBatch, 'count' | 'data' | 'stream'>;
 
-/**
- * Returns a function that looks up the journal appends in a log entry. It must be called with the
- * positions in log order.
- */
-function createAppendLookup({
-  payload,
-}: Entry): (position: JournalPosition) => JournalAppend | undefined {
+/** Decodes a log entry once, and returns a function that looks up its batches. */
+export function createBatchLookup(entry: Entry): (position: AppendPosition) => ArchivedBatch {
+  const { index, term, wallMs, payload } = entry;
+  const findAppend = createAppendLookup(payload);
+  return position => {
+    const append = findAppend(position);
+    if (append === undefined)
+      throw new UnreadableJournalError(position.first, `log entry ${index} does not contain it`);
+    const { count, data, stream } = append;
+    return { index, term, wallMs, firstSeq: position.first, count, data, stream };
+  };
+}
+
+function createAppendLookup(
+  payload: Uint8Array,
+): (position: AppendPosition) => JournalAppend | undefined {
   if (isLegacyCommand(payload))
     return ({ isOfFailure }) => decodeLegacyAppend(payload, isOfFailure);
   const command: Command = decodeCommand(payload);
-  const items = command.type === 'transact' ? command.items : [];
-  /** Number of appends already returned for each transaction, which may contain several. */
-  const consumedCounts = new Map<number, number>();
-  return ({ item, isOfFailure }) => {
-    const { success = [], failure = [] } = items[item]?.transaction ?? {};
-    const appends = (isOfFailure ? failure : success).filter(({ op }) => op === 'journal.append');
-    const position = consumedCounts.get(item) ?? 0;
-    consumedCounts.set(item, position + 1);
-    const append = appends[position];
-    return append?.op === 'journal.append' ? append : undefined;
-  };
+  const appends = (command.type === 'transact' ? command.items : []).map(({ transaction }) => ({
+    success: transaction.success.filter(isAppend),
+    failure: transaction.failure.filter(isAppend),
+  }));
+  return ({ item, isOfFailure, ordinal }) =>
+    appends[item]?.[isOfFailure ? 'failure' : 'success'][ordinal];
 }
 
 /** Yields log entries. Throws LogCompactedError if the next one has been compacted. */
@@ -298,41 +264,5 @@ export async function* readLogEntries(
     if (emptyReadCount > emptyReadsMax) throw new Error(`entry ${index} of the log cannot be read`);
     // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer messages.
     await timers.yieldToEventLoop();
-  }
-}
-
-const isFull = ({ entries, bytes, limit }: Page): boolean =>
-  entries.length >= limit || bytes >= pageMaxBytes;
-
-async function fillPageInParts(
-  { archive: server, timers }: JournalSources,
-  batch: ArchivedBatch,
-  page: Page,
-): Promise<void> {
-  for await (const part of readLargeBatch(
-    { server, timers },
-    batch,
-    page.nextSeq - batch.firstSeq,
-  )) {
-    fillPage(batch, part, page);
-    if (isFull(page)) return;
-  }
-}
-
-/** Adds the part's entries from `page.nextSeq` on, until the page is full. */
-function fillPage(
-  { firstSeq, count, term }: ArchivedBatch,
-  { offset, payloads, isWhole }: BatchPart,
-  page: Page,
-): void {
-  if (isWhole && payloads.length !== count) {
-    const reason = `its batch has ${payloads.length} entries, expected ${count}`;
-    throw new UnreadableJournalError(firstSeq, reason);
-  }
-  for (const data of payloads.slice(page.nextSeq - firstSeq - offset)) {
-    if (isFull(page)) return;
-    page.entries.push({ seq: page.nextSeq, term, data });
-    page.nextSeq += 1;
-    page.bytes += data.length;
   }
 }

@@ -1,11 +1,12 @@
+import type { JournalFilter } from '../../common/journal-filter.ts';
+import { readPage } from './journal-page.ts';
 import {
-  firstRetainedSeq,
   getJournal,
   type JournalEntry,
   type JournalSources,
-  readJournal,
   UnreadableJournalError,
 } from './journal-reader.ts';
+import { maySelectAny } from './journal-selection.ts';
 import { defaultWatchLimits, type Watcher } from './machine-watch.ts';
 
 const messageMaxEntries = 10_000;
@@ -19,6 +20,7 @@ type WatchSources = JournalSources & { readonly retention: { expire(): Promise<v
 export class JournalWatch {
   readonly #watcher: Watcher<JournalEntry>;
   readonly #sources: WatchSources;
+  readonly #filter: JournalFilter;
   readonly #onFailure: (error: unknown) => void;
   /** All entries up to this sequence number have been sent. */
   #cursor: number;
@@ -28,10 +30,15 @@ export class JournalWatch {
   constructor(
     watcher: Watcher<JournalEntry>,
     sources: WatchSources,
-    watch: { readonly after: number | undefined; readonly onFailure: (error: unknown) => void },
+    watch: {
+      readonly filter?: JournalFilter;
+      readonly after: number | undefined;
+      readonly onFailure: (error: unknown) => void;
+    },
   ) {
     this.#watcher = watcher;
     this.#sources = sources;
+    this.#filter = watch.filter ?? {};
     this.#onFailure = watch.onFailure;
     this.#cursor = watch.after ?? getJournal(sources.state).lastSeq;
   }
@@ -43,7 +50,7 @@ export class JournalWatch {
 
   /** Starts to send pending entries. Call it when the state advances or the stream drains. */
   advance(): void {
-    if (this.#isReading || !this.#canSend()) return;
+    if (this.#isReading || !this.#prepareRead()) return;
     this.#isReading = true;
     this.#sendEntries().catch((error: unknown) => {
       if (!(error instanceof UnreadableJournalError)) return this.#onFailure(error);
@@ -51,29 +58,32 @@ export class JournalWatch {
     });
   }
 
-  #canSend(): boolean {
-    const { isClosed, waitingBytes } = this.#watcher;
-    if (isClosed || waitingBytes > defaultWatchLimits.backlogMaxBytes) return false;
-    return this.#cursor < getJournal(this.#sources.state).lastSeq;
+  /** Moves past entries that cannot match, without I/O. Returns whether to read a page now. */
+  #prepareRead(): boolean {
+    const { lastSeq } = getJournal(this.#sources.state);
+    if (this.#watcher.isClosed || this.#cursor >= lastSeq) return false;
+    if (maySelectAny(this.#sources, { ...this.#filter, firstSeq: this.#cursor + 1, lastSeq }))
+      return this.#watcher.waitingBytes <= defaultWatchLimits.backlogMaxBytes;
+    this.#cursor = lastSeq;
+    return false;
   }
 
   async #sendEntries(): Promise<void> {
-    while (this.#canSend()) {
+    do {
       await this.#sources.retention.expire();
       const from = this.#cursor + 1;
       const throughSeq = getJournal(this.#sources.state).lastSeq;
-      const range = { from, throughSeq, limit: messageMaxEntries };
-      const entries = await readJournal(this.#sources, range);
+      const request = { ...this.#filter, from, throughSeq, limit: messageMaxEntries };
+      const { entries, next = throughSeq + 1, firstKept } = await readPage(this.#sources, request);
       // A read skips the entries that retention has dropped. The watcher must not miss them.
-      if (entries[0]?.seq !== from) return this.#endAsDropped(from);
-      this.#cursor += entries.length;
+      if (firstKept > from) return this.#endAsDropped(from, firstKept);
+      this.#cursor = next - 1;
       if (!this.#watcher.isClosed) this.#watcher.send(entries, this.#cursor);
-    }
+    } while (this.#prepareRead());
     this.#isReading = false;
   }
 
-  #endAsDropped(seq: number): void {
-    const oldest = firstRetainedSeq(this.#sources);
+  #endAsDropped(seq: number, oldest: number): void {
     const detail = `retention has dropped journal entry ${seq}; the oldest entry is ${oldest}`;
     this.#watcher.end({ reason: 'forgotten', detail, oldest });
   }

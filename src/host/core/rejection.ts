@@ -11,6 +11,7 @@ export type ReadRejection = {
     | 'unreadable'
     | 'level'
     | 'denied'
+    | 'restored'
     | QueryRefusal;
   /** Human-readable explanation. */
   readonly detail: string;

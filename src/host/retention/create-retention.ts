@@ -3,6 +3,7 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Compactor } from '../core/compactor.ts';
 import type { Archive, CompactableLog, Observer } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { createStreamSweeper, listConsumerConditions } from './dropped-entries.ts';
 import { JournalRetention, type Retention } from './journal-retention.ts';
 import { LogPurger } from './log-purger.ts';
 
@@ -28,11 +29,13 @@ export function createRetention(
     clock,
     purger: new LogPurger({ ...context, log }, compactor),
     isDiskFull: isDiskFull ?? (() => false),
+    onPass: createStreamSweeper(context, archive),
     onFailure: error => observer.retentionFailed(error),
   });
   context.requests.onAdvance(() => retention.onTrimmed());
   if (limits.maxAgeMs !== undefined) stampEachTerm(context);
   context.conditions.addSource(() => retention.listConditions(context.host.view().identity.id));
+  context.conditions.addSource(() => listConsumerConditions(context, archive));
   return retention;
 }
 

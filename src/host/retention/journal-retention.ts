@@ -1,6 +1,7 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { isAppend } from '../../machines/journal/appends.ts';
 import { decodeCommand } from '../../machines/runtime/command.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { Clock } from '../core/environment.ts';
@@ -39,6 +40,8 @@ export type JournalRetentionOptions = {
   readonly purger: Pick<LogPurger, 'purge' | 'stop'>;
   readonly isDiskFull: () => boolean;
   readonly onFailure: (error: Error) => void;
+  /** Called after each periodic attempt to drop entries. */
+  readonly onPass?: () => void;
 };
 
 /**
@@ -163,6 +166,7 @@ export class JournalRetention {
   async #runPass(): Promise<void> {
     const { clock, isDiskFull, limits, sources, purger } = this.#options;
     await this.#dropFiles();
+    this.#options.onPass?.();
     if (!this.#needsPurge) this.#failure = undefined;
     const intervalMs = isDiskFull() ? fullDiskPurgeIntervalMs : purgeIntervalMs;
     if (clock.monotonicNow() - this.#purgedAtMs < intervalMs) return;
@@ -229,7 +233,7 @@ function countAppendedEntries({ kind, payload }: Entry): number {
   if (command.type !== 'transact') return 0;
   return command.items
     .flatMap(({ transaction }) => [...transaction.success, ...transaction.failure])
-    .reduce((sum, operation) => sum + (operation.op === 'journal.append' ? operation.count : 0), 0);
+    .reduce((sum, operation) => sum + (isAppend(operation) ? operation.count : 0), 0);
 }
 
 /**

@@ -106,7 +106,8 @@ function findMissingGrant(rights: Rights, permission: PermissionOf<'grant'>) {
   const { resource, action, name, isNameHidden } = permission;
   if (rights.allows(resource, action, name)) return undefined;
   if (isNameHidden) return `${resource}:${action} for the given ID`;
-  if (name === undefined || !supportsPrefix(resource)) return `${resource}:${action}`;
+  const isWhole = resource === 'journal' ? name === '' : !supportsPrefix(resource);
+  if (name === undefined || isWhole) return `${resource}:${action}`;
   return `${resource}:${action} on ${name === '' ? `all ${resource}` : quoteName(name)}`;
 }
 

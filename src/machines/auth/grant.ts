@@ -31,7 +31,7 @@ export const grantCodec: Codec<Grant> = fields({
 });
 
 export const supportsPrefix = (resource: string): boolean =>
-  resource === 'keys' || resource === 'locks' || resource === 'queues' || resource === 'machines';
+  ['keys', 'locks', 'journal', 'queues', 'machines'].includes(resource);
 
 /** Returns the feature level that a server needs to decode the grants. */
 export function getGrantsLevel(grants: readonly Grant[]): number {
@@ -58,17 +58,17 @@ export function parseGrant(source: string): Grant | string {
   return `invalid grant ${JSON.stringify(source)}: ${problem}`;
 }
 
-export function findGrantProblem({
-  resource,
-  action,
-  prefix,
-}: Readonly<Record<keyof Grant, string>>): string | undefined {
+export function findGrantProblem(
+  { resource, action, prefix }: Readonly<Record<keyof Grant, string>>,
+  hasStreams = true,
+): string | undefined {
   if (!Object.hasOwn(actionsByResource, resource)) {
     return `expected one of the resources ${Object.keys(actionsByResource).join(', ')}`;
   }
   const actions: readonly string[] = actionsByResource[resource as Resource];
   if (!actions.includes(action)) return `the actions on ${resource} are ${actions.join(', ')}`;
-  if (prefix !== '' && !supportsPrefix(resource)) return `a grant on ${resource} takes no prefix`;
+  const takesPrefix = resource === 'journal' ? hasStreams : supportsPrefix(resource);
+  if (prefix !== '' && !takesPrefix) return `a grant on ${resource} takes no prefix`;
   if (prefix.startsWith('\0')) return 'names that start with byte 0 are reserved';
   if (!prefix.isWellFormed()) return 'the prefix contains an unpaired surrogate';
   if (Buffer.byteLength(prefix) <= prefixMaxBytes) return undefined;

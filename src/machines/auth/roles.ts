@@ -123,7 +123,9 @@ const indexGrants = (grants: readonly Grant[]): Map<string, Grant> =>
 
 function saveRole(draft: Draft, name: string, requestedGrants: readonly Grant[]): void {
   const grants = [...indexGrants(requestedGrants).values()];
-  for (const problem of grants.map(findGrantProblem)) {
+  const hasStreams = draft.level >= featureLevels.journalStreams;
+  for (const grant of grants) {
+    const problem = findGrantProblem(grant, hasStreams);
     if (problem !== undefined) throw new Aborted(`invalidGrant ${problem}`);
   }
   requireAtMost(draft, grants.length, authLimits.grantsPerRole, 'grants per role');

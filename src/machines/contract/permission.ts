@@ -84,6 +84,9 @@ export const needs = {
   backup: (): Permission => needsGrant('cluster', 'backup', ''),
   readJournal: (): Permission => needsGrant('journal', 'read', ''),
   writeJournal: (): Permission => needsGrant('journal', 'write', ''),
+  /** Requires a grant on the streams whose names start with `name`, or if it is undefined, on any. */
+  stream: (action: Action<'journal'>, name: string | undefined): Permission =>
+    needsGrant('journal', action, name),
   readServices: (): Permission => needsGrant('services', 'read', ''),
   deployServices: (): Permission => needsGrant('services', 'deploy', ''),
   execInServices: (): Permission => needsGrant('services', 'exec', ''),

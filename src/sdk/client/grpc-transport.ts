@@ -7,6 +7,8 @@ import type { ResultFor } from '../../api/core/operation-result.ts';
 import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
 import { toInputText } from '../../api/custom/call-fields.ts';
 import { queryNamesSchema, queryParametersSchema } from '../../api/custom/query-fields.ts';
+import { serializeEntryLine } from '../../api/journal/entry-json.ts';
+import { consumersQuery, pageQuery, streamsQuery, tailQuery } from '../../api/journal/fields.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
 import { listSchema } from '../../api/kv/list-query.ts';
@@ -24,7 +26,7 @@ import {
   type TransactOptions,
   uncheckedClient,
 } from '../../client/cluster-client.ts';
-import { decodeUtf8Bytes, endOfKey } from '../../common/codec/byte-string.ts';
+import { endOfKey } from '../../common/codec/byte-string.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
@@ -36,6 +38,12 @@ import type {
   WatchChange,
 } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import {
+  listConsumers,
+  listStreams,
+  prepareTail,
+  readEntryPage,
+} from '../../requests/journal-reads.ts';
 import { runMachineQuery } from '../../requests/machine-query.ts';
 import { readKeyPage } from '../../requests/read-key-page.ts';
 import { sendToCluster } from '../../requests/send-transaction.ts';
@@ -47,14 +55,13 @@ import { unlessAborted } from '../session/signals.ts';
 import type { Batches } from '../session/subscription.ts';
 import { readWatch } from './grpc-streams.ts';
 import type {
+  ConsumerListBody,
   DeployBody,
   DeploymentBody,
   DeploymentChange,
   DeploymentPageBody,
   DeployRequest,
-  EntryBody,
   EntryPageBody,
-  EntryRange,
   HolderBody,
   KeyEventBody,
   KeyFilter,
@@ -64,6 +71,8 @@ import type {
   MachineQuery,
   QueryParameters,
   StatusBody,
+  StreamPageBody,
+  TailBatch,
   TransactionResponseBody,
   Transport,
 } from './transport.ts';
@@ -109,9 +118,28 @@ export class GrpcTransport implements Transport {
     return (await readKeyPage(this.#cluster, query, timeoutMs)).body as KeyPageBody;
   }
 
-  async readEntries(range: EntryRange, { timeoutMs }: Attempt): Promise<EntryPageBody> {
-    const { entries, lastSeq, firstKept } = await this.#cluster.readEntries(range, timeoutMs);
-    return { entries: entries.map(toEntryBody), last: lastSeq, first_kept: firstKept };
+  async readEntries(parameters: QueryParameters, { timeoutMs }: Attempt): Promise<EntryPageBody> {
+    const query = parse(pageQuery, formatParameters(parameters));
+    return JSON.parse(await readEntryPage(this.#cluster, query, timeoutMs));
+  }
+
+  async listStreams(parameters: QueryParameters, { timeoutMs }: Attempt): Promise<StreamPageBody> {
+    return await listStreams(
+      this.#cluster,
+      parse(streamsQuery, formatParameters(parameters)),
+      timeoutMs,
+    );
+  }
+
+  async listConsumers(
+    parameters: QueryParameters,
+    { timeoutMs }: Attempt,
+  ): Promise<ConsumerListBody> {
+    return await listConsumers(
+      this.#cluster,
+      parse(consumersQuery, formatParameters(parameters)),
+      timeoutMs,
+    );
   }
 
   async keepAlive(lease: number, attempt: Attempt): Promise<boolean> {
@@ -194,8 +222,12 @@ export class GrpcTransport implements Transport {
     });
   }
 
-  tailEntries(after: number, signal: AbortSignal): Batches<EntryBody> {
-    return readWatch(this.#cluster, { machine: 'journal', filter: {}, after }, signal, toEntryBody);
+  async *tailEntries(parameters: QueryParameters, signal: AbortSignal): AsyncGenerator<TailBatch> {
+    const query = parse(tailQuery, formatParameters(parameters));
+    const start = prepareTail(this.#cluster, query, streamStartTimeoutMs);
+    const { history, ...subject } = await unlessAborted(start, signal);
+    yield { changes: [], through: subject.after, history };
+    yield* readWatch(this.#cluster, subject, signal, serializeEntryLine);
   }
 
   async *watchLock(name: string, signal: AbortSignal): AsyncGenerator<LockEvent, void> {
@@ -252,11 +284,6 @@ function toTransactOptions(
   const fingerprint = createHash('sha256').update(request).digest('base64url');
   return { timeoutMs, idempotency: { key, fingerprint } };
 }
-
-const toEntryBody = ({ seq, data }: WatchChange<'journal'>): EntryBody => ({
-  seq,
-  data: JSON.parse(decodeUtf8Bytes(data)),
-});
 
 function toOperation(name: string, change: DeploymentChange): Operation {
   const by = hostname();

@@ -10,6 +10,7 @@ import type {
   HolderBody,
   LockEvent,
   StatusBody,
+  TailBatch,
   Transport,
 } from './transport.ts';
 
@@ -29,6 +30,10 @@ export function createHttpTransport(pool: GatewayPool): Transport {
     listKeys: (query, attempt) => call('GET /v1/kv', { query, expects: 'keys' }, attempt),
     readEntries: (query, attempt) =>
       call('GET /v1/entries', { query, expects: 'entries' }, attempt),
+    listStreams: (query, attempt) =>
+      call('GET /v1/streams', { query, expects: 'streams' }, attempt),
+    listConsumers: (query, attempt) =>
+      call('GET /v1/consumers', { query, expects: 'consumers' }, attempt),
     async keepAlive(id, attempt) {
       const renewal = call(
         'POST /v1/leases/{id}/keepalive',
@@ -62,13 +67,8 @@ export function createHttpTransport(pool: GatewayPool): Transport {
         position: body.revision,
       }));
     },
-    tailEntries(after, signal) {
-      const { path } = routeRequest('GET /v1/entries/tail', { query: { from: after + 1 } });
-      return readBatches(pool.stream(path, signal), (_, body) => ({
-        change: body as never,
-        position: body.seq,
-      }));
-    },
+    tailEntries: (query, signal) =>
+      readTail(pool.stream(routeRequest('GET /v1/entries/tail', { query }).path, signal)),
     watchLock(name, signal, connectTimeoutMs) {
       const { path } = routeRequest('GET /v1/locks/{name}/watch', { params: { name } });
       return readLockEvents(pool.stream(path, signal, { connectTimeoutMs }));
@@ -132,7 +132,7 @@ function encodeChange(name: string, change: DeploymentChange): GatewayRequest {
 }
 
 type Events = ReturnType<GatewayPool['stream']>;
-type EventBody = { readonly revision: number; readonly seq: number };
+type EventBody = { readonly revision: number };
 
 /**
  * Groups events into whole revisions. Only the last event of a revision has that revision as its ID.
@@ -152,6 +152,15 @@ async function* readBatches<Change>(
     const { change, position } = decode(event, JSON.parse(data));
     pending.push(change);
     if (position === through) yield { changes: pending.splice(0), through };
+  }
+}
+
+async function* readTail(events: Events): AsyncGenerator<TailBatch, void> {
+  for await (const { id, event, data } of events) {
+    const through = Number(id);
+    yield event === 'entry'
+      ? { changes: [data], through }
+      : { changes: [], through, history: JSON.parse(data).history };
   }
 }
 

@@ -1,52 +1,100 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import {
-  followChanges,
+  type StreamCall,
   type StreamOptions,
   type Subscription,
   subscribe,
 } from '../session/subscription.ts';
-import { type CallOptions, callFields } from './call-options.ts';
-import { integer, object, optional } from './checks.ts';
-import { type AppendResult, checkEntries, operations, pageMaxItems } from './operations.ts';
-import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
-import type { ClientSession, EntryBody, EntryPageBody, EntryRange } from './transport.ts';
+import { type CallOptions, callFields, checkCallOptions } from './call-options.ts';
+import { all, callback, integer, object, oneOf, optional, text } from './checks.ts';
+import {
+  type ConsumeOptions,
+  Consumer,
+  type ConsumerHandler,
+  checkConsumeOptions,
+} from './consumer.ts';
+import {
+  appendTargetFields,
+  checkConsumerName,
+  checkHistory,
+  checkTime,
+  hasOneStreamFilter,
+  streamFilterFields,
+} from './journal-checks.ts';
+import {
+  decodeEntry,
+  type EntrySelection,
+  followEntries,
+  formatTime,
+  type JsonObject,
+  type LogEntry,
+  type LogPage,
+  type LogReadOptions,
+  readPage,
+  type TailPosition,
+} from './journal-entries.ts';
+import {
+  type AppendResult,
+  type AppendTarget,
+  checkEntries,
+  operations,
+  pageMaxItems,
+} from './operations.ts';
+import { type FencedWriteOptions, fencedWriteFields, sendOperation } from './transaction.ts';
+import type { ClientSession, ConsumerStatus, TailBatch } from './transport.ts';
 
-type JsonObject = Record<string, unknown>;
+export type TailOptions = StreamOptions &
+  EntrySelection & {
+    /** The sequence number to start at. Without it and `since`, the tail has only new entries. */
+    readonly from?: number | undefined;
+  };
 
-export type LogEntry<Data = JsonObject> = {
-  /** The sequence number. Entries are numbered from 1, without gaps. */
-  readonly seq: number;
-  readonly data: Data;
+type Tail<Data> = Subscription<LogEntry<Data>> & {
+  /** The history of the entries received so far. Store it with a sequence number. */
+  readonly history?: string | undefined;
 };
 
-export type LogReadOptions = CallOptions & {
-  /** The sequence number of the first entry. Defaults to the oldest retained entry. */
-  readonly from?: number | undefined;
-  /** The maximum number of entries, up to 10,000. Defaults to 100. */
+type StreamListOptions = CallOptions & {
+  readonly prefix?: string | undefined;
+  /** The first name: the `next` of the previous page. */
+  readonly start?: string | undefined;
+  /** The maximum number of streams, up to 1,000. Defaults to 100. */
   readonly limit?: number | undefined;
 };
 
-export type LogPage<Data = JsonObject> = {
-  readonly entries: LogEntry<Data>[];
-  /** The `from` of the next page. Undefined at the end of the journal. */
-  readonly next: number | undefined;
-  /** The sequence number of the newest entry in the journal, or 0 if there is none. */
-  readonly last: number;
+type StreamPage = {
+  /** `last` is the sequence number of the stream's last entry. */
+  readonly streams: readonly { readonly name: string; readonly last: number }[];
+  readonly next: string | undefined;
 };
 
-export type TailOptions = StreamOptions & {
-  /** The sequence number of the first entry. By default, the stream has only new entries. */
-  readonly from?: number | undefined;
+const selectionFields = {
+  from: optional(integer(1)),
+  ...streamFilterFields,
+  since: checkTime,
+  history: checkHistory,
+  ...callFields,
 };
-
-const from = optional(integer(1));
-const checkRead = object({ from, limit: optional(integer(1, pageMaxItems)), ...callFields });
-const checkTail = object(
-  { from, ...callFields },
-  { after: 'use "from", with the sequence number of the first entry' },
+const checkAppend = object({ ...appendTargetFields, ...fencedWriteFields });
+const checkRead = all(
+  object({
+    ...selectionFields,
+    limit: optional(integer(1, pageMaxItems)),
+    until: checkTime,
+    order: optional(oneOf(['ascend', 'descend'])),
+  }),
+  hasOneStreamFilter,
 );
-/** A range after the end of the journal, for reading only its bounds. */
-const bounds = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
+const checkTail = all(
+  object(selectionFields, { after: 'use "from", with the sequence number of the first entry' }),
+  hasOneStreamFilter,
+);
+const checkStreamList = object({
+  prefix: optional(text),
+  start: optional(text),
+  limit: optional(integer(1, 1000)),
+  ...callFields,
+});
 
 /** The journal: an append-only sequence of JSON objects. `Data` is not checked at run time. */
 export class Journal {
@@ -56,60 +104,109 @@ export class Journal {
     this.#session = session;
   }
 
-  /** Appends objects atomically, with consecutive sequence numbers. */
+  /**
+   * Appends objects atomically, with consecutive sequence numbers.
+   * @example await client.log.append([{ type: 'placed' }], { stream: 'orders/17', after: 0 });
+   */
   async append(
     entries: readonly object[],
-    options: FencedWriteOptions = {},
+    options: AppendTarget & FencedWriteOptions = {},
   ): Promise<AppendResult> {
     checkEntries(entries, 'log.append: entries');
-    checkFencedWriteOptions(options, 'log.append: options');
+    checkAppend(options, 'log.append: options');
     const { encode, decode } = operations.append;
-    return await sendOperation(this.#session, encode({ entries }), options, decode);
+    return await sendOperation(this.#session, encode({ ...options, entries }), options, decode);
   }
 
-  /** Reads a page of entries. Rejects with `forgotten` if retention has dropped entry `from`. */
+  /**
+   * Reads a page of entries. Rejects with `forgotten` if retention has dropped entry `from`.
+   * @example const { entries, next } = await client.log.read({ stream: 'orders/17' });
+   */
   async read<Data = JsonObject>(options: LogReadOptions = {}): Promise<LogPage<Data>> {
     checkRead(options, 'log.read: options');
-    const { from = 1, limit = 100 } = options;
-    const { entries, last, first_kept: oldest } = await this.#read({ from, limit }, options);
-    if (options.from !== undefined && from < oldest && entries[0]?.seq !== from) {
-      const message = `retention has dropped journal entry ${from}; the oldest entry is ${oldest}`;
-      throw new ClusterError('forgotten', message, { oldest });
-    }
-    const lastRead = entries.at(-1)?.seq ?? last;
-    const next = lastRead < last ? lastRead + 1 : undefined;
-    return { entries: entries.map(decodeEntry<Data>), next, last };
+    return await readPage(this.#session, options);
   }
 
   /**
    * Streams entries as they commit, each once and in order, also across failovers. The loop throws
-   * `forgotten` if retention has dropped an entry that it has not received.
+   * `forgotten` if retention has dropped an entry that it has not received, and `restored` if a
+   * restore has taken back one that it has passed.
+   * @example for await (const { seq, data } of client.log.tail({ prefix: 'orders/' })) console.log(seq, data);
    */
-  tail<Data = JsonObject>(options: TailOptions = {}): Subscription<LogEntry<Data>> {
+  tail<Data = JsonObject>(options: TailOptions = {}): Tail<Data> {
     checkTail(options, 'log.tail: options');
-    return subscribe(this.#session, options, async call => {
-      const { last } = await this.#read(bounds, call);
-      const { from = last + 1 } = options;
-      if (from > last + 1) {
-        const message = `cannot tail from entry ${from}: the next entry will be ${last + 1}`;
-        throw new ClusterError('future', message);
-      }
-      return followChanges(this.#session, call, {
-        start: from - 1,
-        open: (transport, cursor) => transport.tailEntries(cursor, call.signal),
-        decode: decodeEntry<Data>,
-      });
+    const { stream, prefix, since } = options;
+    let position: TailPosition | undefined;
+    const subscription = subscribe(this.#session, options, async call => {
+      position = await this.#findTailStart(options, call);
+      const filter = { stream, prefix, since: formatTime(since) };
+      return decodeBatches<Data>(followEntries(this.#session, call, filter, position));
     });
+    return Object.defineProperty(subscription, 'history', { get: () => position?.history });
   }
 
-  #read(range: EntryRange, options: CallOptions): Promise<EntryPageBody> {
-    return this.#session.read(options, (transport, attempt) =>
-      transport.readEntries(range, attempt),
+  /**
+   * Passes batches of entries to `handler`, in order and at least once, and keeps the position in the
+   * cluster. Of the processes that use one name, one is active. The call runs until the client
+   * closes, or rejects if the signal aborts or the consumer cannot continue.
+   * @example
+   * await client.log.consume('counter', (entries, { commit }) =>
+   *   commit({ success: [{ op: 'increment', key: 'count', by: entries.length }] }));
+   */
+  async consume<Data = JsonObject>(
+    name: string,
+    handler: ConsumerHandler<Data>,
+    options: ConsumeOptions = {},
+  ): Promise<void> {
+    checkConsumerName(name, 'log.consume: name');
+    callback(handler, 'log.consume: handler');
+    checkConsumeOptions(options, 'log.consume: options');
+    await new Consumer(this.#session, name, handler, options).run();
+  }
+
+  /** Lists a page of streams, in the order of their names. */
+  async streams(options: StreamListOptions = {}): Promise<StreamPage> {
+    checkStreamList(options, 'log.streams: options');
+    const { prefix, start, limit } = options;
+    const { streams, next } = await this.#session.read(options, (transport, attempt) =>
+      transport.listStreams({ prefix, start, limit }, attempt),
+    );
+    return { streams, next: next ?? undefined };
+  }
+
+  /** Lists all consumers. The transaction operations `moveConsumer` and `removeConsumer` change them. */
+  async consumers(options: CallOptions = {}): Promise<readonly ConsumerStatus[]> {
+    checkCallOptions(options, 'log.consumers: options');
+    const { consumers } = await this.#session.read(options, (transport, attempt) =>
+      transport.listConsumers({}, attempt),
+    );
+    return consumers;
+  }
+
+  async #findTailStart(options: TailOptions, call: StreamCall): Promise<TailPosition> {
+    // Unless the server must find or check the position, a range after the end gives just the bounds.
+    const isSearch =
+      options.from === undefined ? options.since !== undefined : options.history !== undefined;
+    const range = isSearch ? {} : { from: Number.MAX_SAFE_INTEGER, history: undefined };
+    const { entries, last, history } = await readPage(this.#session, {
+      ...options,
+      ...call,
+      ...range,
+      limit: 1,
+    });
+    const { from = entries[0]?.seq ?? last + 1 } = options;
+    if (from <= last + 1) return { from, history };
+    throw new ClusterError(
+      'future',
+      `cannot tail from entry ${from}: the next entry will be ${last + 1}`,
     );
   }
 }
 
-const decodeEntry = <Data>({ seq, data }: EntryBody): LogEntry<Data> => ({
-  seq,
-  data: data as Data,
-});
+async function* decodeBatches<Data>(
+  batches: AsyncIterable<TailBatch>,
+): AsyncGenerator<LogEntry<Data>> {
+  for await (const { changes } of batches) {
+    for (const json of changes) yield decodeEntry<Data>(JSON.parse(json));
+  }
+}

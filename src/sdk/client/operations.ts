@@ -17,6 +17,7 @@ import {
   optional,
   reject,
 } from './checks.ts';
+import { appendTargetFields, checkConsumerName, checkHistory } from './journal-checks.ts';
 import {
   hasDeletableRange,
   hasRange,
@@ -55,6 +56,18 @@ export type PutResult = {
 /** The sequence numbers of the first and the last appended entry. */
 export type AppendResult = { readonly first: number; readonly last: number };
 
+export type AppendTarget = {
+  /** The stream to which the entries belong. It needs no creation. Defaults to none. */
+  readonly stream?: string | undefined;
+  /**
+   * Appends only if the stream's last entry has this sequence number, or with 0, if it has none.
+   * Otherwise the call rejects with `streamConflict`, whose `last` is the actual number.
+   */
+  readonly after?: number | undefined;
+  /** The `history` of the page that gave `after`, so that a restore cannot make it match again. */
+  readonly history?: string | undefined;
+};
+
 type OperationTypes = {
   put: { input: { key: string; value: Value } & StoreOptions; result: PutResult };
   get: { input: { key: string }; result: KeyItem | undefined };
@@ -66,7 +79,13 @@ type OperationTypes = {
   deleteRange: { input: KeyRange; result: number };
   /** Returns the new value. `by` defaults to 1. */
   increment: { input: { key: string; by?: number | undefined }; result: number };
-  append: { input: { entries: readonly object[] }; result: AppendResult };
+  append: { input: { entries: readonly object[] } & AppendTarget; result: AppendResult };
+  /** Sets the next entry of a consumer; 0 is the oldest. With `from`, only if that is its position. */
+  moveConsumer: {
+    input: { name: string; next: number; from?: number | undefined; history?: string | undefined };
+    result: undefined;
+  };
+  removeConsumer: { input: { name: string }; result: undefined };
   addJobs: {
     input: { jobs: readonly JobInput[] };
     result: { readonly id: string; readonly state: JobState; readonly duplicate?: true }[];
@@ -186,9 +205,30 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     decode: ({ value }: { value: string }) => Number(value),
   },
   append: {
-    check: fields({ entries: checkEntries }),
-    encode: ({ entries }) => ({ op: 'put_all', entries }),
+    check: fields({ entries: checkEntries, ...appendTargetFields }),
+    encode: ({ entries, stream, after, history }) => ({
+      op: 'put_all',
+      entries,
+      stream,
+      after,
+      history,
+    }),
     decode: ({ first, last }: AppendResult) => ({ first, last }),
+  },
+  moveConsumer: {
+    check: fields({
+      name: checkConsumerName,
+      next: integer(0),
+      from: optional(integer(0)),
+      history: checkHistory,
+    }),
+    encode: input => ({ ...input, op: 'move_consumer' }),
+    decode: () => undefined,
+  },
+  removeConsumer: {
+    check: fields({ name: checkConsumerName }),
+    encode: ({ name }) => ({ op: 'remove_consumer', name }),
+    decode: () => undefined,
   },
   addJobs: {
     check: fields({ jobs: checkEntries }),

@@ -2,9 +2,10 @@ import type { toStatusBody } from '../../api/cluster/status-body.ts';
 import type { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
 import type { UpdateBody } from '../../api/services/update-body.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
 import type { Attempt, Endpoints } from '../session/attempt.ts';
 import type { Session } from '../session/session.ts';
-import type { Batches } from '../session/subscription.ts';
+import type { Batch, Batches } from '../session/subscription.ts';
 
 /*
  * The interface below the client's features. Requests and responses have the shape of the HTTP API,
@@ -14,7 +15,9 @@ import type { Batches } from '../session/subscription.ts';
 export type Transport = Endpoints & {
   transact(request: TransactionRequestBody, attempt: Attempt): Promise<TransactionResponseBody>;
   listKeys(parameters: QueryParameters, attempt: Attempt): Promise<KeyPageBody>;
-  readEntries(range: EntryRange, attempt: Attempt): Promise<EntryPageBody>;
+  readEntries(parameters: QueryParameters, attempt: Attempt): Promise<EntryPageBody>;
+  listStreams(parameters: QueryParameters, attempt: Attempt): Promise<StreamPageBody>;
+  listConsumers(parameters: QueryParameters, attempt: Attempt): Promise<ConsumerListBody>;
   /** Returns false if the lease has ended. */
   keepAlive(lease: number, attempt: Attempt): Promise<boolean>;
   getLease(lease: number, attempt: Attempt): Promise<LeaseBody | undefined>;
@@ -31,7 +34,7 @@ export type Transport = Endpoints & {
    * once it is connected. While the caller does not read, it buffers a bounded amount.
    */
   watchKeys(filter: KeyFilter, after: number, signal: AbortSignal): Batches<KeyEventBody>;
-  tailEntries(after: number, signal: AbortSignal): Batches<EntryBody>;
+  tailEntries(parameters: QueryParameters, signal: AbortSignal): AsyncIterable<TailBatch>;
   /** Yields the current state, then changes. Changes before the current state may be repeated. */
   watchLock(name: string, signal: AbortSignal, connectTimeoutMs: number): AsyncIterable<LockEvent>;
 };
@@ -78,13 +81,37 @@ export type KeyEventBody = {
   readonly body: ItemBody & { readonly revision: number; readonly prev?: ItemBody | null };
 };
 
-export type EntryRange = { readonly from: number; readonly limit: number };
-export type EntryBody = { readonly seq: number; readonly data: unknown };
+export type EntryBody = {
+  readonly seq: number;
+  readonly data: unknown;
+  readonly time?: string | undefined;
+  readonly stream?: string | undefined;
+};
 export type EntryPageBody = {
   readonly entries: readonly EntryBody[];
+  readonly next: number | null;
   readonly last: number;
   readonly first_kept: number;
+  readonly history?: string | undefined;
 };
+/** Entries as JSON text, in which numbers stay exact. The first batch names the current history. */
+export type TailBatch = Batch<string> & { readonly history?: string | undefined };
+export type StreamPageBody = {
+  readonly streams: readonly { readonly name: string; readonly last: number }[];
+  readonly next: string | null;
+};
+export type ConsumerStatus = StreamFilter & {
+  readonly name: string;
+  /** The next entry to process. 0 means the oldest retained one. */
+  readonly next: number;
+  /** The number of entries from `next` on, in any stream. */
+  readonly lag: number;
+  /** The active process, if there is one. */
+  readonly holder?: string | undefined;
+  /** Whether entry `next` has been dropped. The consumer then fails until it is moved. */
+  readonly overtaken: boolean;
+};
+export type ConsumerListBody = { readonly consumers: readonly ConsumerStatus[] };
 
 export type LeaseBody = { readonly ttl_ms: number; readonly remaining_ms: number | null };
 export type HolderBody = { readonly holder: string; readonly token: number };

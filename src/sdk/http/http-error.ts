@@ -20,9 +20,11 @@ export function toError(status: number, text: string, url?: string): Error {
     hint = '',
     oldest_revision: oldest,
     reason,
+    last,
+    last_shared: lastShared,
   } = parseProblem(text) ?? {};
   if (Object.hasOwn(clusterErrors, code))
-    return new ClusterError(code as ClusterErrorCode, detail, { oldest });
+    return new ClusterError(code as ClusterErrorCode, detail, { oldest, lastShared });
   // The gateway did not pass the request on, and a retry may succeed.
   if (code === 'tooManyConnections' || code === 'requestTimeout')
     return new ClusterError('overloaded', detail);
@@ -31,7 +33,10 @@ export function toError(status: number, text: string, url?: string): Error {
     const message = detail || text.slice(0, 200);
     return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${message}`);
   }
-  const more = reason === undefined ? {} : { reason };
+  const more = {
+    ...(reason === undefined ? {} : { reason }),
+    ...(last === undefined ? {} : { last: String(last) }),
+  };
   // Other programs have a `code` in their errors too. That of a newer gateway comes with a hint.
   const isProblem = Object.hasOwn(requestProblems, code) || (code !== '' && hint !== '');
   if (isProblem) return new RequestProblem(code as RequestProblemCode, detail, hint, more);
@@ -53,6 +58,8 @@ export function explainWrongPath<Failure>(url: string, error: Failure): Failure 
 type ProblemBody = Partial<Problem> & {
   readonly oldest_revision?: number;
   readonly reason?: string;
+  readonly last?: number;
+  readonly last_shared?: number;
 };
 
 function parseProblem(text: string): ProblemBody | undefined {

@@ -31,6 +31,7 @@ const readRefusalReasons = {
   tooLarge: 'REFUSAL_TOO_LARGE',
   unreadable: 'REFUSAL_UNREADABLE',
   level: 'REFUSAL_LEVEL',
+  restored: 'REFUSAL_RESTORED',
   denied: 'REFUSAL_PERMISSION_DENIED',
 } as const satisfies Readonly<Record<ReadRejection['reason'], Refusal>>;
 

@@ -73,6 +73,7 @@ function validateOperation(operation: Operation): MaybeSteps<Violation> {
     return invalidValue('op', operation.op, 'which only the leader may propose');
   switch (operation.op) {
     case 'journal.append':
+    case 'journal.appendToStream':
       return validateBatch(operation.data, operation.count);
     case 'keys.put':
       return validateContentType(operation.type);

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import type { JournalEntry } from '../../host/core/journal-reader.ts';
+import type { EntryPage, PageRequest } from '../../host/core/journal-page.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
 import { type BullmqState, bullmqSlot } from '../../machines/bullmq/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
@@ -8,7 +8,11 @@ import type { States } from '../../machines/contract/draft.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
-import { getJournalData } from '../models/journal-model.ts';
+import {
+  getJournalData,
+  type ModelJournalEntry,
+  selectModelEntries,
+} from '../models/journal-model.ts';
 import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys/data.ts';
 import { getLeases } from '../models/keys/leases-model.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
@@ -80,7 +84,7 @@ export class StateChecker {
   /** The highest applied index at which each server process has served a read. */
   readonly #lastReadIndexes = new Map<string, number>();
   /** All journal entries, in order. */
-  readonly #journal: string[] = [];
+  readonly #journal: ModelJournalEntry[] = [];
   readonly #leaseChecker: LeaseChecker;
   readonly #clockChecker: ClockChecker;
   readonly jobs: JobChecker;
@@ -121,7 +125,7 @@ export class StateChecker {
   }
 
   #recordChanges({ before, after }: ModelStep): void {
-    for (const { objects } of getJournalData(after).appendedBatches) this.#journal.push(...objects);
+    for (const { entries } of getJournalData(after).appendedBatches) this.#journal.push(...entries);
     const { keys: keysBefore } = getKeysData(before);
     const { keys: keysAfter, hasChanges } = getKeysData(after);
     if (!hasChanges) return;
@@ -308,26 +312,34 @@ export class StateChecker {
     return undefined;
   }
 
-  /**
-   * Checks that journal entries read at an applied index have consecutive sequence numbers and the
-   * expected content, and that the read skipped trimmed entries only.
-   */
-  checkJournalEntries(requestedSeq: number, entries: readonly JournalEntry[], index: number): void {
-    const firstKeptAt = (draft = this.latest): number =>
-      Math.max(requestedSeq, getJournalData(draft).firstSeq);
-    const earliestSeq = firstKeptAt(this.#modelLog.at(index));
-    const from = entries[0]?.seq ?? earliestSeq;
-    assertInvariant(from >= earliestSeq, `journal entry ${from} was served after it was trimmed`);
-    assertInvariant(from <= firstKeptAt(), `got journal entry ${from}, expected ${firstKeptAt()}`);
-    for (const [offset, { seq, data }] of entries.entries()) {
-      const text = Buffer.from(data).toString();
-      const expected = this.#journal[seq - 1];
-      assertInvariant(
-        seq === from + offset,
-        `got journal entry ${seq}, expected entry ${from + offset}`,
-      );
-      assertInvariant(text === expected, `journal entry ${seq} is ${text}, expected ${expected}`);
-    }
+  /** Checks a page that was read at an applied index. It may leave out trimmed entries only. */
+  checkJournalPage(request: Omit<PageRequest, 'throughSeq'>, page: EntryPage, index: number): void {
+    const { firstSeq, lastSeq } = getJournalData(this.#modelLog.at(index) ?? this.latest);
+    const { firstKept } = page;
+    assertInvariant(
+      firstKept >= firstSeq,
+      `journal entry ${firstKept} was served after it was trimmed`,
+    );
+    assertInvariant(
+      firstKept <= getJournalData(this.latest).firstSeq,
+      `the journal starts at ${firstKept} without a trim`,
+    );
+    const matches = selectModelEntries(this.#journal.slice(firstKept - 1, lastSeq), request);
+    const expected = JSON.stringify(matches.slice(0, request.limit));
+    const actual = JSON.stringify(
+      page.entries.map(({ seq, wallMs, stream, data }) => ({
+        seq,
+        wallMs,
+        stream,
+        text: Buffer.from(data).toString(),
+      })),
+    );
+    const read = `the journal read ${JSON.stringify(request)}`;
+    assertInvariant(actual === expected, `${read} returned ${actual}, expected ${expected}`);
+    assertInvariant(
+      page.next !== undefined || matches.length <= request.limit,
+      `${read} ended early`,
+    );
   }
 
   /** Returns the history offset of the first change after `revision`. */

@@ -1,4 +1,4 @@
-import { type BatchSelection } from '../../common/journal-filter.ts';
+import type { BatchSelection } from '../../common/journal-filter.ts';
 import { type ArchivedBatch, isSelected, sliceBatch } from '../../formats/journal-batch.ts';
 import type { Archive } from '../../host/core/environment.ts';
 

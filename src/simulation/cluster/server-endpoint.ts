@@ -1,7 +1,8 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { NodeId } from '../../common/types.ts';
 import { type AdmissionRejection, checkAdmission } from '../../host/core/admission.ts';
-import { getJournal, type JournalEntry, readJournal } from '../../host/core/journal-reader.ts';
+import { type EntryPage, type PageRequest, readPage } from '../../host/core/journal-page.ts';
+import { getJournal } from '../../host/core/journal-reader.ts';
 import { MachineWatch, type Watcher, type WatchLimits } from '../../host/core/machine-watch.ts';
 import type { AckSubscriber } from '../../host/core/pending-requests.ts';
 import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
@@ -254,21 +255,20 @@ export class ServerEndpoint {
     return this.#server.process?.host.requests.subscribe(session, subscriber);
   }
 
-  /** Reads journal entries from the archive or the log, starting at sequence number `from`. */
+  /** Reads journal entries from the archive or the log. */
   readJournal(
-    from: number,
-    limit: number,
-    respond: (entries: readonly JournalEntry[], appliedIndex: number) => void,
+    request: Omit<PageRequest, 'throughSeq'>,
+    respond: (page: EntryPage, appliedIndex: number) => void,
   ): void {
     this.#runIfAlive(process => {
       const { applyLoop, log, timers } = process.host;
       const { archive } = process;
       const sources = { state: applyLoop.state, log, archive, timers };
       this.#env.flushPromises();
-      const range = { from, limit, throughSeq: getJournal(applyLoop.state).lastSeq };
+      const range = { ...request, throughSeq: getJournal(applyLoop.state).lastSeq };
       const { appliedIndex } = applyLoop.state;
-      readJournal(sources, range)
-        .then(entries => respond(entries, appliedIndex))
+      readPage(sources, range)
+        .then(page => respond(page, appliedIndex))
         .catch((error: Error) => {
           if (!process.hasExited) this.#env.fail(`${this.#server.id}: ${error.message}`);
         });

@@ -1,5 +1,9 @@
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { JournalFilter } from '../../common/journal-filter.ts';
+import type { Consumer } from '../../machines/journal/state.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import { Random } from '../core/random.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 import { ModelAborted } from './model-draft.ts';
@@ -11,7 +15,16 @@ type BatchData = {
   readonly term: number;
   readonly index: number;
 };
+export type ModelJournalEntry = {
+  readonly seq: number;
+  readonly wallMs: number;
+  readonly stream: string | undefined;
+  readonly text: string;
+};
+type StreamData = { readonly name: string; readonly first: number; readonly last: number };
 type JournalData = {
+  readonly streams: readonly StreamData[];
+  readonly consumers: readonly Consumer[];
   /** The entries before this one have been trimmed. */
   readonly firstSeq: number;
   readonly lastSeq: number;
@@ -23,11 +36,12 @@ type JournalData = {
   /** The batches appended by the current transaction. */
   readonly appendedBatches: readonly {
     readonly batch: BatchData;
-    readonly objects: readonly string[];
+    readonly entries: readonly ModelJournalEntry[];
   }[];
 };
 
 const appendsPerTrim = 20;
+const streamNames = ['a', 'a/1', 'a/2', 'b'] as const;
 
 export const getJournalData = (draft: ModelDraft): JournalData => draft.get('journal');
 
@@ -41,22 +55,53 @@ const emptyRange = { first: 0, last: 0, term: 0, index: 0 };
 /** The reference model of the journal. Batches are contiguous and follow log order. */
 export const journalModel: MachineModel<'journal'> = {
   name: 'journal',
-  create: (): JournalData => ({ firstSeq: 1, lastSeq: 0, batches: new Map(), appendedBatches: [] }),
+  create: (): JournalData => ({
+    firstSeq: 1,
+    lastSeq: 0,
+    batches: new Map(),
+    appendedBatches: [],
+    streams: [],
+    consumers: [],
+  }),
   operations: {
-    'journal.append': (draft, { batchId, data }) => {
-      const { lastSeq, appendedBatches } = getJournalData(draft);
-      const objects = splitJsonArray(data).map(object => Buffer.from(object).toString());
-      const range = { batchId, first: lastSeq + 1, last: lastSeq + objects.length };
-      const { term, index } = draft.at;
+    'journal.append': (draft, batch) => append(draft, batch, undefined),
+    'journal.appendToStream': (draft, { stream: name, after, ...batch }) => {
+      const { streams } = getJournalData(draft);
+      const known = streams.find(stream => stream.name === name);
+      const last = known?.last ?? 0;
+      draft.require((after ?? last) === last, `streamConflict ${last}`);
+      const range = append(draft, batch, name);
+      const updated = { name, first: known?.first ?? range.first, last: range.last };
       draft.change<JournalData>('journal', {
-        lastSeq: range.last,
-        appendedBatches: [...appendedBatches, { batch: { ...range, term, index }, objects }],
+        streams: [...streams.filter(stream => stream !== known), updated],
       });
       return range;
+    },
+    'journal.forgetStreams': (draft, { before }) => forgetStreams(draft, before),
+    'journal.openConsumer': (draft, { op: _, ...consumer }) => {
+      const known =
+        getJournalData(draft).consumers.find(({ name }) => name === consumer.name) ??
+        addConsumer(draft, consumer);
+      draft.require(
+        known.stream === consumer.stream && known.prefix === consumer.prefix,
+        'consumerFilter',
+      );
+      return { next: known.next };
+    },
+    'journal.moveConsumer': (draft, { name, from, next }) => {
+      const consumer = takeConsumer(draft, name);
+      draft.require((from ?? consumer.next) === consumer.next, `consumerMoved ${consumer.next}`);
+      addConsumer(draft, { ...consumer, next });
+      return {};
+    },
+    'journal.removeConsumer': (draft, { name }) => {
+      takeConsumer(draft, name);
+      return {};
     },
     'journal.trim': (draft, { before }) => {
       const { firstSeq, lastSeq } = getJournalData(draft);
       if (before > lastSeq + 1) throw new ModelAborted(`futureEntry ${lastSeq + 1}`);
+      forgetStreams(draft, before);
       if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
       draft.change<JournalData>('journal', { firstSeq: before });
       return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };
@@ -64,6 +109,15 @@ export const journalModel: MachineModel<'journal'> = {
   },
   conditions: {},
   queries: {
+    'journal.streams': (
+      draft,
+      { prefix, limit }: { readonly prefix: string; readonly limit: number },
+    ) => {
+      const streams = getJournalData(draft)
+        .streams.filter(({ name }) => name.startsWith(prefix))
+        .sort((a, b) => (a.name < b.name ? -1 : 1));
+      return { streams: streams.slice(0, limit), next: streams[limit]?.name };
+    },
     'journal.batch': (draft, { batchId }: { readonly batchId: string }) => ({
       found: findBatch(draft, batchId),
       rememberedCount: 100_000,
@@ -86,12 +140,119 @@ export const journalModel: MachineModel<'journal'> = {
     const batchId = `${value}.${nonce}`;
     const count = 1 + random.below(2);
     const objects = Array.from({ length: count }, (_, index) => `"${batchId}.${index}"`);
-    return { op: 'journal.append', batchId, count, data: Buffer.from(`[${objects.join()}]`) };
+    const batch = { batchId, count, data: Buffer.from(`[${objects.join()}]`) };
+    return level >= featureLevels.journalStreams && nonce % 3 > 0
+      ? randomStreamOperation(new Random(nonce), getJournalData(draft), batch)
+      : { op: 'journal.append', ...batch };
   },
   condition: () => undefined,
   question: (random, { draft }) => {
     const ids = [...getJournalData(draft).batches.keys()];
     const batchId = ids[random.below(ids.length + 1)] ?? 'nobody’s';
+    if (getJournalData(draft).streams.length > 0 && ids.length % 2 === 0)
+      return { name: 'journal.streams', query: { prefix: 'a', start: '', limit: 2 } };
     return { name: 'journal.batch', query: { batchId } };
   },
 };
+
+type Batch = { readonly batchId: string; readonly count: number; readonly data: Uint8Array };
+
+function append(draft: ModelDraft, { batchId, data }: Batch, stream: string | undefined) {
+  const { lastSeq, appendedBatches } = getJournalData(draft);
+  const { term, index, wallMs } = draft.at;
+  const entries = splitJsonArray(data).map((object, offset) => ({
+    seq: lastSeq + 1 + offset,
+    wallMs,
+    stream,
+    text: Buffer.from(object).toString(),
+  }));
+  const range = { batchId, first: lastSeq + 1, last: lastSeq + entries.length };
+  draft.change<JournalData>('journal', {
+    lastSeq: range.last,
+    appendedBatches: [...appendedBatches, { batch: { ...range, term, index }, entries }],
+  });
+  return range;
+}
+
+function forgetStreams(draft: ModelDraft, before: number): object {
+  const streams = getJournalData(draft).streams.filter(({ last }) => last >= before);
+  draft.change<JournalData>('journal', { streams });
+  return {};
+}
+
+function addConsumer(draft: ModelDraft, consumer: Consumer): Consumer {
+  const { consumers, lastSeq } = getJournalData(draft);
+  draft.require(consumer.next <= lastSeq + 1, `futurePosition ${lastSeq + 1}`);
+  draft.change<JournalData>('journal', { consumers: [...consumers, consumer] });
+  return consumer;
+}
+
+function takeConsumer(draft: ModelDraft, name: string): Consumer {
+  const { consumers } = getJournalData(draft);
+  const consumer = consumers.find(candidate => candidate.name === name);
+  if (consumer === undefined) throw new ModelAborted(`consumerNotFound ${name}`);
+  draft.change<JournalData>('journal', {
+    consumers: consumers.filter(other => other !== consumer),
+  });
+  return consumer;
+}
+
+/** Conditions come from the committed state, so they fail when another client gets in between. */
+function randomStreamOperation(
+  random: Random,
+  { streams, consumers, lastSeq }: JournalData,
+  batch: Batch,
+): Operation {
+  if (random.chance(0.6)) {
+    const stream = random.pick(streamNames);
+    const last = streams.find(({ name }) => name === stream)?.last ?? 0;
+    const after = random.pick([undefined, last, last, 0]);
+    return { op: 'journal.appendToStream', ...batch, stream, after, history: undefined };
+  }
+  const name = random.pick(['c', 'd']);
+  const next = random.below(lastSeq + 3);
+  const position = consumers.find(consumer => consumer.name === name)?.next;
+  if (position === undefined || random.chance(0.3))
+    return {
+      op: 'journal.openConsumer',
+      name,
+      stream: undefined,
+      prefix: random.pick(['a', 'a', undefined]),
+      next,
+    };
+  if (random.chance(0.1)) return { op: 'journal.removeConsumer', name };
+  return {
+    op: 'journal.moveConsumer',
+    name,
+    next,
+    from: random.pick([undefined, position, position, 1]),
+    history: undefined,
+  };
+}
+
+export const randomJournalFilter = (random: Random, wallMs: number): JournalFilter => ({
+  ...random.pick([
+    {},
+    {},
+    { stream: random.pick(streamNames) },
+    { prefix: random.pick(['', 'a', 'a/']) },
+  ]),
+  sinceMs: random.chance(0.2) ? wallMs - random.below(5000) : undefined,
+  untilMs: random.chance(0.2) ? wallMs - random.below(2000) : undefined,
+});
+
+/** Returns every entry that a read selects, by a scan. */
+export function selectModelEntries(
+  entries: readonly ModelJournalEntry[],
+  read: JournalFilter & { readonly from: number; readonly isDescending?: boolean },
+): ModelJournalEntry[] {
+  const matches = entries
+    .filter(({ stream }) => stream === (read.stream ?? stream))
+    .filter(({ stream }) => read.prefix === undefined || stream?.indexOf(read.prefix) === 0)
+    .filter(
+      ({ wallMs }) => wallMs >= (read.sinceMs ?? wallMs) && wallMs < (read.untilMs ?? wallMs + 1),
+    );
+  return read.isDescending
+    ? matches.filter(({ seq }) => seq <= read.from).reverse()
+    : matches.filter(({ seq }) => seq >= read.from);
+}

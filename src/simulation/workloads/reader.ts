@@ -5,6 +5,7 @@ import type { SimulatedServer } from '../cluster/server.ts';
 import { getWorkloadLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { randomBullmqQuery } from '../models/bullmq/generators.ts';
+import { randomJournalFilter } from '../models/journal-model.ts';
 import { getRevision } from '../models/keys/data.ts';
 import { randomKey } from './key-write.ts';
 import { randomQuery } from './random-transaction.ts';
@@ -16,6 +17,7 @@ export class SimulatedReader {
   readonly #random: Random;
   readonly #extraRandom: Random;
   readonly #historyRandom: Random;
+  readonly #filterRandom: Random;
   readonly #queryRandom: Random;
 
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
@@ -23,6 +25,7 @@ export class SimulatedReader {
     this.#env = env;
     this.#random = new Random(mixSeed(env.options.seed, 7, index));
     this.#extraRandom = new Random(mixSeed(env.options.seed, 12, index));
+    this.#filterRandom = new Random(mixSeed(env.options.seed, 178, index));
     this.#queryRandom = new Random(mixSeed(env.options.seed, 32, index));
     this.#historyRandom = new Random(mixSeed(env.options.seed, 24, index));
   }
@@ -30,10 +33,17 @@ export class SimulatedReader {
   #readJournal(server: SimulatedServer): void {
     const { checker, coverage } = this.#env;
     const firstSeq = 1 + this.#extraRandom.below(checker.lastAckedSeq + 2);
-    server.endpoint.readJournal(firstSeq, 1 + this.#extraRandom.below(20), (entries, index) => {
-      coverage.increment('journal entries read', entries.length);
-      if ((entries[0]?.seq ?? 0) > firstSeq) coverage.increment('trimmed journal entries skipped');
-      checker.stateChecker.checkJournalEntries(firstSeq, entries, index);
+    const request = {
+      ...randomJournalFilter(this.#filterRandom, checker.stateChecker.latest.at.wallMs),
+      from: firstSeq,
+      limit: 1 + this.#extraRandom.below(20),
+      isDescending: this.#filterRandom.chance(0.3),
+    };
+    server.endpoint.readJournal(request, (page, index) => {
+      coverage.increment('journal entries read', page.entries.length);
+      if (page.firstKept > firstSeq) coverage.increment('trimmed journal entries skipped');
+      if (page.entries[0]?.stream !== undefined) coverage.increment('stream read');
+      checker.stateChecker.checkJournalPage(request, page, index);
     });
   }
 

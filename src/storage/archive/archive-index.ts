@@ -1,7 +1,12 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { type BatchSelection, overlapsPeriod } from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type ArchivedBatch, continueAfterBatch, decodeBatch, isSelected } from '../../formats/journal-batch.ts';
+import {
+  type ArchivedBatch,
+  continueAfterBatch,
+  decodeBatch,
+  isSelected,
+} from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError, splitFrames } from '../fs/frames.ts';
 import { RangeReader } from '../fs/range-reader.ts';

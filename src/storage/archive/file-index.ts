@@ -3,7 +3,11 @@ import { ByteReader } from '../../common/codec/byte-reader.ts';
 import { asBuffer } from '../../common/codec/byte-string.ts';
 import { decode } from '../../common/codec/codec.ts';
 import { binarySearch } from '../../common/collections/binary-search.ts';
-import { type BatchSelection, overlapsPeriod, type StreamFilter } from '../../common/journal-filter.ts';
+import {
+  type BatchSelection,
+  overlapsPeriod,
+  type StreamFilter,
+} from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
 import { CorruptFileError, type FramePosition } from '../fs/frames.ts';
 import {

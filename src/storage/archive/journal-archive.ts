@@ -1,7 +1,6 @@
-import { ArchiveIndex } from './archive-index.ts';
-import { type BatchSelection, continueAfter } from '../../common/journal-filter.ts';
-import { binarySearch } from '../../common/collections/binary-search.ts';
 import { basename, join } from 'node:path';
+import { binarySearch } from '../../common/collections/binary-search.ts';
+import { type BatchSelection, continueAfter } from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
 import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
@@ -9,11 +8,14 @@ import { CorruptFileError } from '../fs/frames.ts';
 import type { ArchiveManifest } from '../metadata/metadata-document.ts';
 import {
   type ArchiveFile,
-  type BatchListener, isIndexName, toIndexPath,
+  type BatchListener,
+  isIndexName,
   listArchiveFiles,
   parseFileName,
   readArchiveFile,
+  toIndexPath,
 } from './archive-file.ts';
+import { ArchiveIndex } from './archive-index.ts';
 import {
   type ArchiveManifestStore,
   computeManifest,

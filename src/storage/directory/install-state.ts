@@ -1,5 +1,5 @@
-import { isIndexName } from '../archive/archive-file.ts';
 import { join } from 'node:path';
+import { isIndexName } from '../archive/archive-file.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isQuarantineName } from '../fs/quarantine.ts';
 import { isEvidenceName } from './evidence.ts';
@@ -92,7 +92,11 @@ function moveOldState(
     .list(directory)
     .filter(
       name =>
-        isStateFile(name) || isIndexName(name) || isDatabaseFile(name) || isQuarantineName(name) || isEvidenceName(name),
+        isStateFile(name) ||
+        isIndexName(name) ||
+        isDatabaseFile(name) ||
+        isQuarantineName(name) ||
+        isEvidenceName(name),
     );
   if (names.length === 0) return undefined;
   const backupDirectory = join(directory, `before-recovery-${timestamp}`);

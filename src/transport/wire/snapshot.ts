@@ -1,5 +1,5 @@
-import { isStreamName } from '../../common/journal-filter.ts';
 import { asBuffer } from '../../common/codec/byte-string.ts';
+import { isStreamName } from '../../common/journal-filter.ts';
 import type { Position } from '../../consensus/state/types.ts';
 import type {
   FetchSnapshotReply as WireReply,

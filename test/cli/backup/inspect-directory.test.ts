@@ -16,7 +16,7 @@ import { inspectDirectory, scanJournal } from '../../../src/cli/backup/inspect-d
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import type { LogIndex, Term } from '../../../src/common/types.ts';
 import type { Entry, WallMs } from '../../../src/consensus/state/types.ts';
-import { journalSlot } from '../../../src/machines/journal/machine.ts';
+import { journalSlot } from '../../../src/machines/journal/state.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { loadState } from '../../../src/server/snapshot/load-state.ts';

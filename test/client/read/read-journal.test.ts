@@ -27,20 +27,33 @@ function createFakeServer({
 }: FakeJournal): FakeServer {
   return {
     Query: ({ request }, callback) => {
-      const { from, limit } = decodeQuery('journal.entries', request.fields);
+      const { from, limit } = decodeQuery('journal.select', request.fields);
       if (request.consistency === 'CONSISTENCY_QUORUM' && !leads) {
         const refused = { reason: 'REFUSAL_NOT_LEADER', leader: 'n0', detail: 'n0 leads' } as const;
         callback(null, { refused });
         return;
       }
-      const seqs = from > last ? [] : read(from, limit);
+      const seqs = from > last || limit === 0 ? [] : read(from, limit);
       if (seqs === undefined) {
         const detail = `object ${from} cannot be read here`;
         callback(null, { refused: { reason: 'REFUSAL_UNREADABLE', detail } });
         return;
       }
-      const entries = seqs.map(seq => ({ seq, term: 1, data: Buffer.from(`{"n":${seq}}`) }));
-      const fields = encodeQueryResult('journal.entries', { entries, lastSeq: last, firstKept });
+      const entries = seqs.map(seq => ({
+        seq,
+        term: 1,
+        wallMs: 1,
+        stream: undefined,
+        data: Buffer.from(`{"n":${seq}}`),
+      }));
+      const fields = encodeQueryResult('journal.select', {
+        next: from + limit > last ? undefined : from + limit,
+        history: '0',
+        restored: undefined,
+        entries,
+        lastSeq: last,
+        firstKept,
+      });
       const view = { server: id, term: 1, appliedIndex: last, knownCommitIndex: last };
       callback(null, { answer: { fields, view, consistency: request.consistency } });
     },

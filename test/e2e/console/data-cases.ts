@@ -171,4 +171,28 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.follow('Follow');
     await tab.see('live');
   });
+
+  consoleTest('streams and consumers are listed, and a stream is browsed by time', async tab => {
+    await api(`POST /put_all?stream=${encodeURIComponent(`orders/${markup}`)}`, [{ step: 'new' }]);
+    await api(
+      'POST /put_all?stream=orders/17',
+      Array.from({ length: 60 }, (_, step) => ({ step })),
+    );
+    await api(
+      'POST /v1/txn',
+      '{"then":[{"op":"open_consumer","name":"billing","prefix":"orders/"}]}',
+    );
+    await tab.follow('Data', 'Streams');
+    await tab.row('Consumers', 'billing').waitFor();
+    await tab.row('Streams', markup).waitFor();
+    await tab.review('streams');
+    await tab.follow('orders/17');
+    await tab.row('Entries', '"step":59').waitFor();
+    await tab.button('Next').click();
+    await tab.row('Entries', '"step":0').waitFor();
+    await tab.review('stream-entries');
+    await tab.page.getByLabel('Until').fill('2020-01-01T00:00');
+    await tab.button('Browse').click();
+    await tab.see('No entries match');
+  });
 }

@@ -11,6 +11,7 @@ suite.consoleTest('every list explains itself while it is empty', async tab => {
     Leases: 'No leases',
     Locks: 'No lock is held',
     Journal: 'No entries yet',
+    Streams: 'No streams',
     Machines: 'No custom state machines',
     Queues: 'No queues',
     Schedules: 'No schedules',

@@ -73,6 +73,7 @@ consoleTest(
       Tokens: 'It needs the grant cluster:admin',
       Data: 'shop/price',
       Journal: 'It needs the grant journal:read',
+      Streams: 'It needs the grant journal:read',
       Machines: 'It needs the grant machines:read',
       Services: 'It needs the grant services:read',
       Queues: 'Your token can read',

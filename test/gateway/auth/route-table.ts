@@ -31,6 +31,8 @@ export const routeTable: readonly Row[] = [
   [observers, 'GET /v1/workers'],
   [readers, 'GET /v1/entries'],
   [readers, 'GET /v1/entries/tail'],
+  [readers, 'GET /v1/streams'],
+  [observers, 'GET /v1/consumers'],
   [readers, 'GET /v1/batches/:uuid'],
   [readers, 'GET /v1/kv'],
   [readers, 'GET /v1/kv/*key'],

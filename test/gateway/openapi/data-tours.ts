@@ -10,6 +10,17 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('POST /put_all', put);
   const { batch } = await api.call<{ batch: string }>('POST /put_key', { body: { a: 2 } });
   await api.call('GET /v1/batches/{uuid}', { path: [batch] });
+  await api.call('POST /put_all', { query: 'stream=a&after=0', body: [{ a: 2 }] });
+  await api.call('GET /v1/entries', { query: 'stream=a&order=descend' });
+  await api.call('GET /v1/streams');
+  const run = (op: string, fields = {}) =>
+    api.call('POST /v1/txn', {
+      body: Object.fromEntries([['then', [{ op, name: 'c', ...fields }]]]),
+    });
+  await run('open_consumer', { prefix: 'a' });
+  await run('move_consumer', { next: 2 });
+  await api.call('GET /v1/consumers');
+  await run('remove_consumer');
   await api.call('GET /v1/entries', { query: 'limit=1' });
   await api.call('GET /v1/entries', { query: 'server=n1' });
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');

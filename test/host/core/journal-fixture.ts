@@ -1,14 +1,15 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { Compactor } from '../../../src/host/core/compactor.ts';
+import { readPage } from '../../../src/host/core/journal-page.ts';
 import {
   findJournalGap,
   getJournal,
   type JournalEntry,
   type JournalSources,
   readBatches,
-  readJournal,
   readUnarchivedBatches,
   UnreadableJournalError,
 } from '../../../src/host/core/journal-reader.ts';
@@ -101,6 +102,17 @@ export class JournalFixture {
     if (this.#sequence > 0) {
       this.#append(this.#transact([toAppend(['{"repeated":true}'], 'repeated')]));
     }
+  }
+
+  raiseLevel(): void {
+    this.#append({ type: 'raiseLevel', level: supportedFeatureLevel });
+  }
+
+  /** Applies one transaction, and returns the reason if it aborts. */
+  run(...operations: readonly Operation[]): string | undefined {
+    this.#sequence += 1;
+    const result = this.#append(this.#transact(operations))[0]?.result;
+    return result?.type === 'aborted' ? result.reason : undefined;
   }
 
   trim(before: number): void {
@@ -215,9 +227,9 @@ export class JournalFixture {
     }
   }
 
-  page(from: number, limit: number): Promise<readonly JournalEntry[]> {
+  async page(from: number, limit: number): Promise<readonly JournalEntry[]> {
     const { lastSeq: throughSeq } = getJournal(this.state);
-    return readJournal(this.sources, { from, limit, throughSeq });
+    return (await readPage(this.sources, { from, limit, throughSeq })).entries;
   }
 
   get #next(): number {
@@ -234,7 +246,7 @@ export class JournalFixture {
     return { type: 'transact', session: 1, ackedBelow: this.#sequence, items };
   }
 
-  #append(command: Command): void {
+  #append(command: Command) {
     const entry: Entry = {
       index: (this.log.lastIndex + 1) as LogIndex,
       term: 1 as Term,
@@ -244,7 +256,7 @@ export class JournalFixture {
     };
     this.log.append([entry], 0);
     this.log.completeWrites();
-    applyEntry(this.state, entry);
+    return applyEntry(this.state, entry);
   }
 }
 

@@ -1,5 +1,5 @@
 import { findJournalGap, getJournal } from '../../../src/host/core/journal-reader.ts';
-import { journalSlot } from '../../../src/machines/journal/machine.ts';
+import { journalSlot } from '../../../src/machines/journal/state.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 
 /**

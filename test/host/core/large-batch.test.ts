@@ -2,7 +2,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
 import { batchChunkBytes, readLargeBatch } from '../../../src/host/core/journal-batch-reader.ts';
-import { readJournal } from '../../../src/host/core/journal-reader.ts';
+import { readPage } from '../../../src/host/core/journal-page.ts';
 
 const toText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 const createBatch = (text: string) => {
@@ -32,7 +32,7 @@ function createServer(text: string, expiredBefore = 0) {
   const state = { states: { journal: { firstSeq: 1, lastSeq: batch.count } } };
   const read = async (from: number, limit: number): Promise<string[]> => {
     const range = { from, limit, throughSeq: batch.count };
-    const entries = await readJournal({ state, archive, timers } as never, range);
+    const { entries } = await readPage({ state, archive, timers } as never, range);
     return entries.map(({ seq, data }) => `${seq} ${toText(data)}`);
   };
   const expected = readStoredBatch(batch.data).map((data, index) => `${index + 1} ${toText(data)}`);

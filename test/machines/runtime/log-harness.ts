@@ -1,5 +1,5 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import type { JournalState } from '../../../src/machines/journal/machine.ts';
+import type { JournalState } from '../../../src/machines/journal/state.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
 import {
   type Command,

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { encode } from '../../../src/common/codec/codec.ts';
-import type { JournalState } from '../../../src/machines/journal/machine.ts';
+import type { JournalState } from '../../../src/machines/journal/state.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   captureState,

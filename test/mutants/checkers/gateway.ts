@@ -54,6 +54,7 @@ export const checkers: readonly Checker[] = [
     'worker safety',
     async () => (await import('../../sdk/jobs/worker-safety-cases.ts')).workerSafetyCases,
   ),
+  fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases('client safety', async () => [
     ...(await import('../../host/core/journal-watch-cases.ts')).journalWatchCases,
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,

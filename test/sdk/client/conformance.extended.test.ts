@@ -4,6 +4,7 @@ import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { SecuredGateway } from '../../gateway/auth/secured-gateway.ts';
 import { openClient, runCase, transports } from './conformance.ts';
 import { coordinationCases } from './coordination-cases.ts';
+import { journalCases } from './journal-cases.ts';
 import { keyCases } from './key-cases.ts';
 import { aborted, take } from './streams.ts';
 
@@ -19,7 +20,7 @@ test.before(async () => {
 });
 test.after.always(() => scope.end());
 
-for (const conformanceCase of [...keyCases, ...coordinationCases]) {
+for (const conformanceCase of [...keyCases, ...journalCases, ...coordinationCases]) {
   test.serial(conformanceCase.title, async t => {
     const runs = transports.flatMap(transport =>
       Object.entries(clusters).map(([kind, cluster]) =>
@@ -31,6 +32,36 @@ for (const conformanceCase of [...keyCases, ...coordinationCases]) {
 }
 
 for (const transport of transports) {
+  test(`${transport}: a grant on a prefix covers only its streams`, async t => {
+    const [prefix, stream] = [`${transport}/`, `${transport}/1`];
+    const grants = [
+      `journal:read:${prefix}`,
+      `journal:write:${prefix}`,
+      `locks:write:consumers:${transport}`,
+    ];
+    const { token } = await new SecuredGateway(clusters.secured).addUserWithGrants(...grants);
+    const client = openClient(clusters.secured, transport, token);
+    t.teardown(() => client.close());
+    const { log } = client;
+    await log.append([{}], { stream });
+    t.like(await take(log.tail({ prefix, from: 1 }), 1), [{ stream }]);
+    const denied = { code: 'permissionDenied' };
+    for (const other of [{}, { stream: 'other' }])
+      await t.throwsAsync(log.append([{}], other), denied);
+    for (const other of [{}, { stream: 'other' }, { prefix: transport }]) {
+      await t.throwsAsync(log.read(other), denied);
+      await t.throwsAsync(log.tail(other).next(), denied);
+      await t.throwsAsync(
+        log.consume(transport, () => t.fail(), other),
+        denied,
+      );
+    }
+    await t.throwsAsync(log.streams(), denied);
+    await log.consume(transport, (_, { commit }) => commit().then(() => client.close()), {
+      prefix,
+    });
+  });
+
   test(`${transport}: a token works within its grants, and its revocation ends streams and locks`, async t => {
     const gateway = new SecuredGateway(clusters.secured);
     const prefix = `${transport}/`;

@@ -114,6 +114,24 @@ const log: Table<Sdk.Journal> = {
       (await client.log.read({ limit: 10_000 })).entries.some(({ data }) => data['name'] === name);
     return read(find, true);
   },
+  streams: ({ client, name }) =>
+    read(() => client.log.streams({ prefix: name }), { streams: [], next: undefined }),
+  consumers: ({ client }) => read(async () => Array.isArray(await client.log.consumers()), true),
+  async consume({ client, direct, name }) {
+    await direct.log.append([{}], { stream: name });
+    const stop = new AbortController();
+    const handler: Sdk.ConsumerHandler = async (_, { commit }) => {
+      await commit({ success: [{ op: 'increment', key: name }] });
+      stop.abort();
+    };
+    return write(
+      () =>
+        client.log.consume(name, handler, { stream: name, signal: stop.signal }).catch(error => {
+          if (!stop.signal.aborted) throw error;
+        }),
+      async () => (await direct.log.consumers()).some(consumer => consumer.name === name),
+    );
+  },
   tail: streamRows(({ client, direct, name }) => ({
     open: () => client.log.tail(),
     path: /^\/v1\/entries\/tail/,

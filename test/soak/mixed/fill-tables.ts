@@ -1,5 +1,5 @@
 import { Queue as BullQueue, Worker as BullWorker } from 'bullmq';
-import { indexedBatchesMax } from '../../../src/machines/journal/machine.ts';
+import { indexedBatchesMax } from '../../../src/machines/journal/state.ts';
 import { createBackendFactory } from '../../../src/sdk/bullmq/index.ts';
 import type { Client } from '../../../src/sdk/client.ts';
 import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';

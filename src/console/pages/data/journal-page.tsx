@@ -4,39 +4,37 @@ import { parseJson } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { truncate } from '../../model/format.ts';
-import { linkTo, navigate, useLocation } from '../../state/location.ts';
+import { linkTo, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { FeedPanel } from '../../ui/feed-panel.tsx';
-import { Lookup } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { type EntryFilter, FilterForm, readFilter, StreamLink } from './journal-filter.tsx';
 
 type Entry = ResponseBody<'GET /v1/entries'>['entries'][number];
 
 const entryLengthMax = 2000;
-/** A page beyond the end has no entries, but reports the journal's bounds. */
-const boundsRequest = routeRequest('GET /v1/entries', {
-  query: { from: Number.MAX_SAFE_INTEGER, limit: 1 },
-});
 
 const EntryText = ({ data }: Entry) => (
   <bdi class="name">{truncate(JSON.stringify(data), entryLengthMax)}</bdi>
 );
 
-const BrowseForm = ({ from }: { readonly from?: string }) => (
-  <Lookup
-    label="Sequence number"
-    button="Browse"
-    value={from}
-    onSubmit={value => navigate('/data/journal', { from: value ?? 1 })}
-  />
-);
-
 export function JournalPage() {
-  const from = useLocation().param('from');
-  if (!useAccess().can('journal:read')) return <Forbidden permission="journal:read" />;
-  return from === undefined ? <Tail /> : <EntryList key={from} from={from} />;
+  const [readablePrefix] = useAccess().prefixes('journal:read');
+  const filter = readFilter(useLocation().param, readablePrefix);
+  if (readablePrefix === undefined) return <Forbidden permission="journal:read" />;
+  const { from, since, until, order } = filter;
+  return (
+    <div class="stack" key={JSON.stringify(filter)}>
+      <FilterForm filter={filter} />
+      {(from ?? since ?? until ?? order) === undefined ? (
+        <Tail filter={filter} />
+      ) : (
+        <EntryList filter={filter} />
+      )}
+    </div>
+  );
 }
 
 function renderEntry({ data }: FeedEvent) {
@@ -44,16 +42,30 @@ function renderEntry({ data }: FeedEvent) {
   return (
     <>
       <span class="muted">{entry.seq}</span>
+      <StreamLink stream={entry.stream} />
       <EntryText {...entry} />
     </>
   );
 }
 
-function Tail() {
+function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) {
   const [start, setStart] = useState<number>();
-  const bounds = useResource(start === undefined ? boundsRequest : undefined);
-  if (bounds.data !== undefined)
-    setStart(Math.max(1, bounds.data.first_kept, bounds.data.last - pageSize + 1));
+  const isWhole = (stream ?? prefix) === undefined;
+  // For the whole journal, the bounds suffice, which a page beyond the end reports.
+  const query = {
+    stream,
+    prefix,
+    from: Number.MAX_SAFE_INTEGER,
+    limit: pageSize,
+    order: isWhole ? undefined : 'descend',
+  } as const;
+  const latest = useResource(
+    start === undefined ? routeRequest('GET /v1/entries', { query }) : undefined,
+  );
+  if (latest.data !== undefined) {
+    const { entries, first_kept: firstKept, last } = latest.data;
+    setStart(entries.at(-1)?.seq ?? Math.max(1, firstKept, last - pageSize + 1));
+  }
   return (
     <FeedPanel
       title="Latest entries"
@@ -61,13 +73,17 @@ function Tail() {
       request={
         start === undefined
           ? undefined
-          : routeRequest('GET /v1/entries/tail', { query: { from: start } })
+          : routeRequest('GET /v1/entries/tail', { query: { from: start, stream, prefix } })
       }
       renderEvent={renderEntry}
-      actions={<BrowseForm />}
+      actions={
+        <a class="button" href={linkTo('/data/journal', { stream, prefix, order: 'descend' })}>
+          Older entries
+        </a>
+      }
       empty={
         start === undefined ? (
-          <Loaded resource={bounds}>{() => null}</Loaded>
+          <Loaded resource={latest}>{() => null}</Loaded>
         ) : (
           <Empty title="No entries yet">
             Append some with <code>POST /put_all</code> or <code>client.log.append</code>.
@@ -80,25 +96,38 @@ function Tail() {
 
 const columns: Column<Entry>[] = [
   { title: 'Sequence', kind: 'number', cell: ({ seq }) => seq },
-  { title: 'Term', kind: 'number', isOptional: true, cell: ({ term }) => term },
+  {
+    title: 'Time',
+    isOptional: true,
+    cell: ({ time }) =>
+      time && (
+        <time dateTime={time} title={time}>
+          {new Date(time).toLocaleString()}
+        </time>
+      ),
+  },
+  { title: 'Stream', kind: 'text', cell: StreamLink },
   { title: 'Entry', kind: 'text', cell: EntryText },
 ];
 
-function EntryList({ from }: { readonly from: string }) {
-  const pages = usePages<number>();
+function EntryList({ filter }: { readonly filter: EntryFilter }) {
+  const pages = usePages<{ readonly from: number; readonly history: string | undefined }>();
   const page = useResource(
-    routeRequest('GET /v1/entries', { query: { from: pages.start ?? from, limit: pageSize } }),
+    routeRequest('GET /v1/entries', { query: { ...filter, ...pages.start, limit: pageSize } }),
   );
-  const actions = (
-    <>
-      <BrowseForm from={from} />
-      <a class="button" href={linkTo('/data/journal')}>
-        Follow
-      </a>
-    </>
+  const { next, history } = page.data ?? {};
+  const { stream, prefix } = filter;
+  const follow = (
+    <a class="button" href={linkTo('/data/journal', { stream, prefix })}>
+      Follow
+    </a>
   );
   return (
-    <Panel title="Entries" note={page.data && `The latest is ${page.data.last}.`} actions={actions}>
+    <Panel
+      title="Entries"
+      note={page.data && `The journal ends at ${page.data.last}.`}
+      actions={follow}
+    >
       <Loaded resource={page}>
         {({ entries }) => (
           <Table
@@ -106,11 +135,11 @@ function EntryList({ from }: { readonly from: string }) {
             columns={columns}
             rows={entries}
             getKey={({ seq }) => seq}
-            empty={<Empty title="No entries from this number on" />}
+            empty={<Empty title="No entries match" />}
           />
         )}
       </Loaded>
-      <Pager pages={pages} next={page.data?.next} />
+      <Pager pages={pages} next={next ? { from: next, history } : null} />
     </Panel>
   );
 }

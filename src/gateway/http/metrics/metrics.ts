@@ -12,6 +12,7 @@ import type { SlowRequestLog } from '../slow-requests.ts';
 import { BackupMetrics } from './backup-metrics.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
 import { ConditionMetrics } from './condition-metrics.ts';
+import { ConsumerMetrics } from './consumer-metrics.ts';
 import { DenialMetrics } from './denial-metrics.ts';
 import { DiskMetrics } from './disk-metrics.ts';
 import { formatMetrics } from './format-metrics.ts';
@@ -56,6 +57,7 @@ export class GatewayMetrics {
   readonly services: ServiceMetrics;
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
   readonly #backupMetrics = new BackupMetrics(this.#registry);
+  readonly consumers = new ConsumerMetrics(this.#registry);
   readonly #diskMetrics = new DiskMetrics(this.#registry);
   readonly certificates = new CertificateMetrics(this.#registry);
   readonly #denialMetrics = new DenialMetrics(this.#registry);

@@ -6,6 +6,7 @@ import {
   toByteString,
 } from '../../../common/codec/byte-string.ts';
 import { decode, encode } from '../../../common/codec/codec.ts';
+import { splitJsonArray } from '../../../common/codec/split-json-array.ts';
 import { TokenizeError, tokenize } from '../../../common/tokenize.ts';
 import { withoutLeasedKeys, withoutLeasedPuts } from '../../etcd/replay.ts';
 import { convertLegacyTransaction } from '../legacy/old-lines.ts';
@@ -45,6 +46,7 @@ const ignoredCommands = new Set([
   'KEYS_RAW',
   'COMPACT',
   'KEEP',
+  'FORGET_STREAMS',
   'ETCD_ENDPOINT',
 ]);
 /**
@@ -175,6 +177,20 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return toDeleteOperation(fromUtf8(firstArgument), fromUtf8(secondArgument));
     case 'DEL_RANGE_RAW':
       return toDeleteOperation(fromBase64(firstArgument), fromBase64(secondArgument));
+    case 'PUT_STREAM': {
+      const data = Buffer.from(secondArgument);
+      const batch = { batchId: 'replayed', count: splitJsonArray(data).length, data };
+      const after = rest[0] === 'AFTER' ? Number(rest[1]) : undefined;
+      return {
+        op: 'journal.appendToStream',
+        ...batch,
+        stream: firstArgument,
+        after,
+        history: undefined,
+      };
+    }
+    case 'CONSUMER':
+      return JSON.parse(firstArgument);
     case 'TRIM':
       return { op: 'journal.trim', before: Number(firstArgument) };
     case 'INCR':

@@ -2,9 +2,10 @@ import { type ByteString, encodeUtf8 } from '../../../common/codec/byte-string.t
 import { encode } from '../../../common/codec/codec.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { States } from '../../contract/draft.ts';
+import { batchIdMaxBytes } from '../../journal/appends.ts';
 import { BatchTable } from '../../journal/batch-table.ts';
 import { initialChecksum } from '../../journal/checksum.ts';
-import { batchIdMaxBytes, indexedBatchesMax, journalSlot } from '../../journal/machine.ts';
+import { indexedBatchesMax, journalSlot } from '../../journal/state.ts';
 import { internContentType } from '../../kv/item.ts';
 import { buildLeaseIndex } from '../../kv/lease-index.ts';
 import { sumKeyBytes } from '../../kv/memory.ts';

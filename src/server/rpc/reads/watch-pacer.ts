@@ -133,7 +133,7 @@ export class WatchPacer<Change> {
     const encodedChanges = this.#options.encode(changes);
     if (encodedChanges === undefined) return;
     const bytes = encodedChanges.reduce((sum, { length }) => sum + length, messageOverheadBytes);
-    if (changes.length > 0) this.#endTurn();
+    if (through !== this.#cursor) this.#endTurn();
     if (!this.#gate.pass(bytes)) {
       this.#dropPage();
       return;

@@ -1,5 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
+import type { JournalFilter } from '../../../common/journal-filter.ts';
+import { rejectIfRestored } from '../../../host/core/journal-queries.ts';
 import { getJournal, type JournalEntry } from '../../../host/core/journal-reader.ts';
 import { JournalWatch } from '../../../host/core/journal-watch.ts';
 import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
@@ -26,6 +28,8 @@ const pingIntervalMs = 1000;
 /** Journal watches that lack more entries than this read their pages one at a time. */
 const farBehindEntries = 1000;
 
+const isJournalFeed = (name: WatchName): boolean => name === 'journal' || name === 'journal.select';
+
 /** Handles Watch: streams the changes of a state machine that match a filter, after a cursor. */
 export const watch = (context: ServerContext) => (call: Call) => {
   const end = (reason: Refused): void => {
@@ -46,7 +50,11 @@ export const watch = (context: ServerContext) => (call: Call) => {
       servesData: true,
     };
     context.access.admit(caller, rule, denial => {
+      const restored =
+        name === 'journal.select' &&
+        rejectIfRestored(context.applyLoop.state, (filter as WatchFilter<typeof name>).history);
       if (denial !== undefined) denyStream(call, denial);
+      else if (restored) end(hostRejectionToRefusal(restored));
       else if (!call.cancelled) streamChanges(context, call, { name, filter, end, caller, rule });
     });
   } catch (error) {
@@ -83,7 +91,7 @@ function streamChanges<Name extends WatchName>(
       const { continueLater } = watcher;
       return createWatch(context, watcher, { name, filter, after, onFailure, continueLater });
     },
-    isFarBehind: name === 'journal' ? isFarBehind : undefined,
+    isFarBehind: isJournalFeed(name) ? isFarBehind : undefined,
     encode: changes => {
       // The token may have expired since the last periodic check.
       const denial = access.isEnabled ? access.check(caller, rule) : undefined;
@@ -133,11 +141,11 @@ function createWatch<Name extends WatchName>(
 ): Pick<MachineWatch<Name, unknown>, 'ping' | 'advance'> {
   const { name, continueLater } = watch;
   const encode = (change: WatchChange<Name>): Uint8Array => encodeChange(name, change);
-  return watch.name === 'journal'
+  return isJournalFeed(name)
     ? new JournalWatch(
         watcher as Watcher<JournalEntry>,
         { state, log, archive, timers, retention },
-        watch,
+        { ...watch, filter: watch.filter as JournalFilter },
       )
     : new MachineWatch(
         watcher,

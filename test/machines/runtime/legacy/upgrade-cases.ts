@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type JournalState, journalSlot } from '../../../../src/machines/journal/machine.ts';
+import { type JournalState, journalSlot } from '../../../../src/machines/journal/state.ts';
 import { lockKey } from '../../../../src/machines/kv/reserved.ts';
 import { type KeysState, keysSlot, newestRevision } from '../../../../src/machines/kv/state.ts';
 import {

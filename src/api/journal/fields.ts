@@ -1,0 +1,104 @@
+import { z } from 'zod';
+import {
+  consumerNameRule,
+  isConsumerName,
+  isStreamName,
+  type StreamFilter,
+  streamNameRule,
+} from '../../common/journal-filter.ts';
+import { integerParam, pageLimitParam } from '../core/fields.ts';
+
+/* The journal's parameters and fields, which routes, transactions and the gRPC transport share. */
+
+const pageMaxEntries = 10_000;
+const defaultPageEntries = 100;
+
+const text = z.string({ error: 'expected a string' });
+export const streamName = text.refine(isStreamName, { error: `expected ${streamNameRule}` });
+export const streamPrefix = text.refine(prefix => prefix === '' || isStreamName(prefix), {
+  error: `expected the start of a name, which has ${streamNameRule}`,
+});
+export const consumerName = text.refine(isConsumerName, { error: `expected ${consumerNameRule}` });
+export const historyName = text.regex(/^[\w-]{1,16}$/, {
+  error: 'expected the "history" of an earlier response',
+});
+export const seqParam = (min: number) => integerParam({ min, max: Number.MAX_SAFE_INTEGER });
+
+const timeParam = z.iso
+  .datetime({
+    offset: true,
+    error: 'expected an RFC 3339 time such as 2027-01-31T14:00:00Z; in a URL, write + as %2B',
+  })
+  .transform(time => Date.parse(time));
+
+export const streamFilterFields = {
+  stream: streamName.optional(),
+  prefix: streamPrefix.optional(),
+};
+
+export function checkStreamFilter(
+  { stream, prefix }: StreamFilter,
+  context: z.RefinementCtx,
+): void {
+  if (stream === undefined || prefix === undefined) return;
+  context.addIssue({
+    code: 'custom',
+    path: ['prefix'],
+    message: 'which cannot be combined with "stream"',
+  });
+}
+
+export type AppendTarget = {
+  readonly stream?: string | undefined;
+  readonly after?: number | undefined;
+  readonly history?: string | undefined;
+};
+
+export function checkAppendTarget(
+  { stream, after, history }: AppendTarget,
+  context: z.RefinementCtx,
+): void {
+  if (after !== undefined && stream === undefined)
+    context.addIssue({ code: 'custom', path: ['after'], message: 'which needs "stream"' });
+  if (history !== undefined && after === undefined)
+    context.addIssue({ code: 'custom', path: ['history'], message: 'which needs "after"' });
+}
+
+export const appendQuery = z
+  .strictObject({
+    stream: streamName.optional(),
+    after: seqParam(0).optional(),
+    history: historyName.optional(),
+  })
+  .superRefine(checkAppendTarget);
+
+const tailFields = {
+  from: seqParam(1).optional(),
+  history: historyName.optional(),
+  ...streamFilterFields,
+  since: timeParam.optional(),
+};
+export const tailQuery = z.strictObject(tailFields).superRefine(checkStreamFilter);
+export type TailQuery = z.output<typeof tailQuery>;
+
+export const pageQuery = z
+  .strictObject({
+    ...tailFields,
+    until: timeParam.optional(),
+    order: z.enum(['ascend', 'descend']).default('ascend'),
+    limit: integerParam({ min: 1, max: pageMaxEntries }).default(defaultPageEntries),
+    server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
+  })
+  .superRefine(checkStreamFilter)
+  .refine(({ since, until }) => since === undefined || until === undefined || since <= until, {
+    path: ['until'],
+    error: 'which is earlier than "since"',
+  });
+export type PageQuery = z.output<typeof pageQuery>;
+
+export const streamsQuery = z.strictObject({
+  prefix: streamPrefix.default(''),
+  start: streamPrefix.default(''),
+  limit: pageLimitParam(),
+});
+export const consumersQuery = z.strictObject({ name: consumerName.optional() });

@@ -1,0 +1,73 @@
+import { RequestProblem } from '../../api/core/problem.ts';
+import { asBuffer } from '../../common/codec/byte-string.ts';
+import { findJsonMember } from '../../common/codec/json-member.ts';
+import { joinJsonArray } from '../../common/codec/stored-json.ts';
+import type { AppendResult } from '../../sdk/client/operations.ts';
+import type { Api } from '../support/api.ts';
+import { Gateway } from '../support/gateway.ts';
+import { runOperations } from './journal.ts';
+import type { AppendObjects } from './journal-import.ts';
+import type { ObjectText } from './object-splitter.ts';
+
+export type AppendOptions = {
+  readonly stream?: string;
+  readonly after?: number;
+  readonly fromLog?: boolean;
+};
+
+/** Returns a function that appends objects atomically and exactly once. */
+export function createAppender(api: Api, { stream, after, fromLog }: AppendOptions): AppendObjects {
+  let expectedLast = after;
+  const append: AppendObjects = async (objects, timeoutMs) => {
+    const text = joinJsonArray(objects.map(({ bytes }) => bytes));
+    requireWithinLimit(api, Buffer.byteLength(text));
+    if (fromLog) return await appendLogLines(api, objects, timeoutMs);
+    const query = { stream, after: expectedLast };
+    const result = await api.call(
+      'POST /put_all',
+      { query, text, expects: 'first' },
+      { timeoutMs },
+    );
+    // No other writer may come between the requests of a conditional import either.
+    if (after !== undefined) expectedLast = result.last;
+    return result;
+  };
+  return (objects, timeoutMs) =>
+    append(objects, timeoutMs).catch((error: unknown) => {
+      // `put` reports the error itself, together with what it has stored.
+      throw api.target instanceof Gateway ? api.target.addAdvice(error) : error;
+    });
+}
+
+function requireWithinLimit({ servers }: Api, sizeBytes: number): void {
+  const maxBytes = servers?.configuration.limits.bodyMaxBytes ?? sizeBytes;
+  if (sizeBytes <= maxBytes) return;
+  const detail = `the request has ${sizeBytes} bytes; limits.bodyMaxBytes is ${maxBytes}`;
+  throw new RequestProblem('tooLarge', detail, 'Send smaller objects.');
+}
+
+/** Appends lines of `log --json`, with one batch for each run of entries in the same stream. */
+async function appendLogLines(
+  api: Api,
+  lines: readonly ObjectText[],
+  timeoutMs: number,
+): Promise<AppendResult> {
+  const batches: { readonly streamMember: string; readonly entries: Uint8Array[] }[] = [];
+  for (const { bytes } of lines) {
+    const [data, stream] = [findJsonMember(bytes, 'data'), findJsonMember(bytes, 'stream')];
+    if (data === undefined || findJsonMember(bytes, 'seq') === undefined) {
+      const detail = '--from-log expects "seq" and "data", as "log --json" prints them';
+      throw new RequestProblem('wrongShape', detail, 'Omit --from-log for other input.');
+    }
+    const streamMember = stream === undefined ? '' : `"stream":${asBuffer(stream)},`;
+    const batch = batches.at(-1);
+    if (batch?.streamMember === streamMember) batch.entries.push(data);
+    else batches.push({ streamMember, entries: [data] });
+  }
+  const operations = batches.map(
+    ({ streamMember, entries }) =>
+      `{"op":"put_all",${streamMember}"entries":${joinJsonArray(entries)}}`,
+  );
+  const [{ first }] = (await runOperations(api, operations, { timeoutMs })) as [AppendResult];
+  return { first, last: first + lines.length - 1 };
+}

@@ -1,0 +1,61 @@
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { decodeHolder } from '../../sdk/client/lock-holders.ts';
+import type { ConsumerStatus } from '../../sdk/client/transport.ts';
+import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
+import { print, printJson, printResult } from '../support/print.ts';
+import { printTable } from '../support/table.ts';
+import { readBounds, runOperations, withJournal } from './journal.ts';
+
+/** `gossip-raft consumer list`. */
+export const listConsumers = (options: ClientOptions): Promise<void> =>
+  withJournal(options, async api => {
+    const consumers = await readConsumers(api, undefined);
+    if (options.json === true) for (const consumer of consumers) printJson(consumer);
+    else if (consumers.length === 0) print('there are no consumers');
+    else printTable([['NAME', 'STREAMS', 'NEXT', 'LAG', 'STATE'], ...consumers.map(toRow)]);
+  });
+
+function toRow({ name, stream, prefix, next, lag, holder, overtaken }: ConsumerStatus): string[] {
+  const streams = stream ?? (prefix === undefined ? '(all entries)' : `${prefix}*`);
+  const activity =
+    holder === undefined ? 'stopped' : `active on ${decodeHolder({ holder, token: 0 }).holder}`;
+  return [name, streams, String(next || 'oldest'), String(lag), overtaken ? 'overtaken' : activity];
+}
+
+/** `gossip-raft consumer move NAME POSITION`. */
+export function moveConsumer(
+  name: string,
+  position: string,
+  options: ClientOptions,
+): Promise<void> {
+  if (!/^(oldest|end|[1-9]\d{0,14})$/.test(position))
+    throw new StartupError(
+      `the position is "${position}", expected a sequence number, "oldest" or "end"`,
+    );
+  return withJournal(options, async api => {
+    const [consumer] = await readConsumers(api, name);
+    const next =
+      position === 'end' ? (await readBounds(api, consumer ?? {})).last + 1 : Number(position) || 0;
+    await runOperations(api, [JSON.stringify({ op: 'move_consumer', name, next })]);
+    const previous = consumer?.next;
+    printResult(
+      options,
+      { name, next, previous },
+      `moved ${name} from ${previous || 'the oldest entry'} to ${next || 'the oldest entry'}`,
+    );
+  });
+}
+
+/** `gossip-raft consumer remove NAME`. */
+export const removeConsumer = (name: string, options: ClientOptions): Promise<void> =>
+  withJournal(options, async api => {
+    await runOperations(api, [JSON.stringify({ op: 'remove_consumer', name })]);
+    printResult(options, { name, removed: true }, `removed ${name}`);
+  });
+
+const readConsumers = async (
+  api: Api,
+  name: string | undefined,
+): Promise<readonly ConsumerStatus[]> =>
+  (await api.call('GET /v1/consumers', { query: { name }, expects: 'consumers' })).consumers;

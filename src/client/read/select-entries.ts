@@ -1,0 +1,80 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { isFiltered, type JournalFilter } from '../../common/journal-filter.ts';
+import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
+import { findGap, type JournalPage } from './journal-page.ts';
+import type { Read, ReadOptions } from './query.ts';
+
+export type JournalRange = JournalFilter & {
+  readonly from: number;
+  readonly limit: number;
+  /** Reads backwards from `from`, which may lie beyond the end. Defaults to false. */
+  readonly isDescending?: boolean | undefined;
+  /** The `history` of the page that gave `from`. The read rejects if a restore has taken it back. */
+  readonly history?: string | undefined;
+};
+
+export type QuerySender = {
+  query<Name extends QueryName>(
+    name: Name,
+    query: QueryFields<Name>,
+    options: ReadOptions,
+    timeoutMs: number,
+  ): Promise<Read<Name>>;
+};
+
+/** Reads one page from a server of any release. With a `limit` of 0, it reads only the bounds. */
+export async function selectEntries(
+  sender: QuerySender,
+  range: JournalRange,
+  options: ReadOptions,
+  timeoutMs: number,
+): Promise<JournalPage> {
+  const { from, limit, stream, prefix, sinceMs, untilMs, isDescending = false, history } = range;
+  const query = { from, limit, stream, prefix, sinceMs, untilMs, isDescending, history };
+  const isConsecutive = !isDescending && !isFiltered(range);
+  const page = await sender.query('journal.select', query, options, timeoutMs).then(
+    ({ answer: { restored, ...answer }, view }) => {
+      if (restored !== undefined) throw restoredError(restored.lastShared);
+      return { ...answer, ...view };
+    },
+    (error: unknown) => {
+      if (!isUnknownQuery(error)) throw error;
+      if (!isConsecutive || history !== undefined) throw oldServerError();
+      return readFromOldServer(sender, range, options, timeoutMs);
+    },
+  );
+  const missingSeq = isConsecutive && limit > 0 ? findGap(page, from) : undefined;
+  if (missingSeq === undefined) return page;
+  throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
+}
+
+export const isUnknownQuery = (error: unknown): boolean =>
+  error instanceof ClusterError && error.message.includes('unknown query');
+
+export const oldServerError = (): ClusterError =>
+  new ClusterError(
+    'level',
+    'streams, consumers, histories and reads by time or in reverse need feature level 15; upgrade all servers',
+  );
+
+const restoredError = (lastShared: number | undefined): ClusterError =>
+  new ClusterError(
+    'restored',
+    lastShared === undefined
+      ? 'the cluster was restored, and does not know this history, so any entry may differ'
+      : `the cluster was restored, and the entries after ${lastShared} were taken back; their numbers now belong to other entries`,
+    { lastShared },
+  );
+
+async function readFromOldServer(
+  sender: QuerySender,
+  { from, limit }: JournalRange,
+  options: ReadOptions,
+  timeoutMs: number,
+): Promise<JournalPage> {
+  // These servers open a file even for a limit of 0.
+  const range = limit === 0 ? { from: Number.MAX_SAFE_INTEGER, limit: 1 } : { from, limit };
+  const { answer, view } = await sender.query('journal.entries', range, options, timeoutMs);
+  const lastRead = answer.entries.at(-1)?.seq ?? Math.max(from, answer.firstKept) - 1;
+  return { ...answer, ...view, next: lastRead < answer.lastSeq ? lastRead + 1 : undefined };
+}

@@ -1,0 +1,123 @@
+import { readStoredBatch } from '../../common/codec/stored-json.ts';
+import {
+  type BatchSelection,
+  isFiltered,
+  type JournalFilter,
+} from '../../common/journal-filter.ts';
+import { mebibyte } from '../../common/types.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type BatchPart, batchChunkBytes, readLargeBatch } from './journal-batch-reader.ts';
+import {
+  type JournalEntry,
+  type JournalSources,
+  readBatches,
+  UnreadableJournalError,
+} from './journal-reader.ts';
+import { firstSelectableSeq, narrowToStream, selectBatches } from './journal-selection.ts';
+
+/** A page ends once it reaches this size, so even a larger entry can be returned. */
+const pageMaxBytes = 4 * mebibyte;
+
+export type PageRequest = JournalFilter & {
+  readonly from: number;
+  readonly limit: number;
+  /** The end of the journal when the read began. */
+  readonly throughSeq: number;
+  readonly isDescending?: boolean;
+};
+
+export type EntryPage = {
+  readonly entries: readonly JournalEntry[];
+  /** The `from` of the next page, if more entries may match. */
+  readonly next: number | undefined;
+  /** The read has left out the entries before this one, because they are no longer retained. */
+  readonly firstKept: number;
+};
+
+/** Reads a page of retained entries. Throws UnreadableJournalError rather than skipping one. */
+export async function readPage(sources: JournalSources, request: PageRequest): Promise<EntryPage> {
+  const { from, limit, throughSeq, isDescending } = request;
+  const firstKept = firstSelectableSeq(sources, request);
+  const selection = narrowToStream(sources, {
+    ...request,
+    firstSeq: isDescending ? firstKept : Math.max(from, firstKept),
+    lastSeq: isDescending ? Math.min(from, throughSeq) : throughSeq,
+  });
+  const page = new PageBuilder(selection, limit);
+  const batches =
+    isDescending || isFiltered(request)
+      ? selectBatches(sources, selection)
+      : readBatches(sources, selection.firstSeq, throughSeq, { keepsTrimmed: true });
+  for await (const batch of limit === 0 ? [] : batches) {
+    if (batch.data.length > batchChunkBytes) await page.addInParts(sources, batch);
+    else page.addWhole(batch);
+    if (page.isFull) break;
+  }
+  return { entries: page.entries, next: page.isFull ? page.next : undefined, firstKept };
+}
+
+class PageBuilder {
+  readonly entries: JournalEntry[] = [];
+  readonly #selection: BatchSelection;
+  readonly #limit: number;
+  readonly #step: 1 | -1;
+  #bytes = 0;
+  /** The range of entries that the page can still take. */
+  #lowSeq: number;
+  #highSeq: number;
+
+  constructor(selection: BatchSelection, limit: number) {
+    this.#selection = selection;
+    this.#limit = limit;
+    this.#step = selection.isDescending ? -1 : 1;
+    this.#lowSeq = selection.firstSeq;
+    this.#highSeq = selection.lastSeq;
+  }
+
+  get isFull(): boolean {
+    return this.entries.length >= this.#limit || this.#bytes >= pageMaxBytes;
+  }
+
+  get next(): number | undefined {
+    if (this.#lowSeq > this.#highSeq) return undefined;
+    return this.#step < 0 ? this.#highSeq : this.#lowSeq;
+  }
+
+  addWhole(batch: ArchivedBatch): void {
+    // A view of a small batch would keep the whole block or log entry around it in memory.
+    const data = isFiltered(this.#selection) ? Buffer.from(batch.data) : batch.data;
+    this.#add(batch, { offset: 0, payloads: readStoredBatch(data), isWhole: true });
+  }
+
+  async addInParts(
+    { archive: server, timers }: JournalSources,
+    batch: ArchivedBatch,
+  ): Promise<void> {
+    const from = Math.max(0, (this.next ?? 0) - batch.firstSeq);
+    for await (const part of readLargeBatch({ server, timers }, batch, from, this.#step)) {
+      this.#add(batch, part);
+      if (this.isFull) return;
+    }
+  }
+
+  #add(
+    { firstSeq, count, term, wallMs, stream }: ArchivedBatch,
+    { offset, payloads, isWhole }: BatchPart,
+  ): void {
+    if (isWhole && payloads.length !== count) {
+      const reason = `its batch has ${payloads.length} entries, expected ${count}`;
+      throw new UnreadableJournalError(firstSeq, reason);
+    }
+    const partSeq = firstSeq + offset;
+    const low = Math.max(this.#lowSeq, partSeq);
+    const high = Math.min(this.#highSeq, partSeq + payloads.length - 1);
+    const step = this.#step;
+    for (let seq = step < 0 ? high : low; seq >= low && seq <= high && !this.isFull; seq += step) {
+      const data = payloads[seq - partSeq] as Uint8Array;
+      this.entries.push({ seq, term, data, wallMs, stream });
+      this.#bytes += data.length;
+      if (step < 0) this.#highSeq = seq - 1;
+      else this.#lowSeq = seq + 1;
+    }
+  }
+}

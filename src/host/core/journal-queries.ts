@@ -1,0 +1,65 @@
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { toConsumerLock } from '../../common/journal-filter.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { currentHistory } from '../../machines/journal/histories.ts';
+import { findDivergence } from '../../machines/journal/state.ts';
+import { lockKey } from '../../machines/kv/reserved.ts';
+import { keysSlot } from '../../machines/kv/state.ts';
+import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
+import { type PageRequest, readPage } from './journal-page.ts';
+import { firstRetainedSeq, getJournalState, type JournalSources } from './journal-reader.ts';
+import type { ReadRejection } from './rejection.ts';
+
+/* The journal's queries that depend on a server's files. */
+
+export type SelectRequest = Omit<PageRequest, 'throughSeq'> & {
+  readonly history?: string | undefined;
+};
+
+/** Determines the range of entries now and reads them later, which is safe because they never change. */
+export function startSelect(
+  sources: JournalSources,
+  retention: { expire(): Promise<void> },
+  request: SelectRequest,
+): () => Promise<QueryResult<'journal.select'>> {
+  const { state } = sources;
+  const journal = getJournalState(state);
+  const { lastSeq } = journal;
+  const history = state.level < featureLevels.journalStreams ? undefined : currentHistory(journal);
+  const reachedSeq = request.isDescending ? request.from : request.from - 1;
+  const restored = findDivergence(journal, request.history, reachedSeq);
+  const limit = restored === undefined ? request.limit : 0;
+  return async () => {
+    await retention.expire();
+    const page = await readPage(sources, { ...request, limit, throughSeq: lastSeq });
+    return { ...page, lastSeq, history, restored };
+  };
+}
+
+/** Rejects a watch that began in another history. Its client decides whether it can continue. */
+export const rejectIfRestored = (
+  state: ReplicatedState,
+  history: string,
+): ReadRejection | undefined =>
+  history === currentHistory(getJournalState(state))
+    ? undefined
+    : {
+        reason: 'restored',
+        detail: `the cluster was restored, so the history "${history}" has ended; reconnect with it to check your position`,
+      };
+
+export function listConsumers(
+  sources: Pick<JournalSources, 'state' | 'archive'>,
+  { name }: QueryFields<'journal.consumers'>,
+): QueryResult<'journal.consumers'> {
+  const { consumers: table, lastSeq, forgottenBefore } = getJournalState(sources.state);
+  const { keys } = getState(sources.state.states, keysSlot);
+  const selected = name === undefined ? table.values() : table.valuesIn(name, `${name}\0`);
+  const consumers = selected.map(consumer => {
+    const lock = keys.get(lockKey(toConsumerLock(consumer.name)));
+    return { ...consumer, holder: lock && decodeUtf8(lock.value) };
+  });
+  return { consumers, lastSeq, firstKept: Math.max(firstRetainedSeq(sources), forgottenBefore) };
+}

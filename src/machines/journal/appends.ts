@@ -1,0 +1,111 @@
+import type { ValuesOf } from '../../common/codec/codec.ts';
+import { bytes, count, identifier, optional } from '../../common/codec/codecs.ts';
+import { storedBatchText } from '../../common/codec/stored-json.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import type { Steps } from '../../common/steps.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { stepwiseOperation, unitCost } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { needs } from '../contract/permission.ts';
+import { refused, unlimitedQuota } from '../contract/when-full.ts';
+import { extendChecksum } from './checksum.ts';
+import { findDivergence, historyCodec, journalSlot } from './state.ts';
+import { streamNameCodec } from './streams.ts';
+
+export const batchIdMaxBytes = 256;
+const checksumStepBytes = 256 * 1024;
+
+export const batchId = identifier({ max: batchIdMaxBytes });
+const batchInput = { batchId, count: count({ min: 1 }), data: bytes() };
+const output = { batchId, first: count(), last: count() };
+
+const commonRules = {
+  output,
+  proposedBy: 'client',
+  isAudited: false,
+  resultBytes: noResultBytes,
+  cost: unitCost,
+} as const;
+
+/** Appends a JSON array of objects to the journal, exactly as submitted. */
+export const append = stepwiseOperation({
+  ...commonRules,
+  code: 1,
+  since: featureLevels.initial,
+  input: batchInput,
+  permission: needs.writeJournal,
+  whenFull: {
+    ...refused,
+    // The journal is on disk. Memory holds only a table of bounded size.
+    quotaFactor: () => unlimitedQuota,
+  },
+  apply: (draft, batch) => appendBatch(draft, batch, undefined),
+  text: ({ data }) => `PUT_ALL ${quoteToken(storedBatchText(data))}`,
+});
+
+/** Like `append`, with a stream. With `after`, it aborts unless that is the stream's last entry. */
+export const appendToStream = stepwiseOperation({
+  ...commonRules,
+  code: 3,
+  since: featureLevels.journalStreams,
+  input: {
+    ...batchInput,
+    stream: streamNameCodec,
+    after: optional(count()),
+    history: optional(historyCodec),
+  },
+  permission: ({ stream }) => needs.stream('write', stream),
+  whenFull: {
+    ...refused,
+    // Only a new stream takes memory.
+    quotaFactor: ({ stream }, draft) =>
+      draft.before(journalSlot).streams.has(stream) ? unlimitedQuota : 1,
+  },
+  *apply(draft, operation) {
+    const { stream, after, history } = operation;
+    const before = draft.get(journalSlot);
+    const {
+      name = stream,
+      first = before.lastSeq + 1,
+      last = 0,
+    } = before.streams.get(stream) ?? {};
+    if (after !== undefined) {
+      draft.require(!findDivergence(before, history, after), `streamRestored ${last}`);
+      draft.require(after === last, `streamConflict ${last}`);
+    }
+    const batch = yield* appendBatch(draft, operation, name);
+    const streams = before.streams.with(name, { name, first, last: batch.last });
+    draft.set(journalSlot, { ...draft.get(journalSlot), streams });
+    return batch;
+  },
+  text: ({ stream, data, after }) =>
+    `PUT_STREAM ${quoteToken(stream)} ${quoteToken(storedBatchText(data))}${after === undefined ? '' : ` AFTER ${after}`}`,
+});
+
+export const isAppend = <Operation extends { readonly op: string }>(
+  operation: Operation,
+): operation is Extract<Operation, { op: 'journal.append' | 'journal.appendToStream' }> =>
+  operation.op === 'journal.append' || operation.op === 'journal.appendToStream';
+
+function* appendBatch(
+  draft: Draft,
+  { batchId, count, data }: ValuesOf<typeof batchInput>,
+  stream: string | undefined,
+): Steps<ValuesOf<typeof output>> {
+  const state = draft.get(journalSlot);
+  const [first, last] = [state.lastSeq + 1, state.lastSeq + count];
+  let { checksum } = state;
+  const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
+  for (let start = 0; start < coveredBytes; start += checksumStepBytes) {
+    if (start > 0) yield;
+    checksum = extendChecksum(checksum, data, start, start + checksumStepBytes);
+  }
+  draft.set(journalSlot, { ...state, lastSeq: last, checksum });
+  draft.onCommit(() => {
+    const { term, index, item, wallMs } = draft.at;
+    state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, { wallMs, stream });
+    state.byBatchId.set(batchId, { first, last, term, index });
+  });
+  return { batchId, first, last };
+}

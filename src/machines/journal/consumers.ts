@@ -1,0 +1,137 @@
+import { count, fields, list, optional, refined, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import {
+  consumerNameMaxLength,
+  consumerNameRule,
+  isConsumerName,
+  toConsumerLock,
+} from '../../common/journal-filter.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { Aborted, type Draft } from '../contract/draft.ts';
+import { operation, query, unitCost } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { needs, type Permission } from '../contract/permission.ts';
+import { refused, remedyWithReserve } from '../contract/when-full.ts';
+import {
+  type Consumer,
+  findDivergence,
+  historyCodec,
+  type JournalState,
+  journalSlot,
+} from './state.ts';
+import { needsStreams, streamFilterFields } from './streams.ts';
+
+/* A consumer is a named position in the journal. A lock decides which process works on it. */
+
+export const consumersMax = 1000;
+/** Allows for the longest name and filter. */
+export const consumerRowBytes = 1000;
+
+const name = refined(
+  text({ max: consumerNameMaxLength }),
+  isConsumerName,
+  `expected ${consumerNameRule}`,
+);
+const consumerFields = { name, ...streamFilterFields, next: count() };
+export const consumerCodec = fields(consumerFields);
+
+const needsConsumer = ({ name }: Pick<Consumer, 'name'>): Permission =>
+  needs.lock('write', toConsumerLock(name));
+
+const commonRules = {
+  since: featureLevels.journalStreams,
+  proposedBy: 'client',
+  resultBytes: noResultBytes,
+  cost: unitCost,
+  text: (operation: object): string => `CONSUMER ${quoteToken(JSON.stringify(operation))}`,
+} as const;
+
+/** Creates a consumer at `next` unless it exists, and returns its position. */
+export const openConsumer = operation({
+  ...commonRules,
+  code: 5,
+  input: consumerFields,
+  output: { next: count() },
+  permission: consumer => needs.all([needsConsumer(consumer), needsStreams(consumer)]),
+  isAudited: false,
+  whenFull: refused,
+  apply: (draft, { name, stream, prefix, next }) => {
+    const { consumers } = draft.get(journalSlot);
+    const existing = consumers.get(name);
+    if (existing !== undefined) {
+      // Its position has passed the entries that the old filter left out.
+      draft.require(existing.stream === stream && existing.prefix === prefix, 'consumerFilter');
+      return { next: existing.next };
+    }
+    draft.require(consumers.size < consumersMax, `tooManyConsumers ${consumersMax}`);
+    saveConsumer(draft, { name, stream, prefix, next });
+    return { next };
+  },
+});
+
+/**
+ * Sets a consumer's position. With `from`, it aborts unless that is the current position, so the
+ * other operations of its transaction take effect once per entry.
+ */
+export const moveConsumer = operation({
+  ...commonRules,
+  code: 6,
+  input: { name, next: count(), from: optional(count()), history: optional(historyCodec) },
+  output: {},
+  permission: needsConsumer,
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  apply: (draft, { name, next, from, history }) => {
+    const consumer = requireConsumer(draft, name);
+    draft.require(from === undefined || from === consumer.next, `consumerMoved ${consumer.next}`);
+    // A restore brings back the lock and the position, but perhaps not the entries just processed.
+    draft.require(!findDivergence(draft.get(journalSlot), history, next - 1), 'consumerRestored');
+    saveConsumer(draft, { ...consumer, next });
+    return {};
+  },
+});
+
+export const removeConsumer = operation({
+  ...commonRules,
+  code: 7,
+  input: { name },
+  output: {},
+  permission: needsConsumer,
+  isAudited: true,
+  whenFull: remedyWithReserve,
+  apply: (draft, { name }) => {
+    requireConsumer(draft, name);
+    const state = draft.get(journalSlot);
+    draft.set(journalSlot, { ...state, consumers: state.consumers.without(name) });
+    return {};
+  },
+});
+
+function requireConsumer(draft: Draft, name: string): Consumer {
+  const consumer = draft.get(journalSlot).consumers.get(name);
+  if (consumer === undefined) throw new Aborted(`consumerNotFound ${name}`);
+  return consumer;
+}
+
+function saveConsumer(draft: Draft, consumer: Consumer): void {
+  const state = draft.get(journalSlot);
+  draft.require(consumer.next <= state.lastSeq + 1, `futurePosition ${state.lastSeq + 1}`);
+  draft.set(journalSlot, { ...state, consumers: state.consumers.with(consumer.name, consumer) });
+}
+
+/** Lists one consumer or all. Only the server knows what it retains, so there is no `execute`. */
+export const consumersQuery = query({
+  input: { name: optional(name) },
+  output: {
+    consumers: list(fields({ ...consumerFields, holder: optional(text({ max: 1024 })) })),
+    lastSeq: count(),
+    firstKept: count(),
+  },
+  permission: ({ name = '' }) =>
+    needs.any([needs.lock('read', toConsumerLock(name)), needs.monitor()]),
+  cost: ({ consumers }: JournalState, { name }) => (name === undefined ? 1 + consumers.size : 1),
+});
+
+/** Whether retention has dropped entries that the consumer has not reached. */
+export const isOvertaken = ({ next }: Pick<Consumer, 'next'>, firstKept: number): boolean =>
+  next !== 0 && next < firstKept;

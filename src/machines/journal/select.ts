@@ -1,0 +1,102 @@
+import {
+  bytes,
+  count,
+  fields,
+  flag,
+  integer,
+  list,
+  optional,
+  text,
+} from '../../common/codec/codecs.ts';
+import { streamNameMaxBytes } from '../../common/journal-filter.ts';
+import { changeFeed, query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
+import { historyCodec, type JournalState } from './state.ts';
+import { needsStreams, streamFilterFields } from './streams.ts';
+
+/* The reads of entries. The server serves them from its files, so the queries have no `execute`. */
+
+const pageMaxEntries = 10_000;
+/** The cost of reading a batch from a file, in rows. It also limits how many are in memory at once. */
+const fileReadRows = 200;
+
+const entryFields = { seq: count(), term: count(), data: bytes() };
+const labelledEntryFields = {
+  ...entryFields,
+  wallMs: count(),
+  stream: optional(text({ max: streamNameMaxBytes })),
+};
+const rangeFields = { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) };
+const boundsFields = {
+  /** Sequence number of the latest entry, or 0 if there is none. */
+  lastSeq: count(),
+  /** Sequence number of the oldest retained entry. */
+  firstKept: count(),
+};
+const filterFields = { ...streamFilterFields, sinceMs: optional(integer) };
+
+const estimateRows = (availableCount: number, limit: number): number =>
+  availableCount <= 0 || limit === 0 ? 1 : fileReadRows + Math.min(limit, availableCount);
+
+/** Reads consecutive entries. Releases up to 0.6.0 know only this query. */
+export const entriesQuery = query({
+  input: rangeFields,
+  output: { entries: list(fields(entryFields)), ...boundsFields },
+  permission: needs.readJournal,
+  cost: ({ lastSeq }: JournalState, { from, limit }) => estimateRows(lastSeq - from + 1, limit),
+});
+
+/** Reads the entries that pass a filter, in either direction. */
+export const selectQuery = query({
+  input: {
+    ...rangeFields,
+    ...filterFields,
+    untilMs: optional(integer),
+    isDescending: flag,
+    history: optional(historyCodec),
+  },
+  output: {
+    entries: list(fields(labelledEntryFields)),
+    ...boundsFields,
+    /** The `from` of the next page, if more entries may match. */
+    next: optional(count()),
+    /** The current history. Undefined until all servers have the feed `journal.select`. */
+    history: optional(historyCodec),
+    /** Set instead of entries if a restore has taken back the reader's position. */
+    restored: optional(fields({ lastShared: optional(count()) })),
+  },
+  permission: needsStreams,
+  cost: ({ lastSeq }: JournalState, { from, limit, isDescending }) =>
+    estimateRows(isDescending ? Math.min(from, lastSeq) : lastSeq - from + 1, limit),
+});
+
+/** Finds the oldest retained entry that is younger than `ageMs`, or else the next sequence number. */
+export const firstWithinQuery = query({
+  input: { ageMs: count() },
+  output: { seq: count() },
+  permission: needs.admin,
+  cost: () => fileReadRows,
+});
+
+/** The cursor of both feeds is a sequence number. */
+const hostFeed = {
+  cursor: ({ lastSeq }: JournalState): number => lastSeq,
+  after: (): never => {
+    throw new RangeError('journal entries are not in the state; the host must read them');
+  },
+};
+
+export const entriesFeed = changeFeed({
+  ...hostFeed,
+  input: {},
+  output: entryFields,
+  permission: needs.readJournal,
+});
+
+/** The entries that pass a filter. It ends with `restored` unless `history` is the current one. */
+export const selectFeed = changeFeed({
+  ...hostFeed,
+  input: { ...filterFields, history: historyCodec },
+  output: labelledEntryFields,
+  permission: needsStreams,
+});

@@ -1,0 +1,69 @@
+import { text } from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { Slot } from '../contract/draft.ts';
+import { BatchTable } from './batch-table.ts';
+import { initialChecksum } from './checksum.ts';
+import { findHistoryEnd, type HistoryStart } from './histories.ts';
+import { PositionTable } from './position-table.ts';
+import type { StreamTable } from './streams.ts';
+
+export type Consumer = {
+  readonly name: string;
+  readonly stream: string | undefined;
+  readonly prefix: string | undefined;
+  /** The next entry to process. 0 means the oldest one that is retained when it is read. */
+  readonly next: number;
+};
+
+/**
+ * The journal: JSON objects appended by clients, numbered from 1 in log order.
+ *
+ * The entries themselves stay in the Raft log. The state holds their log positions (`places`) until
+ * they are archived, and an index of recent batches by ID.
+ */
+export type JournalState = StreamTable & {
+  /** The entries before this sequence number have been trimmed. */
+  readonly firstSeq: number;
+  readonly lastSeq: number;
+  /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
+  readonly checksum: number;
+  /** The log position of each retained batch. */
+  readonly places: PositionTable;
+  readonly byBatchId: BatchTable;
+  readonly consumers: PersistentMap<Consumer>;
+  /** The histories that restores have begun, oldest first. */
+  readonly histories: readonly HistoryStart[];
+};
+
+/**
+ * Number of recent batches that can be looked up by ID. Older entries remain readable by number.
+ */
+export const indexedBatchesMax = 100_000;
+
+export const journalSlot: Slot<JournalState, 'journal'> = {
+  name: 'journal',
+  create: () => ({
+    firstSeq: 1,
+    lastSeq: 0,
+    checksum: initialChecksum,
+    places: new PositionTable(),
+    byBatchId: new BatchTable(indexedBatchesMax),
+    histories: [],
+    streams: PersistentMap.empty(),
+    forgottenBefore: 1,
+    consumers: PersistentMap.empty(),
+  }),
+};
+
+export const historyCodec = text({ max: 16 });
+
+/** Returns undefined unless a restore has taken back entry `seq` of the client's history. */
+export function findDivergence(
+  journal: JournalState,
+  history: string | undefined,
+  seq: number,
+): { readonly lastShared: number | undefined } | undefined {
+  if (history === undefined) return undefined;
+  const lastShared = findHistoryEnd(journal, history);
+  return seq > (lastShared ?? 0) ? { lastShared } : undefined;
+}

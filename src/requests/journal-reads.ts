@@ -1,0 +1,130 @@
+import { serializePage } from '../api/journal/entry-json.ts';
+import type { PageQuery, TailQuery } from '../api/journal/fields.ts';
+import type { ClusterClient } from '../client/cluster-client.ts';
+import type { ReadOptions } from '../client/read/query.ts';
+import { isUnknownQuery, oldServerError, selectEntries } from '../client/read/select-entries.ts';
+import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
+import { isFiltered, type StreamFilter } from '../common/journal-filter.ts';
+import { isOvertaken } from '../machines/journal/consumers.ts';
+import type { QueryFields, WatchFilter } from '../machines/runtime/registry.ts';
+
+const linearizable = { consistency: 'lease' } as const;
+/** A tail that resumes waits this long for a leader, and then continues without one. */
+const leaderWaitMs = 1000;
+
+/** Returns the body of `GET /v1/entries`. */
+export async function readEntryPage(
+  client: ClusterClient,
+  query: PageQuery,
+  timeoutMs: number,
+): Promise<string> {
+  const { server, order, since: sinceMs, until: untilMs, ...rest } = query;
+  const isDescending = order === 'descend';
+  const { from = isDescending ? Number.MAX_SAFE_INTEGER : 1 } = query;
+  const range = { ...rest, from, sinceMs, untilMs, isDescending };
+  return server === undefined
+    ? serializePage(await client.readEntries(range, timeoutMs), false)
+    : serializePage(await client.readEntriesAt(server, range, timeoutMs), true);
+}
+
+/** Reads no entries, but needs the same permission as a tail of these streams. */
+export const readBounds = (
+  client: ClusterClient,
+  { stream, prefix }: StreamFilter,
+  options: ReadOptions,
+  timeoutMs: number,
+) => selectEntries(client, { stream, prefix, from: 1, limit: 0 }, options, timeoutMs);
+
+export type TailStart = {
+  readonly machine: 'journal' | 'journal.select';
+  readonly filter: WatchFilter<'journal' | 'journal.select'>;
+  readonly after: number;
+  readonly history: string | undefined;
+};
+
+/** Decides where a tail starts, and on which feed. Rejects with `restored` if it cannot continue. */
+export async function prepareTail(
+  client: ClusterClient,
+  query: TailQuery,
+  timeoutMs: number,
+): Promise<TailStart> {
+  const { from, stream, prefix, since: sinceMs } = query;
+  const filter = { stream, prefix, sinceMs };
+  const { after, history } =
+    from === undefined
+      ? await findStart(client, query, timeoutMs)
+      : { after: from - 1, history: await findHistory(client, { ...query, from }, timeoutMs) };
+  if (history !== undefined)
+    return { machine: 'journal.select', filter: { ...filter, history }, after, history };
+  if (isFiltered(filter)) throw oldServerError();
+  return { machine: 'journal', filter: {}, after, history };
+}
+
+async function findStart(
+  client: ClusterClient,
+  { since: sinceMs, ...query }: TailQuery,
+  timeoutMs: number,
+) {
+  const range = { ...query, sinceMs, from: 1, limit: sinceMs === undefined ? 0 : 1 };
+  const { entries, lastSeq, history } = await selectEntries(client, range, linearizable, timeoutMs);
+  return { after: (entries[0]?.seq ?? lastSeq + 1) - 1, history };
+}
+
+async function findHistory(
+  client: ClusterClient,
+  query: TailQuery & { readonly from: number },
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const range = { ...query, sinceMs: query.since, limit: 0 };
+  try {
+    return (await selectEntries(client, range, linearizable, Math.min(timeoutMs, leaderWaitMs)))
+      .history;
+  } catch (error) {
+    const isFinal = !(error instanceof ClusterError) || ['restored', 'level'].includes(error.code);
+    if (isFinal || isAccessError(error)) throw error;
+    // The feed ends by itself if this history is not the current one.
+    if (query.history !== undefined) return query.history;
+    const bounds = await readBounds(client, query, { consistency: 'local' }, timeoutMs).catch(
+      () => undefined,
+    );
+    if (bounds?.history === undefined && isFiltered(range)) throw error;
+    return bounds?.history;
+  }
+}
+
+/** Returns the body of `GET /v1/streams`. */
+export async function listStreams(
+  client: ClusterClient,
+  query: QueryFields<'journal.streams'>,
+  timeoutMs: number,
+) {
+  const { answer } = await client
+    .query('journal.streams', query, linearizable, timeoutMs)
+    .catch(explainOldServer);
+  return {
+    streams: answer.streams.map(({ name, last }) => ({ name, last })),
+    next: answer.next ?? null,
+  };
+}
+
+/** Returns the body of `GET /v1/consumers`. */
+export async function listConsumers(
+  client: ClusterClient,
+  { name }: { readonly name?: string | undefined },
+  timeoutMs: number,
+) {
+  const { answer } = await client
+    .query('journal.consumers', { name }, linearizable, timeoutMs)
+    .catch(explainOldServer);
+  const { lastSeq, firstKept } = answer;
+  const consumers = answer.consumers.map(consumer => ({
+    ...consumer,
+    lag: lastSeq + 1 - (consumer.next || firstKept),
+    overtaken: isOvertaken(consumer, firstKept),
+  }));
+  return { consumers };
+}
+
+function explainOldServer(error: unknown): never {
+  throw isUnknownQuery(error) ? oldServerError() : error;
+}

@@ -1,0 +1,38 @@
+import {
+  consumerNameRule,
+  isConsumerName,
+  isStreamName,
+  streamNameRule,
+} from '../../common/journal-filter.ts';
+import {
+  exclusive,
+  expect,
+  type FieldChecks,
+  integer,
+  nonEmptyText,
+  optional,
+  text,
+} from './checks.ts';
+
+const stream = optional(
+  expect(streamNameRule, name => typeof name === 'string' && isStreamName(name)),
+);
+export const checkHistory = optional(nonEmptyText);
+export const checkConsumerName = expect(
+  consumerNameRule,
+  name => typeof name === 'string' && isConsumerName(name),
+);
+export const checkTime = optional(
+  expect(
+    'a Date, or a time such as "2027-01-31T14:00:00Z"',
+    time => typeof time === 'string' || Number.isFinite(Object(time).getTime?.()),
+  ),
+);
+
+export const appendTargetFields: FieldChecks = {
+  stream,
+  after: optional(integer(0)),
+  history: checkHistory,
+};
+export const streamFilterFields: FieldChecks = { stream, prefix: optional(text) };
+export const hasOneStreamFilter = exclusive(['stream', 'prefix'], { isOptional: true });

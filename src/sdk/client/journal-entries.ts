@@ -1,0 +1,137 @@
+import { RequestProblem } from '../../api/core/problem.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
+import type { RequestOptions } from '../session/session.ts';
+import type { StreamCall } from '../session/subscription.ts';
+import type { CallOptions } from './call-options.ts';
+import type {
+  ClientSession,
+  EntryBody,
+  QueryParameters,
+  TailBatch,
+  Transport,
+} from './transport.ts';
+
+/* Pages and tails of the journal, for `client.log`, its consumers and the CLI. */
+
+export type JsonObject = Record<string, unknown>;
+
+export type LogEntry<Data = JsonObject> = {
+  /** The sequence number. The entries of all streams together are numbered from 1, without gaps. */
+  readonly seq: number;
+  readonly data: Data;
+  readonly stream?: string;
+  /**
+   * When the leader appended the entry, in RFC 3339. Undefined from servers up to 0.6.0. Without a
+   * `stream`, it is not enumerable, so that such an entry equals `{ seq, data }`.
+   */
+  readonly time?: string | undefined;
+};
+
+export type EntrySelection = StreamFilter & {
+  /** Selects the entries from this time on: a date, or a time in RFC 3339. */
+  readonly since?: Date | string | undefined;
+  /** The `history` in which `from` was read. The call fails with `restored` if that entry is gone. */
+  readonly history?: string | undefined;
+};
+
+export type LogReadOptions = CallOptions &
+  EntrySelection & {
+    /** The sequence number to start at. Defaults to the oldest retained entry, or the newest. */
+    readonly from?: number | undefined;
+    /** The maximum number of entries, up to 10,000. Defaults to 100. A page also ends at 4 MiB. */
+    readonly limit?: number | undefined;
+    /** Selects the entries before this time. */
+    readonly until?: Date | string | undefined;
+    /** `descend` returns the newest entries first. Defaults to `ascend`. */
+    readonly order?: 'ascend' | 'descend' | undefined;
+  };
+
+export type LogPage<Data = JsonObject> = {
+  readonly entries: LogEntry<Data>[];
+  /** The `from` of the next page. Undefined if no further entry matches. */
+  readonly next: number | undefined;
+  /** The sequence number of the newest entry in the whole journal, or 0 if there is none. */
+  readonly last: number;
+  /** Store it with a sequence number, to detect a restore. Undefined below feature level 15. */
+  readonly history?: string | undefined;
+};
+
+export const formatTime = (time: Date | string | undefined): string | undefined =>
+  typeof time === 'object' ? time.toISOString() : time;
+
+export const decodeEntry = <Data>({ seq, data, stream, time }: EntryBody): LogEntry<Data> =>
+  stream === undefined
+    ? Object.defineProperty({ seq, data: data as Data }, 'time', { value: time, writable: true })
+    : { seq, stream, time, data: data as Data };
+
+export async function readPage<Data>(
+  session: ClientSession,
+  options: LogReadOptions,
+): Promise<LogPage<Data>> {
+  const { from, limit, stream, prefix, order, history } = options;
+  const period = { since: formatTime(options.since), until: formatTime(options.until) };
+  const page = await session.read(options, (transport, attempt) =>
+    transport.readEntries({ from, limit, stream, prefix, order, history, ...period }, attempt),
+  );
+  const { entries, last, next, first_kept: oldest } = page;
+  if (from !== undefined && from < oldest && entries[0]?.seq !== from) {
+    const message = `retention has dropped journal entry ${from}; the oldest entry is ${oldest}`;
+    throw new ClusterError('forgotten', message, { oldest });
+  }
+  return {
+    entries: entries.map(decodeEntry<Data>),
+    next: next ?? undefined,
+    last,
+    history: page.history,
+  };
+}
+
+/** The next entry of a tail, and the history of the entries before it. */
+export type TailPosition = { from: number; history: string | undefined };
+
+/** Yields entries as JSON text, and advances `position`. It reconnects for as long as it takes. */
+export async function* followEntries(
+  session: ClientSession,
+  call: StreamCall & Pick<RequestOptions, 'onRetry'> & { readonly hasConnected?: boolean },
+  filter: QueryParameters,
+  position: TailPosition,
+): AsyncGenerator<TailBatch, void> {
+  let { hasConnected = false } = call;
+  async function* open(transport: Transport): AsyncGenerator<TailBatch, void> {
+    // After its first item, a stream outlasts any outage.
+    if (hasConnected) yield { changes: [], through: 0 };
+    hasConnected = false;
+    yield* openTail(transport, { ...filter, ...position }, call.signal);
+  }
+  for await (const batch of session.follow(call, open)) {
+    position.history = batch.history ?? position.history;
+    yield batch;
+    position.from = Math.max(position.from, batch.through + 1);
+  }
+}
+
+async function* openTail(
+  transport: Transport,
+  query: QueryParameters,
+  signal: AbortSignal,
+): AsyncGenerator<TailBatch, void> {
+  let hasStarted = false;
+  try {
+    for await (const batch of transport.tailEntries(query, signal)) {
+      hasStarted = true;
+      yield batch;
+    }
+  } catch (error) {
+    // The next connection finds out whether the restore concerns this reader's position.
+    if (hasStarted && error instanceof ClusterError && error.code === 'restored') return;
+    if (query['history'] === undefined || !lacksHistories(error)) throw error;
+    yield* transport.tailEntries({ ...query, history: undefined }, signal);
+  }
+}
+
+/** During an upgrade, a tail can move to a gateway up to 0.6.0. */
+const lacksHistories = (error: unknown): boolean =>
+  error instanceof RequestProblem &&
+  error.code === 'badParameter' &&
+  error.message.includes('"history"');

@@ -1,0 +1,53 @@
+import { inFile, type Mutant, mutant } from './mutant.ts';
+
+/** Mutants of the journal's streams, consumers, histories and index. */
+export const streamMutants: readonly Mutant[] = [
+  mutant(
+    'streams: a conditional append ignores its condition',
+    inFile('machines/journal/appends.ts', 'after === last,', 'true,'),
+  ),
+  mutant(
+    'streams: a conditional append accepts a number from before a restore',
+    inFile('machines/journal/appends.ts', '!findDivergence(before, history, after)', 'true'),
+  ),
+  mutant(
+    'streams: a trim forgets a stream that still has an entry',
+    inFile('machines/journal/streams.ts', 'last < before', 'last <= before'),
+  ),
+  mutant(
+    'streams: a consumer commits a batch twice',
+    inFile('machines/journal/consumers.ts', 'from === consumer.next', 'true'),
+  ),
+  mutant(
+    'streams: a consumer commits entries that a restore took back',
+    inFile('machines/journal/consumers.ts', 'history, next - 1)', 'undefined, 0)'),
+  ),
+  mutant(
+    'streams: a reader continues past a restore',
+    inFile('host/core/journal-queries.ts', 'request.history, reachedSeq', 'undefined, reachedSeq'),
+  ),
+  mutant(
+    'streams: a tail continues in another history',
+    inFile(
+      'host/core/journal-queries.ts',
+      'history === currentHistory(getJournalState(state))',
+      'state',
+    ),
+  ),
+  mutant(
+    'streams: a forgotten stream reads as complete',
+    inFile('host/core/journal-selection.ts', 'getJournalState(sources.state).forgottenBefore', '1'),
+  ),
+  mutant(
+    'streams: the index assumes that times never go back',
+    inFile('storage/archive/index-builder.ts', 'Math.min(block.minMs, wallMs)', 'block.minMs'),
+  ),
+  mutant(
+    'streams: an indexed read skips the checksum',
+    inFile('storage/fs/frames.ts', 'if (crc !== bytes.readUInt32LE(offset + 4)) break;', ''),
+  ),
+  mutant(
+    'streams: an index outlives its archive file',
+    inFile('storage/archive/journal-archive.ts', 'await this.#index.remove(path);', ''),
+  ),
+];
