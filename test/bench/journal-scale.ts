@@ -13,7 +13,7 @@ import { openClient } from '../sdk/client/conformance.ts';
 
 const entriesPerStream = 100;
 const appendsPerTransaction = 100;
-const [warmUps, samples] = [200, 500];
+const [warmUps, samples] = [100, 200];
 const data = Buffer.from(JSON.stringify([{ type: 'paid', note: 'x'.repeat(165) }]));
 const scope = new TeardownScope();
 const random = new Random(1);

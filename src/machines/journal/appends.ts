@@ -11,7 +11,7 @@ import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
 import { extendChecksum } from './checksum.ts';
 import { findDivergence, historyCodec, journalSlot } from './state.ts';
-import { streamNameCodec } from './streams.ts';
+import { streamNameCodec, weighStream } from './streams.ts';
 
 export const batchIdMaxBytes = 256;
 const checksumStepBytes = 256 * 1024;
@@ -76,7 +76,8 @@ export const appendToStream = stepwiseOperation({
     }
     const batch = yield* appendBatch(draft, operation, name);
     const streams = before.streams.with(name, { name, first, last: batch.last });
-    draft.set(journalSlot, { ...draft.get(journalSlot), streams });
+    const streamBytes = before.streamBytes + (last === 0 ? weighStream({ name }) : 0);
+    draft.set(journalSlot, { ...draft.get(journalSlot), streams, streamBytes });
     return batch;
   },
   text: ({ stream, data, after }) =>

@@ -3,6 +3,7 @@ import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { getState, type States } from '../contract/draft.ts';
 import {
+  derived,
   machine,
   noLeases,
   noTimers,
@@ -13,7 +14,7 @@ import {
   stepwiseOperation,
   unitCost,
 } from '../contract/machine.ts';
-import { noResultBytes } from '../contract/memory-estimate.ts';
+import { noResultBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { append, appendToStream, batchId } from './appends.ts';
@@ -31,7 +32,7 @@ import { beginHistory, historiesSection } from './histories.ts';
 import { PositionTable } from './position-table.ts';
 import { entriesFeed, entriesQuery, firstWithinQuery, selectFeed, selectQuery } from './select.ts';
 import { indexedBatchesMax, type JournalState, journalSlot } from './state.ts';
-import { forgetStreams, streamCodec, streamsQuery, streamWeigher } from './streams.ts';
+import { forgetStreams, streamCodec, streamsQuery, weighStream } from './streams.ts';
 
 const batchRowBytes = 56;
 
@@ -159,6 +160,7 @@ export const journal = machine(journalSlot, {
     }),
     histories: historiesSection,
     streams: persistedMap(streamCodec, ({ name }) => name),
+    streamBytes: derived(({ streams }: JournalState) => sumBytes(streams.values(), weighStream)),
     forgottenBefore: lowerBoundSection,
     consumers: persistedMap(consumerCodec, ({ name }) => name),
     places: persisted({
@@ -196,9 +198,7 @@ export const journal = machine(journalSlot, {
   }),
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.
-  memoryBytes: ({ byBatchId, streams, consumers }) =>
-    byBatchId.size * batchRowBytes +
-    streams.weigh(streamWeigher) +
-    consumers.size * consumerRowBytes,
+  memoryBytes: ({ byBatchId, streamBytes, consumers }) =>
+    byBatchId.size * batchRowBytes + streamBytes + consumers.size * consumerRowBytes,
   metrics: ({ lastSeq, streams }) => ({ entries: lastSeq, streams: streams.size }),
 });

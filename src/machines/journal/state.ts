@@ -50,6 +50,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     byBatchId: new BatchTable(indexedBatchesMax),
     histories: [],
     streams: PersistentMap.empty(),
+    streamBytes: 0,
     forgottenBefore: 1,
     consumers: PersistentMap.empty(),
   }),

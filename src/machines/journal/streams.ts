@@ -1,6 +1,5 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list, optional, refined, text } from '../../common/codec/codecs.ts';
-import { TreeWeigher } from '../../common/collections/btree-weight.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import {
   isStreamName,
@@ -28,33 +27,35 @@ export type StreamRecord = ValueOf<typeof streamCodec>;
 
 export type StreamTable = {
   readonly streams: PersistentMap<StreamRecord>;
+  /** Their estimated memory. */
+  readonly streamBytes: number;
   /** The streams that ended before this sequence number have left the table. */
   readonly forgottenBefore: number;
 };
 
-export const streamWeigher = new TreeWeigher<StreamRecord>(
-  ({ name }) => streamRowBytes + stringBytes(name),
-);
+export const weighStream = ({ name }: Pick<StreamRecord, 'name'>): number =>
+  streamRowBytes + stringBytes(name);
 
 export const needsStreams = ({ stream, prefix }: StreamFilter): Permission =>
   needs.stream('read', stream ?? prefix ?? '');
 
 /** Removes the streams that have no entry from `before` on. */
 export function* forgetStreams(table: StreamTable, before: number): Steps<StreamTable> {
-  let { streams, forgottenBefore } = table;
-  if (before <= forgottenBefore) return { streams, forgottenBefore };
+  let { streams, streamBytes, forgottenBefore } = table;
+  if (before <= forgottenBefore) return { streams, streamBytes, forgottenBefore };
   const isStepOver = createRowCounter();
   const names: string[] = [];
   for (const [name, { last }] of table.streams.entries()) {
     if (last < before) {
       names.push(name);
+      streamBytes -= weighStream({ name });
       forgottenBefore = Math.max(forgottenBefore, last + 1);
     }
     if (!isStepOver()) continue;
     streams = streams.withoutAll(names.splice(0));
     yield;
   }
-  return { streams: streams.withoutAll(names), forgottenBefore };
+  return { streams: streams.withoutAll(names), streamBytes, forgottenBefore };
 }
 
 /** Lists streams in the order of their names. */

@@ -120,6 +120,7 @@ export const streamCases: readonly Case[] = [
       assert.equal(server.run(put('a', { after: 0 })), 'streamConflict 1');
       assert.equal(server.run(put('c', { after: 0 }), put('c', { after: 4 })), undefined);
       server.trim(2);
+      assert.equal(getJournalState(server.state).streamBytes, 2 * 122);
       assert.equal(server.run(put('a', { after: 1 })), 'streamConflict 0');
       assert.equal(server.run(put('b', { after: 2 })), undefined);
     },
