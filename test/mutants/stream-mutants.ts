@@ -1,4 +1,6 @@
-import { inFile, type Mutant, mutant } from './mutant.ts';
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const mutant = withFocus('gateway');
 
 /** Mutants of the journal's streams, consumers, histories and index. */
 export const streamMutants: readonly Mutant[] = [
