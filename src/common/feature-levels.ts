@@ -105,6 +105,8 @@ export const featureLevels = {
 
   /** Streams and consumers of the journal. */
   journalStreams: 15,
+  /** After a restore, counters continue from the leader's clock, and the journal in a new history. */
+  restoreJump: 15,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

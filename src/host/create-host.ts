@@ -29,6 +29,7 @@ import type { HostContext } from './core/host-context.ts';
 import { joinBudgetBytes } from './core/member-budgets.ts';
 import { PendingRequests } from './core/pending-requests.ts';
 import { QuotaManager } from './core/quota-manager.ts';
+import { RestoreFinisher } from './core/restore-finisher.ts';
 import { watchRetryTables } from './core/retry-conditions.ts';
 import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
@@ -210,6 +211,8 @@ function createTasks(
   const retention = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const tasks = [
+    // Starts first, because its command must precede all others.
+    new RestoreFinisher(context),
     timekeeper,
     new SkewMonitor(context, timekeeper),
     leaseManager,

@@ -7,6 +7,7 @@ import {
 import { isSteps, runUntil, type Steps } from '../common/steps.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
 import { customState, isActive } from '../machines/custom/state.ts';
+import { isJustRestored } from '../machines/runtime/apply/restore-jump.ts';
 import { executeQuery, queryCost, startQuery } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
@@ -24,6 +25,7 @@ import {
   type ReadRejection,
   rejectIfDiverged,
 } from './core/rejection.ts';
+import { whenRestoreFinished } from './core/restore-finisher.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CodeRunner } from './custom/code-runner.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
@@ -155,6 +157,12 @@ export class QueryExecutor {
     caller?: RequestCaller,
   ): Promise<QueryReply<Name>> {
     const receivedAtMs = this.#context.host.now();
+    // A revision from before the jump would be compacted a moment later.
+    if (
+      isJustRestored(this.#context.applyLoop.state) &&
+      this.#context.host.view().role === 'leader'
+    )
+      await new Promise(resolve => whenRestoreFinished(this.#context, resolve));
     const mustWait = options.minIndex > this.#context.applyLoop.state.appliedIndex;
     // Do not keep the client waiting for an entry only to reject its read then.
     const diverged = mustWait ? rejectIfDiverged(this.#context) : undefined;

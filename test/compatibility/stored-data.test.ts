@@ -1,4 +1,6 @@
 import test from 'ava';
+import { featureLevels } from '../../src/common/feature-levels.ts';
+import { restoreBaseIndex } from '../../src/machines/runtime/restored-state.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { findMismatches } from './patterns.ts';
@@ -23,13 +25,42 @@ const corrections: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** A restore now also raises the base of generated etcd lease IDs. */
+const restoreCorrections: typeof corrections = {
+  '0.5.0': [
+    'POST /v3/kv/range .body.kvs.0.lease: expected "4506479397978924", got "4506699138998316"',
+  ],
+  '0.6.0': [
+    'POST /v3/kv/range .body.kvs.0.lease: expected "4506158216915244", got "4506699138998316"',
+  ],
+};
+
+/**
+ * Up to 0.6.0, restored counters continued from the base index. They now continue from a timestamp
+ * in microseconds, so move the numbers after that timestamp back to the base index.
+ */
+function undoRestoreJump(exchanges: Exchange[]): Exchange[] {
+  const json = JSON.stringify(exchanges);
+  const jumped = /(?<![\d.])[1-35-8]\d{15}(?![\d-])/g;
+  const [, revision] = /"revision":(\d{16})/.exec(json) ?? [];
+  const floor = 1000 * Math.floor(Number(revision) / 1000);
+  const undo = (text: string): string => String(Number(text) - floor + restoreBaseIndex(1));
+  return JSON.parse(json.replace(jumped, undo)) as Exchange[];
+}
+
+/** A new instance's name is derived from a counter, so after the jump it depends on the time. */
+const renamedInstance = /^POST \/v1\/deployments\S* \.body\.instances\.0\.instance: .* got "\w+-\w+-\d"$/;
+
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   await startFrom(cluster, release, source);
-  const actual = await probeRelease(cluster, release);
+  const exchanges = await probeRelease(cluster, release);
+  const isMoved = source === 'backup' && release.featureLevel < featureLevels.restoreJump;
+  const actual = isMoved ? undoRestoreJump(exchanges) : exchanges;
   const patterns = release.readJsonLines<Exchange>(`${source}-responses.jsonl`);
-  return patterns.flatMap((pattern, index) =>
+  const mismatches = patterns.flatMap((pattern, index) =>
     findMismatches(pattern, actual[index], `${pattern.request} `),
   );
+  return mismatches.filter(text => !(isMoved && renamedInstance.test(text)));
 }
 
 for (const release of listRecordedReleases()) {
@@ -59,7 +90,7 @@ for (const release of listRecordedReleases()) {
       const cluster = await createCluster(t, release);
       t.deepEqual(
         await compareResponses(cluster, release, 'backup'),
-        corrections[release.version] ?? [],
+        [corrections, restoreCorrections].flatMap(table => table[release.version] ?? []),
       );
     },
   );

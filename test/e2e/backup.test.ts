@@ -142,7 +142,7 @@ const putResultType = (cluster: TestCluster, session: number): Promise<string | 
   });
 
 test.serial(
-  'the restore command accepts a backup in file format version 1 and rejects a backup that contains no data',
+  'the restore command accepts a backup in file format version 1 and one that contains no data',
   async t => {
     const newCluster = await TestCluster.create(t);
     const restoreResult = await cli(newCluster, 'restore', 'test/fixtures/format-1.backup');
@@ -168,15 +168,8 @@ test.serial(
     t.is((await cli(emptyCluster, 'backup', file)).code, 0);
     const target = await TestCluster.create(t);
     const { code, output } = await cli(target, 'restore', file);
-    t.is(code, 1);
-    t.regex(output, /contains no keys, jobs or journal entries: there is nothing to restore/);
-    const job = JSON.stringify({ queue: 'mail', type: 'welcome', payload: 1 });
-    const added = await emptyCluster.send('POST', '/v1/jobs', job);
-    t.is(added.status, 201, added.body);
-    const withJob = join(emptyCluster.folder, 'job.backup');
-    t.is((await cli(emptyCluster, 'backup', withJob)).code, 0);
-    const restoredJob = await cli(target, 'restore', withJob);
-    t.is(restoredJob.code, 0, restoredJob.output);
+    t.is(code, 0);
+    t.regex(output, /data in the new cluster: none\nthe last journal number is 0;/);
   },
 );
 

@@ -6,11 +6,14 @@ import { counterMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { getJournal } from '../../host/core/journal-reader.ts';
-import { getKeysState } from '../../machines/etcd/state.ts';
-import { newestRevision } from '../../machines/kv/state.ts';
+import { findHighestNumber } from '../../machines/runtime/apply/restore-jump.ts';
 import { captureState } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { createRestoredState, restoreBaseIndex } from '../../machines/runtime/restored-state.ts';
+import {
+  chooseBaseIndex,
+  createRestoredState,
+  restoreBaseIndex,
+} from '../../machines/runtime/restored-state.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { createDataDirectory, openDataDirectory } from '../../storage/directory/data-directory.ts';
 import { installState, isPendingInstall } from '../../storage/directory/install-state.ts';
@@ -42,7 +45,7 @@ type DirectoryOwner = { readonly clusterName: string; readonly nodeId: string };
 
 /**
  * Atomically creates the data directory of a server in a new cluster. The log starts at an index
- * that the old cluster cannot reach, so no revision, fencing token or session ID is reused.
+ * that the old cluster cannot reach.
  */
 export async function restoreDirectory(
   path: string,
@@ -87,14 +90,12 @@ export async function replaceState(
   owner: DirectoryOwner,
   content: DirectoryContent,
 ): Promise<string | undefined> {
-  // After an import from etcd, the revision can be far ahead of the log index.
-  const revision = newestRevision(getKeysState(content.state.states));
   const position = {
     ...content.position,
-    index: restoreBaseIndex(Math.max(content.position.index, revision)) as LogIndex,
+    index: chooseBaseIndex(content.state, content.position.index) as LogIndex,
   };
   // Servers reject messages with an index above `counterMax`, so the new log needs headroom.
-  if (restoreBaseIndex(position.index) > counterMax) {
+  if (restoreBaseIndex(Math.max(position.index, findHighestNumber(content.state))) > counterMax) {
     throw new StartupError(
       'this data has been restored too many times: log indexes would overflow',
     );

@@ -15,6 +15,7 @@ import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { loadMachines } from '../machines/load-machines.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
+import { describeRestored } from './describe-restored.ts';
 import { inheritingFileSystem, lockForOwner } from './file-owner.ts';
 import {
   assertDataDirectory,
@@ -73,6 +74,7 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   const content = buildDirectoryContent(inspection, { clusterId, nodeId, address });
   const previousStatePath = await replaceState(path, { clusterName, nodeId }, content);
   print(`${path} is now the only server of a new cluster (${clusterId})`);
+  print(describeRestored(content.state));
   print(`the previous state was moved to ${previousStatePath}`);
 }
 

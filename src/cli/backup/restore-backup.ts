@@ -2,11 +2,11 @@ import { basename, join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { BackupCounter } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
-import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import { type BackupHeader, decodeBackup } from '../../storage/snapshot/backup-file.ts';
@@ -17,6 +17,7 @@ import {
   type DirectoryContent,
   restoreDirectory,
 } from './create-data-directory.ts';
+import { describeRestored } from './describe-restored.ts';
 import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
 type RestoreOptions = {
@@ -48,7 +49,6 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
   progressBar.start(backupSizeBytes * (1 + names.length), 0, { name: basename(input.name) });
   try {
     const { header, content } = await loadBackup(input);
-    assertRestorable(header, content, input.name);
     const { states } = content.state;
     const warnings = checkRestoredSecurity(states, configuration);
     progressBar.increment(backupSizeBytes);
@@ -62,8 +62,8 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
     const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}`;
     printResult(
       options,
-      { file: input.path, servers: names, data_directory: dataRoot },
-      `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}`,
+      { file: input.path, servers: names, data_directory: dataRoot, last_seq: header.lastSeq },
+      `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}`,
     );
     printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
   } finally {
@@ -101,9 +101,13 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
     }
     const { position } = header;
     const checksum = itemCounter.totals.checksum.toString(16);
-    const origin = `${header.clusterId ?? header.clusterName}-${position.index}-${checksum}`;
+    // Releases can restore one backup to different states, which must not form a cluster together.
+    const origin = `${header.clusterId ?? header.clusterName}-${position.index}-${checksum}-${supportedFeatureLevel}`;
     requireSupportedLevel(path, stateBuilder.level);
     const state = stateBuilder.finish();
+    if (state.appliedIndex !== position.index) {
+      throw new StartupError(`the state in ${path} does not match its header; nothing was changed`);
+    }
     return { header, content: { position, state, origin, batches: () => readBatches(input) } };
   } catch (error) {
     if (error instanceof MalformedBytes) {
@@ -113,40 +117,6 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
     }
     if (!(error instanceof CorruptFileError)) throw error;
     throw new StartupError(`${error.message}; nothing was changed`);
-  }
-}
-
-/** The [machine, metric] pairs that count user data. */
-const userDataMetrics = [
-  ['keys', 'keys'],
-  ['leases', 'leases'],
-  ['jobs', 'jobs'],
-  ['schedules', 'schedules'],
-  ['services', 'deployments'],
-  ['auth', 'users'],
-] as const;
-
-/**
- * Rejects an empty or inconsistent backup. A file from another version can pass its checksums and
- * still contain no state that this version can read.
- */
-function assertRestorable(
-  { position, firstSeq, lastSeq }: BackupHeader,
-  { state }: DirectoryContent,
-  path: string,
-): void {
-  if (state.appliedIndex !== position.index) {
-    throw new StartupError(`the state in ${path} does not match its header; nothing was changed`);
-  }
-  const metrics = collectMachineMetrics(state);
-  const isEmpty = userDataMetrics.every(
-    ([machine, name]) => findMetric(metrics, machine, name) === 0,
-  );
-  if (isEmpty && lastSeq < firstSeq) {
-    throw new StartupError(
-      `${path} contains no keys, jobs or journal entries: there is nothing to restore; ` +
-        'start the servers with empty directories instead',
-    );
   }
 }
 

@@ -66,7 +66,6 @@ export class FeatureLevelManager {
     });
   }
 
-  /** Returns the highest level that this server and all other members are known to support. */
   #highestCommonLevel(): number {
     const { host, applyLoop } = this.#context;
     const view = host.view();
@@ -75,14 +74,23 @@ export class FeatureLevelManager {
     const isCaughtUp =
       view.commit.term === view.term && applyLoop.state.appliedIndex >= view.commit.index;
     const clusterState = { isBeginning: isCaughtUp && isInitialState(applyLoop.state) };
-    let level = view.identity.commandLevel;
-    while (level > applyLoop.state.level && view.membersBelow(level, clusterState).length > 0)
-      level -= 1;
-    return level;
+    return findCommonLevel(this.#context, clusterState);
   }
 }
 
 type Context = Pick<HostContext, 'host' | 'applyLoop'>;
+
+/** Returns the highest level that this server and all other members are known to support. */
+export function findCommonLevel(
+  { host, applyLoop }: Context,
+  clusterState: { readonly isBeginning: boolean },
+): number {
+  const view = host.view();
+  let level = view.identity.commandLevel;
+  while (level > applyLoop.state.level && view.membersBelow(level, clusterState).length > 0)
+    level -= 1;
+  return level;
+}
 
 /** Returns this server's hold on the feature level, unless the level has already passed it. */
 export function findLevelHold({ host, applyLoop }: Context) {

@@ -1,6 +1,7 @@
 import type { Principal } from '../../machines/auth/principal.ts';
 import { encodeCommand, encodeRequest, encodeTransact } from '../../machines/runtime/command.ts';
 import type { Result } from '../../machines/runtime/result.ts';
+import { toSessionId } from '../../machines/runtime/retries/session-ids.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 
@@ -14,7 +15,7 @@ type AttachPrincipals = (command: Uint8Array, principals: readonly Principal[]) 
  * write of each leadership.
  */
 export class InternalSession {
-  readonly #context: Pick<HostContext, 'requests' | 'host'>;
+  readonly #context: Pick<HostContext, 'requests' | 'applyLoop'>;
   readonly #attachPrincipals: AttachPrincipals;
   #sessionId: number | undefined;
   #isOpening = false;
@@ -27,7 +28,7 @@ export class InternalSession {
   readonly #callbacksBySequence = new Map<number, ResultCallback>();
 
   constructor(
-    context: Pick<HostContext, 'requests' | 'host'>,
+    context: Pick<HostContext, 'requests' | 'applyLoop'>,
     attachPrincipals: AttachPrincipals = command => command,
   ) {
     this.#attachPrincipals = attachPrincipals;
@@ -54,7 +55,7 @@ export class InternalSession {
   #openSession(): void {
     if (this.#isOpening) return;
     this.#isOpening = true;
-    const { requests } = this.#context;
+    const { requests, applyLoop } = this.#context;
     requests.propose(
       [this.#attachPrincipals(encodeCommand({ type: 'openSession', nonce: '' }), [])],
       outcome => {
@@ -62,7 +63,7 @@ export class InternalSession {
         else {
           const { position } = outcome;
           requests.appliedAt(position, isApplied => {
-            if (isApplied) this.#onOpened(position.index);
+            if (isApplied) this.#onOpened(toSessionId(applyLoop.state, position.index));
             else this.#failPending();
           });
         }

@@ -10,6 +10,7 @@ import {
   findLargestCaller,
   measureShare,
 } from '../../machines/runtime/retries/idempotency-shares.ts';
+import { toSessionId } from '../../machines/runtime/retries/session-ids.ts';
 import { findLargestOwner } from '../../machines/runtime/retries/session-shares.ts';
 import type { HostContext } from './host-context.ts';
 import { logTimeNow } from './log-time.ts';
@@ -72,7 +73,7 @@ export const checkCallRecords = (state: ReplicatedState, nowMs: number): Conditi
     return { code: 'retryWindowShort', cause };
   });
 
-/** Counts recently opened sessions. A session's ID is the log index at which it was opened. */
+/** Counts recently opened sessions. A session's ID follows the log index at which it was opened. */
 export class SessionChurn {
   #samples: { readonly atMs: number; readonly index: number }[] = [];
 
@@ -88,8 +89,8 @@ export class SessionChurn {
     const { byId, limits } = state.sessions;
     const warningCount = limits.sessionsMax * sessionsWarningShare;
     if (byId.size < warningCount) return [];
-    const sinceIndex = samples[0]?.index ?? state.appliedIndex;
-    const recent = [...byId].flatMap(([id, session]) => (id > sinceIndex ? session : []));
+    const sinceId = toSessionId(state, samples[0]?.index ?? state.appliedIndex);
+    const recent = [...byId].flatMap(([id, session]) => (id > sinceId ? session : []));
     if (recent.length < warningCount) return [];
     const { owner = '', weight } = findLargestOwner(recent, () => 1);
     // Eviction takes the older sessions of the largest owner first.

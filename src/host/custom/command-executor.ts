@@ -21,6 +21,7 @@ import {
 import { addEffects } from '../../machines/runtime/encoding/effects-envelope.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { isRecorded } from '../../machines/runtime/retries/deduplication.ts';
+import { isFutureSession } from '../../machines/runtime/retries/session-ids.ts';
 import { findCachedResult } from '../../machines/runtime/retries/sessions.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
@@ -265,7 +266,7 @@ const measurePatches = (calls: TransactionEffects['calls']): number =>
 function isAnswered(state: ReplicatedState, { session, item }: SessionItem): boolean {
   const { sequence, idempotency, principal } = item;
   // A session that has just been opened may not be applied yet.
-  if (session > state.appliedIndex) return false;
+  if (isFutureSession(state, session)) return false;
   if (findCachedResult(state.sessions.byId.get(session), sequence) !== undefined) return true;
   const owner = principal && getOwnerId(state.states, principal);
   return idempotency !== undefined && isRecorded(state, idempotency, owner);

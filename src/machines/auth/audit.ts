@@ -16,17 +16,30 @@ export const auditKey = (recordNumber: number): string =>
 /** Appends an audit record, and drops the oldest one beyond the limit. */
 export function appendAuditRecord(draft: Draft, author: string, action: string): void {
   const state = draft.get(authSlot);
-  const recordNumber = state.revision + 1;
-  let auditTrail = state.audit.with(auditKey(recordNumber), {
-    number: recordNumber,
+  const record = {
+    number: state.revision + 1,
     atMs: draft.at.wallMs,
     author: truncateUtf8(author, authLimits.authorBytes),
     action: truncateUtf8(action, authLimits.actionBytes),
-  });
+  };
+  updateAuth(draft, addRecord(state, record));
+}
+
+/** Records a restore under `number`, from which later records continue. */
+export const recordRestore = (state: AuthState, number: number, atMs: number): AuthState => ({
+  ...state,
+  ...addRecord(state, { number, atMs, author: 'leader', action: 'RESTORE' }),
+});
+
+function addRecord(
+  { audit }: AuthState,
+  record: AuditRecord,
+): Pick<AuthState, 'audit' | 'revision'> {
+  let auditTrail = audit.with(auditKey(record.number), record);
   const [oldestRecord] = auditTrail.entries();
   if (oldestRecord && auditTrail.size > authLimits.auditRecords)
     auditTrail = auditTrail.without(oldestRecord[0]);
-  updateAuth(draft, { audit: auditTrail, revision: recordNumber });
+  return { audit: auditTrail, revision: record.number };
 }
 
 /** Returns the retained records whose number is greater than `after`, oldest first. */

@@ -4,7 +4,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { changeFeed, derived, machine, persisted, persistedMap } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { leaseKey } from '../leases/lease-table.ts';
-import { auditKey, recordAuditAction } from './audit.ts';
+import { auditKey, recordAuditAction, recordRestore } from './audit.ts';
 import { registerCertificate, revokeCertificate } from './certificates.ts';
 import { addRole, purgeRole, setKeyAccess } from './etcd-roles.ts';
 import { createInvitation, invitationExpiry, removeInvitation } from './invitations.ts';
@@ -107,6 +107,8 @@ export const auth = machine(authSlot, {
     }),
   }),
   afterRestore: withoutInvitations,
+  counters: { auditRecord: { last: ({ revision }: AuthState) => revision, jump: recordRestore } },
+  countData: ({ users, roles }) => ({ users: users.size, roles: roles.size }),
   memoryBytes: authMemoryBytes,
   metrics: ({ users, roles, tokens }) => ({
     users: users.size,

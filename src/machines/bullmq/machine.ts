@@ -1,7 +1,13 @@
 import { fields } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { machine, noLeases, persistedExpiringMap, persistedMap } from '../contract/machine.ts';
+import {
+  machine,
+  noLeases,
+  persistedExpiringMap,
+  persistedMap,
+  persistedUnlessZero,
+} from '../contract/machine.ts';
 import { bullJobRefFields } from '../jobs/bull/bull-fields.ts';
 import { childLinkCodec } from '../jobs/bull/bull-links.ts';
 import { add } from './add.ts';
@@ -90,6 +96,7 @@ export const bullmq = machine(bullmqSlot, {
     unattended: persistedMap(fields(bullJobRefFields), toRefKey),
     stream: streamSection,
     staged: persistedExpiringMap(flowPartCodec, noFlowParts),
+    idFloor: persistedUnlessZero,
   },
   changes,
   // The original cluster may have issued further job IDs and event cursors.
@@ -103,6 +110,20 @@ export const bullmq = machine(bullmqSlot, {
         ),
     ),
     stream: emptyStream(Math.max(state.stream.events.end, floor + 1)),
+  }),
+  counters: {
+    jobId: {
+      last: ({ idFloor }: BullmqState) => idFloor,
+      jump: (state: BullmqState, idFloor: number) => ({ ...state, idFloor }),
+    },
+    event: {
+      last: changes.cursor,
+      jump: (state: BullmqState, floor: number) => ({ ...state, stream: emptyStream(floor + 1) }),
+    },
+  },
+  countData: ({ queues, schedulers }) => ({
+    'BullMQ queues': queues.size,
+    'BullMQ schedulers': schedulers.size,
   }),
   memoryBytes: estimateStateBytes,
   metrics: ({ schedulers }) => ({ schedulers: schedulers.size }),

@@ -24,7 +24,8 @@ import { bullmqSlot, changeQueue, getQueueRecord } from './state.ts';
 
 /** Advances the queue's counter, and returns an ID that no job of the queue has. */
 export function takeNextId(draft: Draft, queue: string): string {
-  let lastId = getQueueRecord(draft.get(bullmqSlot), queue).lastId + 1;
+  const state = draft.get(bullmqSlot);
+  let lastId = Math.max(getQueueRecord(state, queue).lastId, state.idFloor) + 1;
   while (getJob(draft, { queue, id: String(lastId) }) !== undefined) lastId += 1;
   changeQueue(draft, queue, { lastId });
   return String(lastId);

@@ -20,6 +20,8 @@ export type BullmqState = {
   readonly stream: EventStream;
   /** The parts of flows that are being uploaded. */
   readonly staged: ExpiringMap<FlowPart>;
+  /** Generated job IDs exceed this, also in a queue that is created after a restore. */
+  readonly idFloor: number;
 };
 
 export type JobRef = { readonly queue: string; readonly id: string };
@@ -99,6 +101,7 @@ export const bullmqSlot: Slot<BullmqState, 'bullmq'> = {
     unattended: PersistentMap.empty(),
     stream: emptyStream(1),
     staged: noFlowParts,
+    idFloor: 0,
   }),
 };
 
@@ -112,6 +115,7 @@ export function changeState(draft: Draft, changes: Partial<BullmqState>): void {
     unattended: changes.unattended ?? state.unattended,
     stream: changes.stream ?? state.stream,
     staged: changes.staged ?? state.staged,
+    idFloor: changes.idFloor ?? state.idFloor,
   });
 }
 

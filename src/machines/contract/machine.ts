@@ -5,6 +5,7 @@
  */
 
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
+import { count } from '../../common/codec/codecs.ts';
 import type { Expiring, ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { MaybeSteps, Steps } from '../../common/steps.ts';
@@ -209,6 +210,17 @@ export type ChangeParts<Change> = Generator<
   { readonly changes: readonly Change[]; readonly through: number }
 >;
 
+/** A sequence of numbers that clients can hold, such as revisions, IDs or watch cursors. */
+export type CounterRule<State> = {
+  /** Returns the number that the counter has reached. */
+  last(state: State): number;
+  /**
+   * Continues the counter above `floor` in a restored cluster. The floor exceeds `last` and every
+   * number that an earlier cluster has issued. `wallMs` is the leader's time.
+   */
+  jump(state: State, floor: number, wallMs: number): State;
+};
+
 type OperationRuleMap = Readonly<Record<string, OperationRule<FieldCodecs, FieldCodecs>>>;
 type ConditionRuleMap = Readonly<Record<string, ConditionRule<FieldCodecs>>>;
 type QueryRuleMap<State> = Readonly<Record<string, QueryRule<State, FieldCodecs, FieldCodecs>>>;
@@ -239,10 +251,15 @@ export type MachineRules<State extends object> = {
   /** Further change feeds. A watch selects one as `MACHINE.FEED`. */
   readonly feeds?: Readonly<Record<string, ChangeFeedRule<State, FieldCodecs, FieldCodecs>>>;
   /**
-   * Returns the initial state of a cluster restored from a backup. New IDs and revisions must
-   * exceed `floor`, because the original cluster may have issued more after the backup.
+   * Returns the initial state of a cluster restored from a backup. It must fit the snapshot
+   * format of the backup's feature level. Below level 15, `counters` do not jump, so new IDs and
+   * revisions must exceed `floor`, which depends only on the backup.
    */
   afterRestore(state: State, floor: number): State;
+  /** The machine's own counters. Numbers from `draft.nextToken()` need no rule. */
+  readonly counters: Readonly<Record<string, CounterRule<State>>>;
+  /** Counts the users' data by plural noun, for the reports of `restore` and `recover`. */
+  countData(state: State): Readonly<Record<string, number>>;
   /**
    * Estimated memory of the state, for the quota. Runs for every transaction, so it must not scan
    * the state, and must be equal on all replicas (see memory-estimate.ts).
@@ -326,6 +343,13 @@ export const persistedValue = <Value>(
     capture: value => [value],
     restore: rows => rows.at(-1) ?? defaultValue,
   });
+
+/** Declares a number that is not stored while it is 0, so that older servers can read the snapshot. */
+export const persistedUnlessZero: SnapshotRule<number> = persisted({
+  row: count({ min: 1 }),
+  capture: (value: number) => (value === 0 ? [] : [value]),
+  restore: rows => rows.at(-1) ?? 0,
+});
 
 /** Declares a state property that is recomputed from the others on restore. */
 export const derived = <State, Value>(

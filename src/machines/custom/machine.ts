@@ -309,6 +309,8 @@ export const custom = machine(customSlot, {
   },
   changes: undefined,
   afterRestore: state => state,
+  counters: {},
+  countData: ({ versions }) => ({ 'state machines': versions.length }),
   memoryBytes: ({ bytes, staged }) => bytes + sumBytes(staged, stringBytes),
   metrics: ({ versions }) => ({ machines: versions.length }),
 });

@@ -9,6 +9,9 @@ import { etcdSlot } from './state.ts';
  * generates therefore gets a large base added to its number, and has that number in both APIs.
  */
 
+/** Exceeds every derived base. */
+export const leaseBaseMax = counterMax + 2 ** 40;
+
 /**
  * Derives a base from values that differ between clusters. It lies within 2^40 above `counterMax`,
  * so the sum with a token is a safe integer and never the number of another kind of lease.

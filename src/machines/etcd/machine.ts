@@ -18,8 +18,9 @@ import { estimateCompaction } from '../kv/costs.ts';
 import { appendRevision } from '../kv/history.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
 import { importOperation } from './import.ts';
+import { leaseBaseMax } from './lease-base.ts';
 import { dropUnusedAliases, endAlias, grantOperation, revokeOperation } from './leases.ts';
-import { etcdSlot } from './state.ts';
+import { type EtcdState, etcdSlot } from './state.ts';
 import { txnOperation } from './txn.ts';
 
 const endpointFields = { member: text({ min: 1, max: 256 }), address: text({ min: 1, max: 300 }) };
@@ -116,6 +117,11 @@ export const etcd = machine(etcdSlot, {
   changes: undefined,
   // A restore empties the history, and the new members publish their own addresses.
   afterRestore: ({ leaseBase }) => ({ ...etcdSlot.create(), leaseBase }),
+  counters: {
+    // A lease ID is a token plus the base, which another cluster may have chosen after the backup.
+    leaseId: { last: () => 0, jump: (state: EtcdState) => ({ ...state, leaseBase: leaseBaseMax }) },
+  },
+  countData: () => ({}),
   memoryBytes: ({ endpoints }) => endpoints.size * bytesPerEndpoint,
   metrics: () => ({}),
 });

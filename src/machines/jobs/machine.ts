@@ -1,4 +1,5 @@
 import { count } from '../../common/codec/codecs.ts';
+import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import {
   derived,
@@ -156,7 +157,9 @@ export const jobs = machine(jobsSlot, {
   changes,
   feeds: { details },
   // Job numbers, sort keys and tokens come from the shared token counter, which a restore advances.
-  afterRestore: state => state,
+  afterRestore: skipEvents,
+  counters: { event: { last: changes.cursor, jump: skipEvents } },
+  countData: ({ table, configured }) => ({ jobs: table.size, 'queue settings': configured.size }),
   memoryBytes: state =>
     state.table.memoryBytes +
     (state.configured.size + state.groupRules.size) * queueSettingsBytes +
@@ -170,3 +173,9 @@ export const jobs = machine(jobsSlot, {
     ...Object.fromEntries(jobStates.map(state => [state, table.countOf(state)])),
   }),
 });
+
+/** Drops the events, and continues their cursors above `floor`. */
+function skipEvents(state: JobsState, floor: number): JobsState {
+  const first = Math.max(state.events.end, floor + 1);
+  return { ...state, events: PersistentQueue.emptyAt(first), archive: undefined };
+}

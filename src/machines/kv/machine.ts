@@ -95,15 +95,12 @@ export const keys = machine(keysSlot, {
   leasesEnded: deleteKeysOfLeases,
   parts: snapshotSections,
   changes: keyChangeFeed,
-  afterRestore: (state, floor) => {
-    const oldest = Math.max(newestRevision(state), floor);
-    const changeIndex = state.history.changes.end;
-    return {
-      ...state,
-      deleted: PersistentMap.empty(),
-      history: emptyHistory({ oldest, place: changeIndex }),
-    };
-  },
+  afterRestore: skipRevisions,
+  counters: { revision: { last: newestRevision, jump: skipRevisions } },
+  countData: state => ({
+    keys: state.keys.count(firstUserKey),
+    locks: state.keys.count(lockKeyRange.start, lockKeyRange.end),
+  }),
   memoryBytes: ({ liveBytes }) => liveBytes,
   metrics: state => ({
     keys: state.keys.count(firstUserKey),
@@ -115,6 +112,13 @@ export const keys = machine(keysSlot, {
     waiters: state.keys.count(waiterKeyRange.start, waiterKeyRange.end),
   }),
 });
+
+/** Drops the history, and continues the revisions above `floor`. */
+function skipRevisions(state: KeysState, floor: number): KeysState {
+  const oldest = Math.max(newestRevision(state), floor);
+  const history = emptyHistory({ oldest, place: state.history.changes.end });
+  return { ...state, deleted: PersistentMap.empty(), history };
+}
 
 function deleteKeysOfLeases(draft: Draft, leases: readonly number[]): void {
   if (!leases.some(lease => draft.preparedDeletions?.has(lease))) {

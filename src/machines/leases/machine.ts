@@ -268,6 +268,8 @@ export const leases = machine(leasesSlot, {
     granted: liveLeases,
     aliases: restoreAliases(aliases),
   }),
+  counters: {},
+  countData: ({ granted }) => ({ leases: granted.size }),
   memoryBytes: ({ granted: liveLeases, aliases }) =>
     liveLeases.size * bytesPerLease + aliases.byLease.size * bytesPerAlias,
   metrics: ({ granted: liveLeases }) => ({ leases: liveLeases.size }),

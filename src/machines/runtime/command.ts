@@ -41,7 +41,7 @@ export type CommandItem = TransactRequest & {
 
 /** The payload of a log entry. */
 export type Command =
-  /** Starts a session. Its id is the index of the log entry that holds this command. */
+  /** Starts a session. Its ID follows from the index of this entry: see `toSessionId`. */
   | { readonly type: 'openSession'; readonly nonce: string; readonly owner?: string | undefined }
   /** Advances log time so that timers fire, and runs the leader's own operations. */
   | {

@@ -9,6 +9,7 @@ import { measureClockStep } from './apply/clock-step.ts';
 import { commitDraft, createDraft, toApplyPoint } from './apply/entry-draft.ts';
 import { eraseCopies } from './apply/erase.ts';
 import { advanceClock, initialClock } from './apply/log-clock.ts';
+import { jumpIfRestored } from './apply/restore-jump.ts';
 import { type Command, decodeCommandInSteps } from './command.ts';
 import { isLegacyCommand } from './legacy/old-command.ts';
 import { applyLegacyEntry, createLegacyState, type LegacyState } from './legacy/old-state.ts';
@@ -17,6 +18,7 @@ import { machines, type Operation } from './registry.ts';
 import { findMissingCodeFor } from './required-code.ts';
 import { createCallRecords, expireCallRecords } from './retries/call-records.ts';
 import { createIdempotencyKeys } from './retries/idempotency-keys.ts';
+import { toSessionId } from './retries/session-ids.ts';
 import { makeRoomForSession } from './retries/session-shares.ts';
 import { createSessions, openSession } from './retries/sessions.ts';
 import type { AppliedEntry, AppliedItem, ReplicatedState, StateLimits } from './state-types.ts';
@@ -52,6 +54,7 @@ export const createReplicatedState = (limits: StateLimits = stateLimits): Replic
   legacy: undefined,
   clock: initialClock,
   token: 0,
+  sessionBase: 0,
   quotaBytes: undefined,
   states: Object.fromEntries(machines.map(({ slot }) => [slot.name, slot.create()])),
   limits,
@@ -93,11 +96,12 @@ export function* applyInSteps(
   }
   state.appliedIndex = entry.index;
   if (state.legacy !== undefined) return applyBeforeUpgrade(state, state.legacy, entry, command);
+  jumpIfRestored(state, entry, command);
   yield* advanceTime(state, entry, measureClockStep(state, entry, command));
   switch (command.type) {
     case 'openSession':
       if (state.level >= featureLevels.sharedRetryRecords) makeRoomForSession(state.sessions);
-      openSession(state.sessions, entry.index).owner = command.owner;
+      openSession(state.sessions, toSessionId(state, entry.index)).owner = command.owner;
       return [];
     case 'tick':
       yield* applyTick(state, entry, command);

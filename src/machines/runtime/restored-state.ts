@@ -1,24 +1,29 @@
+import { featureLevels } from '../../common/feature-levels.ts';
+import { findHighestNumber, restoreStep } from './apply/restore-jump.ts';
 import { machines } from './registry.ts';
 import { type ReplicatedState, upgradeIfLegacy } from './replicated-state.ts';
 import { createSessions } from './retries/sessions.ts';
 
 /*
- * A restored cluster must never reissue an ID from the original cluster, which may have run for
- * years after the backup. Its log therefore starts at a base index that the original cannot reach.
- * All new session IDs (which are log indexes), tokens and revisions exceed that base.
- *
- * The base is a round number, so an index such as 1000000000007 is recognisably from a restored
- * cluster. At 10,000 entries per second the original cluster needs three years to cover one step,
- * and thousands of restores fit below 2^52.
+ * A restore has two steps. This is the first, which depends only on the backup, so that each host
+ * can run it alone: the log starts at a round base index that the original cluster cannot reach.
+ * The second step is the new cluster's first command (`apply/restore-jump.ts`).
  */
-const baseIndexStep = 1e12;
 
 /**
- * Returns the index at which a restored log starts: the first multiple of `baseIndexStep` that is
+ * Returns the index at which a restored log starts: the first multiple of `restoreStep` that is
  * at least one full step above the backup's index.
  */
 export const restoreBaseIndex = (index: number): number =>
-  (Math.floor(index / baseIndexStep) + (index % baseIndexStep === 0 ? 1 : 2)) * baseIndexStep;
+  (Math.floor(index / restoreStep) + (index % restoreStep === 0 ? 1 : 2)) * restoreStep;
+
+/** Returns the base index for a state whose log ended at `index`. */
+export function chooseBaseIndex(state: ReplicatedState, index: number): number {
+  // Counters that follow the clock must not be pushed ahead of it.
+  if (state.level >= featureLevels.restoreJump) return restoreBaseIndex(index);
+  // After an import from etcd, the revision can be far ahead of the log index.
+  return restoreBaseIndex(Math.max(index, findHighestNumber(state)));
+}
 
 /**
  * Returns the initial state of a restored cluster, with IDs continuing above `baseIndex`. Sessions
@@ -29,6 +34,7 @@ export function createRestoredState(state: ReplicatedState, baseIndex: number): 
   return {
     ...state,
     appliedIndex: baseIndex,
+    clock: { ...state.clock, term: 0 },
     token: Math.max(state.token, baseIndex),
     sessions: createSessions(state.limits.sessions),
     states: Object.fromEntries(
@@ -38,4 +44,12 @@ export function createRestoredState(state: ReplicatedState, baseIndex: number): 
       ]),
     ),
   };
+}
+
+/** Lists the users' data in a state, as in "keys: 3, jobs: 1". */
+export function describeData({ states }: ReplicatedState): string {
+  const counts = machines
+    .flatMap(({ slot, countData }) => Object.entries(countData(states[slot.name] ?? slot.create())))
+    .filter(([, count]) => count > 0);
+  return counts.map(([noun, count]) => `${noun}: ${count}`).join(', ') || 'none';
 }

@@ -50,6 +50,8 @@ export type ReplicatedState = {
   clock: LogClock;
   /** The last value of the counter shared by lease IDs, fencing tokens and job numbers. */
   token: number;
+  /** Added to a log index to make a session ID, because two restores can use the same indexes. */
+  sessionBase: number;
   /** The memory quota; undefined until a leader sets it. */
   quotaBytes: number | undefined;
   states: States;

@@ -275,6 +275,8 @@ export const schedules = machine(schedulesSlot, {
   },
   changes: undefined,
   afterRestore: state => state,
+  counters: {},
+  countData: ({ schedules }) => ({ schedules: schedules.size }),
   memoryBytes: ({ schedules }) => schedules.weigh(scheduleWeigher),
   metrics: ({ schedules }) => ({ schedules: schedules.size }),
 });

@@ -8,6 +8,7 @@ import {
   noLeases,
   persisted,
   persistedMap,
+  persistedUnlessZero,
   persistedValue,
 } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -76,7 +77,10 @@ export const services = machine(servicesSlot, {
     instances: persistedMap<Instance>(instanceCodec, ({ id }) => id),
     nodes: persistedMap<ServiceNode>(nodeCodec, ({ name }) => name),
     decisions: persistedMap<Decision>(decisionCodec, ({ number }) => toSortableKey(number)),
-    decided: derived(({ decisions }: ServicesState) => lastDecisionNumber(decisions)),
+    decisionFloor: persistedUnlessZero,
+    decided: derived(({ decisions, decisionFloor }: ServicesState) =>
+      Math.max(decisionFloor, lastDecisionNumber(decisions)),
+    ),
     leaders: persistedMap(leaderCodec, ({ term }) => toSortableKey(term)),
     policy: persistedValue(policyCodec, defaultPolicy),
     balance: persistedValue(balanceCodec, initialBalance),
@@ -113,6 +117,24 @@ export const services = machine(servicesSlot, {
     }),
   }),
   afterRestore: state => ({ ...state, ...dropInventory(dropMoves(state)) }),
+  counters: {
+    change: {
+      last: ({ changes }: ServicesState) => changes,
+      jump: (state: ServicesState, changes: number) => ({ ...state, changes }),
+    },
+    decision: {
+      last: ({ decided }: ServicesState) => decided,
+      jump: (state: ServicesState, floor: number) => ({
+        ...state,
+        decided: floor,
+        decisionFloor: floor,
+      }),
+    },
+  },
+  countData: ({ deployments, volumes }) => ({
+    deployments: deployments.size,
+    volumes: volumes.size,
+  }),
   memoryBytes: servicesMemoryBytes,
   metrics: ({ deployments, instances, nodes }) => ({
     deployments: deployments.size,

@@ -176,8 +176,10 @@ export type ServicesState = VolumeState & {
   readonly images: PersistentMap<DeploymentImages>;
   /** Recent placement decisions, keyed by `toSortableKey`. */
   readonly decisions: PersistentMap<Decision>;
-  /** Total number of decisions ever made. */
+  /** The next decision's number follows this one. */
   readonly decided: number;
+  /** The value that the last restore gave `decided`, or 0. */
+  readonly decisionFloor: number;
   /** The leaders of recent terms, keyed by `toSortableKey`. */
   readonly leaders: PersistentMap<TermLeader>;
   readonly policy: Policy;
@@ -201,6 +203,7 @@ export const servicesSlot: Slot<ServicesState, 'services'> = {
     images: PersistentMap.empty(),
     decisions: PersistentMap.empty(),
     decided: 0,
+    decisionFloor: 0,
     leaders: PersistentMap.empty(),
     policy: defaultPolicy,
     balance: initialBalance,

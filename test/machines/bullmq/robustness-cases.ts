@@ -207,6 +207,8 @@ const runtimeCases: readonly Case[] = [
       log.state = createRestoredState(restoreState(captureBackup(log.state), log.state), baseIndex);
       log.restart();
       log.open();
+      const floor = log.state.token;
+      assert.ok(floor > baseIndex);
       assert.ok(isForgotten(log, cursor + 1));
       log.do(
         addBullJobs(
@@ -217,7 +219,7 @@ const runtimeCases: readonly Case[] = [
       );
       assert.deepEqual([log.fetch(), log.fetch()], ['first', 'a']);
       log.do(finishBullJob('a'));
-      assert.deepEqual(log.list('waiting'), ['parent', `${baseIndex + 1}`]);
+      assert.deepEqual(log.list('waiting'), ['parent', `${floor + 1}`]);
       assert.equal(log.query('bullmq.scheduler', { queue: 'q', id: 's' }).found?.nextAtMs, 2000);
     },
   },

@@ -18,6 +18,7 @@ import {
   type ReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
+import { toSessionId } from '../../../src/machines/runtime/retries/session-ids.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 
 export type Item = {
@@ -51,7 +52,7 @@ export class LogHarness {
 
   open(): number {
     this.run({ type: 'openSession', nonce: 'x' });
-    this.session = this.state.appliedIndex;
+    this.session = toSessionId(this.state, this.state.appliedIndex);
     return this.session;
   }
 

@@ -8,6 +8,7 @@ import {
 } from '../../../src/machines/runtime/restored-state.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import { acquire, captureRecords, LogHarness, restoreState } from './log-harness.ts';
+import { restoreCases } from './restore-cases.ts';
 
 const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
 const all = {
@@ -91,3 +92,5 @@ test('restoreBaseIndex skips 1e12 to 2e12 log indexes past the backup, and is st
   }
   t.true(Number.isSafeInteger(index));
 });
+
+for (const { title, run } of restoreCases) test(title, t => t.notThrowsAsync(async () => run()));

@@ -130,7 +130,7 @@ class RuntimeWithModel {
     const floor = restoreBaseIndex(this.#at.index);
     this.#state = createRestoredState(this.#state, floor);
     this.#model.restore(floor);
-    this.#at = { ...this.#at, index: floor };
+    this.#at = { ...this.#at, index: floor, term: this.#at.term + 1 };
     this.#lostSession = this.#session;
     this.#open();
   }

@@ -12,6 +12,7 @@ import { needsClaims } from '../../jobs/permissions.ts';
 import { queryPermission, watchPermission } from '../query.ts';
 import type { QueryFields, QueryName, WatchFilter, WatchName } from '../registry.ts';
 import type { ReplicatedState } from '../replicated-state.ts';
+import { isFutureSession } from '../retries/session-ids.ts';
 import { type Transaction, transactionPermission } from '../transaction.ts';
 
 /**
@@ -65,11 +66,12 @@ export const authorizeClaim = (
 
 /** Checks that an already verified principal may write to a session and receive its results. */
 export function authorizeSession(
-  { states, sessions, appliedIndex }: ReplicatedState,
+  state: ReplicatedState,
   principal: Principal | undefined,
   id: number,
 ): Denial | undefined {
   if (principal === undefined) return missingTokenDenial;
+  const { states, sessions } = state;
   const session = sessions.byId.get(id);
   const owner = session?.owner;
   if (principal.kind === 'anonymous' && owner === undefined) return undefined;
@@ -77,10 +79,10 @@ export function authorizeSession(
   // cover. An evicted one is allowed, so that its client learns that it has expired.
   const mayAdoptSession =
     session === undefined || principal.kind === 'server' || principal.kind === 'gateway';
-  // Session IDs are log indexes, so a caller could subscribe to one before its owner opens it.
+  // Session IDs are predictable, so a caller could subscribe to one before its owner opens it.
   const isAllowed =
     owner === undefined
-      ? mayAdoptSession && id <= appliedIndex
+      ? mayAdoptSession && !isFutureSession(state, id)
       : owner === getOwnerId(states, principal);
   if (isAllowed) return undefined;
   const detail = `${describePrincipal(states, principal)} lacks ownership of session ${id}`;

@@ -4,7 +4,12 @@ import { ByteWriter } from '../../../common/codec/byte-writer.ts';
 import { count, fields, optional, UnknownVariant } from '../../../common/codec/codecs.ts';
 import { withoutInvitations } from '../../auth/machine.ts';
 import { getAuthState } from '../../auth/state.ts';
-import { type DerivedRule, persisted, type SnapshotRule } from '../../contract/machine.ts';
+import {
+  type DerivedRule,
+  persisted,
+  persistedUnlessZero,
+  type SnapshotRule,
+} from '../../contract/machine.ts';
 import { keys } from '../../kv/machine.ts';
 import {
   type CallFloors,
@@ -99,6 +104,7 @@ const runtimeSections = ({ sessions, calls }: StateLimits): Sections => [
   ['shares', sharesSection as SnapshotRule<unknown>],
   ['calls', callsSection(calls) as SnapshotRule<unknown>],
   ['callFloors', callFloorsSection as SnapshotRule<unknown>],
+  ['sessionBase', persistedUnlessZero as SnapshotRule<unknown>],
 ];
 
 function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
@@ -122,6 +128,7 @@ function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>
     shares: idempotency.shares,
     calls: state.calls,
     callFloors: listCallFloors(state.calls),
+    sessionBase: state.sessionBase,
   };
 }
 
@@ -277,6 +284,7 @@ export class StateBuilder {
       shares,
       calls,
       callFloors,
+      sessionBase,
     } = this.#restoreMachine(runtimeMachineCode) as {
       /** The state header. */
       readonly head: StateHeader;
@@ -285,6 +293,7 @@ export class StateBuilder {
       readonly shares: ReplicatedState['idempotency']['shares'];
       readonly calls: ReplicatedState['calls'];
       readonly callFloors: CallFloors;
+      readonly sessionBase: number;
       readonly sessions: ReplicatedState['sessions'];
       /** The idempotency table. */
       readonly uses: ReplicatedState['idempotency']['table'];
@@ -303,6 +312,7 @@ export class StateBuilder {
       token,
       sessions,
       calls,
+      sessionBase,
       quotaBytes: quota,
       idempotency: {
         ...emptyState.idempotency,

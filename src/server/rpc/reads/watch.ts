@@ -6,6 +6,7 @@ import { getJournal, type JournalEntry } from '../../../host/core/journal-reader
 import { JournalWatch } from '../../../host/core/journal-watch.ts';
 import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
 import { rejectIfDiverged } from '../../../host/core/rejection.ts';
+import { whenRestoreFinished } from '../../../host/core/restore-finisher.ts';
 import { rejectIfUpgrading } from '../../../host/core/upgrading.ts';
 import { authorizeWatch } from '../../../machines/runtime/access/authorize.ts';
 import { decodeFilter, encodeChange } from '../../../machines/runtime/query.ts';
@@ -18,7 +19,7 @@ import { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
 import { CallBuffers } from '../call-buffers.ts';
 import { denyStream, endStreamWith } from '../end-stream.ts';
-import { createRefusal, hostRejectionToRefusal } from '../rejections.ts';
+import { createRefusal, hostRejectionToRefusal, notLeaderRefusal } from '../rejections.ts';
 import { reportFailure } from '../request-failure.ts';
 import { WatchPacer } from './watch-pacer.ts';
 
@@ -31,7 +32,15 @@ const farBehindEntries = 1000;
 const isJournalFeed = (name: WatchName): boolean => name === 'journal' || name === 'journal.select';
 
 /** Handles Watch: streams the changes of a state machine that match a filter, after a cursor. */
-export const watch = (context: ServerContext) => (call: Call) => {
+export const watch = (context: ServerContext) => (call: Call) =>
+  // The cursors and the journal's history must not change under an open watch.
+  whenRestoreFinished(context, isFinished => {
+    if (call.cancelled) return;
+    if (isFinished) openWatch(context, call);
+    else endStreamWith(call, { ended: notLeaderRefusal(context.host.view().leader) });
+  });
+
+function openWatch(context: ServerContext, call: Call): void {
   const end = (reason: Refused): void => {
     if (call.writableEnded) return;
     endStreamWith(call, { ended: reason });
@@ -61,7 +70,7 @@ export const watch = (context: ServerContext) => (call: Call) => {
     if (!(error instanceof MalformedBytes)) throw error;
     end(createRefusal('REFUSAL_INVALID', error.message));
   }
-};
+}
 
 function streamChanges<Name extends WatchName>(
   context: ServerContext,

@@ -1,4 +1,5 @@
 import { encodeCommand } from '../../../machines/runtime/command.ts';
+import { toSessionId } from '../../../machines/runtime/retries/session-ids.ts';
 import type { OpenSessionReply } from '../../../transport/generated/gossipraft/OpenSessionReply.ts';
 import type { OpenSessionRequest__Output as OpenSessionRequest } from '../../../transport/generated/gossipraft/OpenSessionRequest.ts';
 import type { ServerContext } from '../../core/server-context.ts';
@@ -12,7 +13,7 @@ import {
 
 const nonceMaxLength = 64;
 
-/** Handles OpenSession: proposes an entry whose log index becomes the session ID. */
+/** Handles OpenSession: proposes an entry whose log index determines the session ID. */
 export const openSession =
   (context: ServerContext): UnaryHandler<OpenSessionRequest, OpenSessionReply> =>
   ({ nonce }, reply, _remainingMs, caller) => {
@@ -50,7 +51,8 @@ export const openSession =
  * An entry that precedes the upgrade from version 0.1 opens no session. A new leader can propose
  * one while it is still replaying its log, because it does not know about the old data yet.
  */
-function createReply(context: ServerContext, sessionId: number): OpenSessionReply {
+function createReply(context: ServerContext, index: number): OpenSessionReply {
+  const sessionId = toSessionId(context.applyLoop.state, index);
   if (context.applyLoop.state.sessions.byId.has(sessionId)) return { sessionId };
   const detail = 'the cluster was being upgraded, so no session was opened: try again';
   return { refused: refuseIfUpgrading(context) ?? createRefusal('REFUSAL_TRANSFERRING', detail) };

@@ -5,6 +5,7 @@ import {
   authorizeTransaction,
 } from '../../../machines/runtime/access/authorize.ts';
 import type { TransactCommand } from '../../../machines/runtime/command.ts';
+import { isFutureSession } from '../../../machines/runtime/retries/session-ids.ts';
 import type { PutEntriesRequest } from '../../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
 import { readTokens } from '../../../transport/wire/access.ts';
@@ -28,7 +29,7 @@ export const refuseUnappliedSession = (
   context: ServerContext,
   session: number,
 ): Refused | undefined =>
-  context.access.isEnabled && session > context.applyLoop.state.appliedIndex
+  context.access.isEnabled && isFutureSession(context.applyLoop.state, session)
     ? createRefusal(
         'REFUSAL_TRANSFERRING',
         `the leader has not yet applied the entry that opens session ${session}; retry the request`,
