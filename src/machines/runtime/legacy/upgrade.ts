@@ -4,7 +4,6 @@ import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { States } from '../../contract/draft.ts';
 import { batchIdMaxBytes } from '../../journal/appends.ts';
 import { BatchTable } from '../../journal/batch-table.ts';
-import { initialChecksum } from '../../journal/checksum.ts';
 import { indexedBatchesMax, journalSlot } from '../../journal/state.ts';
 import { internContentType } from '../../kv/item.ts';
 import { buildLeaseIndex } from '../../kv/lease-index.ts';
@@ -57,8 +56,7 @@ export function upgradeLegacyState(legacyState: LegacyState, index: number): Upg
     token,
     states: {
       [journalSlot.name]: {
-        firstSeq: 1,
-        checksum: initialChecksum,
+        ...journalSlot.create(),
         lastSeq,
         places: journalPositions,
         byBatchId: migrateBatches(legacyState),
