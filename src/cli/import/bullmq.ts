@@ -14,6 +14,7 @@ type Options = ClientOptions & {
   readonly queue?: readonly string[];
   readonly replace?: boolean;
   readonly truncate?: boolean;
+  readonly skipFinished?: boolean;
   readonly allowWorkers?: boolean;
   readonly redisCa?: string;
   readonly redisCert?: string;
@@ -29,7 +30,11 @@ export async function importBullmq(url: string, options: Options): Promise<void>
   const result = await withClient(options, async client => {
     const redis = new RedisConnection(redisOptions);
     try {
-      const selection = { prefix: options.prefix, queues: options.queue ?? [] };
+      const selection = {
+        prefix: options.prefix,
+        queues: options.queue ?? [],
+        skipsFinished: options.skipFinished === true,
+      };
       const source = await RedisSource.open(redis, selection);
       return await runImport('jobs', onProgress => {
         const job = new BullmqImport(source, client, {
@@ -48,13 +53,31 @@ export async function importBullmq(url: string, options: Options): Promise<void>
       for (const warning of warnings) printNotice(`warning: ${warning}`);
     }
   });
-  const { queues, jobs, activeJobs, schedulers, deletedJobs, isVerified } = result;
+  const {
+    queues,
+    jobs,
+    activeJobs,
+    schedulers,
+    deletedJobs,
+    skippedJobs,
+    omittedQueues,
+    isVerified,
+  } = result;
   if (deletedJobs > 0) printNotice(`--replace deleted ${deletedJobs} jobs of the cluster`);
   if (activeJobs > 0) printNotice(`${activeJobs} jobs were active in Redis, and will run again`);
+  if (skippedJobs > 0) printNotice(`--skip-finished left out ${skippedJobs} jobs`);
   const contents = `${jobs} jobs and ${schedulers} job schedulers in ${queues} queues`;
   printResult(
     options,
-    { queues, jobs, active_jobs: activeJobs, schedulers, verified: isVerified },
+    {
+      queues,
+      jobs,
+      active_jobs: activeJobs,
+      schedulers,
+      verified: isVerified,
+      ...(skippedJobs > 0 && { skipped_jobs: skippedJobs }),
+      ...(omittedQueues.length > 0 && { omitted_queues: omittedQueues }),
+    },
     isVerified ? `copied and verified ${contents}` : `copied ${contents}, with differences`,
   );
 }

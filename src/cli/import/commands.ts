@@ -26,6 +26,7 @@ export function addImportCommands(program: Command): void {
     .option('--prefix <prefix>', 'copy only the queues with this BullMQ prefix')
     .option('--queue <name>', 'copy only this queue; can be repeated', collect)
     .option('--replace', "first empty the cluster's queues of the same names")
+    .option('--skip-finished', 'leave out the completed and failed jobs that no flow needs')
     .option('--truncate', 'shorten logs, failure reasons and stack traces that exceed the limits')
     .option('--allow-workers', 'copy although workers use Redis; differences are only a warning')
     .option('--redis-ca <file>', "CA certificates that signed Redis's certificate")

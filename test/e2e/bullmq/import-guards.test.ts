@@ -138,6 +138,51 @@ importTest('import bullmq names values beyond the limits, and truncates only if 
   });
 });
 
+importTest('import bullmq names the queues that it leaves behind', async t => {
+  const { redis, source, run } = await setUp(t);
+  // The keys of a queue of Bull 4, and of a record that is no queue.
+  await redis.client.call('MSET', 'bull:invoices:id', '1', 'user:7:id', '7', 'user:7:active', '1');
+  await redis.client.call('LPUSH', 'bull:invoices:wait', '1');
+  assertRefused(t, await run(), /cannot import "invoices": .* by Bull;/);
+  for (const name of ['taken', 'left']) await source.queue(name).add(name, {});
+  const { stdout, stderr } = await run('--queue', 'taken', '--json');
+  t.deepEqual(JSON.parse(stdout).omitted_queues, ['invoices', 'left']);
+  t.regex(stderr, /"invoices": not written by BullMQ.*\n {2}queue "left": not selected/);
+});
+
+importTest(
+  'import bullmq --skip-finished keeps only the finished jobs that a flow needs',
+  async t => {
+    const { source, target, run } = await setUp(t);
+    const job = (name: string) => ({ name, queueName: 'history', opts: { jobId: name } });
+    await source.flows().add({ ...job('finished'), children: [job('large')] });
+    await source.flows().add({ ...job('open'), children: [job('small'), job('bad-child')] });
+    const queue = source.queue('history');
+    await queue.add('bad', {});
+    const worker = source.work('history', async ({ name }) => {
+      if (name.startsWith('bad')) throw new Error(name);
+      return name === 'large' ? 'x'.repeat(mebibyte) : name;
+    });
+    await until(
+      'the jobs',
+      async () => (await queue.getJobCountByTypes('completed', 'failed')) === 5,
+    );
+    await worker.close();
+    assertRefused(t, await run(), /its returnvalue has/, /--skip-finished/);
+    const result = await run('--skip-finished');
+    assertVerified(t, result, 2);
+    t.regex(result.stderr, /left out 4 jobs/);
+    const copy = target.queue('history');
+    await copy.retryJobs();
+    target.work('history', async active => Object.values(await active.getChildrenValues()).flat());
+    const values = await until(
+      'the parent',
+      async () => (await copy.getJob('open'))?.returnvalue ?? undefined,
+    );
+    t.deepEqual(values, ['small']);
+  },
+);
+
 importTest('a repeatable job of BullMQ 5 continues as a job scheduler', async t => {
   const { redis, source, target, run } = await setUp(t, 5);
   const repeat = { pattern: '0 0 1 1 *', tz: 'UTC', key: 'yearly' };

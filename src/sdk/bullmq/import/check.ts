@@ -11,7 +11,7 @@ import { jobMemoryBytes } from '../../../machines/jobs/memory.ts';
 import { findNameProblem } from '../../../machines/runtime/input-rules.ts';
 import { describe, describeQueue, Findings } from './findings.ts';
 import { findLimitProblem, findRecordProblem } from './limits.ts';
-import type { ChildSet, RedisSource } from './source.ts';
+import { type ChildSet, foreignAdvice, type RedisSource } from './source.ts';
 import type { SourceQueue } from './source-queue.ts';
 import { truncateJob } from './truncate.ts';
 
@@ -32,6 +32,7 @@ export class SourceCheck {
   readonly #problems = new Findings();
   readonly #warnings = new Map<string, Findings>();
   #memoryBytes = 0;
+  #hasRefusedHistory = false;
 
   constructor(source: RedisSource, options: CheckOptions) {
     this.#source = source;
@@ -40,6 +41,7 @@ export class SourceCheck {
 
   /** Refuses what a few calls per queue can find. */
   async checkQueues(): Promise<void> {
+    this.#warnOfOmittedQueues();
     const busyQueues = new Findings();
     let listsWorkers = true;
     for (const queue of this.#source.queues.values()) {
@@ -67,14 +69,22 @@ export class SourceCheck {
     this.#throwProblems();
   }
 
+  #warnOfOmittedQueues(): void {
+    const omitted = new Findings();
+    for (const { name, isForeign } of this.#source.omitted)
+      omitted.add(`${describeQueue(name)}: ${isForeign ? foreignAdvice : 'not selected'}`);
+    if (omitted.count > 0)
+      this.#options.onWarning(`these queues are not copied:${omitted.format()}`);
+  }
+
   /** Returns a lower bound of the memory that the jobs will take in the cluster. */
   async checkContents(onJobs: (count: number) => void): Promise<number> {
     for (const queue of this.#source.queues.values()) {
-      for await (const { jobs, danglingIds } of queue.scanJobs()) {
+      for await (const { jobs, danglingIds, skippedCount } of queue.scanJobs()) {
         await Promise.all(jobs.map(job => this.#checkJob(queue.name, job)));
         for (const id of danglingIds)
           this.#warn('Redis lists these jobs, but has no data for them', 'job', id, queue.name);
-        onJobs(jobs.length + danglingIds.length);
+        onJobs(jobs.length + danglingIds.length + skippedCount);
       }
       await this.#checkSchedulers(queue);
     }
@@ -100,6 +110,7 @@ export class SourceCheck {
     const isTruncated = !isDeepStrictEqual(job, original);
     const problem = findRecordProblem(job);
     this.#report(subject, problem);
+    this.#hasRefusedHistory ||= problem !== undefined && ['completed', 'failed'].includes(state);
     if (problem === undefined)
       this.#memoryBytes += jobMemoryBytes(createImportedJob(queue, job, anyOrigin));
     if (isTruncated && this.#options.truncates)
@@ -162,7 +173,10 @@ export class SourceCheck {
     if (this.#problems.count === 0) return;
     throw new StartupError(
       `cannot import these parts of Redis:${this.#problems.format()}\n` +
-        'Change or remove them in Redis, or select other queues with --queue',
+        'Change or remove them in Redis, or select other queues with --queue' +
+        (this.#hasRefusedHistory
+          ? '. --skip-finished leaves out the finished jobs that no flow needs'
+          : ''),
     );
   }
 }

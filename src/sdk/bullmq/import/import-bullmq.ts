@@ -26,6 +26,9 @@ export type ImportResult = {
   /** The jobs that were active in Redis, and now wait. */
   readonly activeJobs: number;
   readonly schedulers: number;
+  readonly skippedJobs: number;
+  /** The names of the queues that stay in Redis. */
+  readonly omittedQueues: readonly string[];
   readonly deletedJobs: number;
   /** False only if workers were allowed, and the copy differs from Redis. */
   readonly isVerified: boolean;
@@ -42,7 +45,7 @@ export class BullmqImport {
   readonly #client: ClusterClient;
   readonly #options: ImportOptions;
   readonly #copiedSettings = new Map<SourceQueue, SourceSettings>();
-  readonly #counts = { jobs: 0, activeJobs: 0, schedulers: 0 };
+  readonly #counts = { jobs: 0, activeJobs: 0, schedulers: 0, skippedJobs: 0 };
   #progress = { phase: 'check' as Phase, done: 0, total: 0 };
   /** Whether the cluster may have been changed so far. */
   hasWritten = false;
@@ -70,7 +73,8 @@ export class BullmqImport {
     const isVerified = await this.#verify();
     for (const [queue, { isPaused }] of this.#copiedSettings)
       if (!isPaused) await this.#toTarget(queue).setPaused(false);
-    return { queues: queues.length, ...this.#counts, deletedJobs, isVerified };
+    const omittedQueues = this.#source.omitted.map(({ name }) => name);
+    return { queues: queues.length, omittedQueues, ...this.#counts, deletedJobs, isVerified };
   }
 
   #toTarget({ name }: SourceQueue): TargetQueue {
@@ -129,7 +133,7 @@ export class BullmqImport {
     if (neededBytes <= freeBytes) return;
     throw new StartupError(
       `the jobs need at least ${formatBytes(neededBytes)}, but the cluster's memory quota leaves ` +
-        `${formatBytes(freeBytes)}; clean finished jobs in Redis, or raise the quota`,
+        `${formatBytes(freeBytes)}; pass --skip-finished, or raise the quota`,
     );
   }
 
@@ -140,9 +144,10 @@ export class BullmqImport {
     // The counter comes first, so that an early producer cannot take the ID of a job in Redis.
     await target.store([settings.counters]);
     for (const change of settings.changes) await target.configure(change);
-    for await (const { list, jobs } of this.#scanJobs(queue, 'copy')) {
+    for await (const { list, jobs, skippedCount } of this.#scanJobs(queue, 'copy')) {
       await target.store(jobs);
       this.#counts.jobs += jobs.length;
+      this.#counts.skippedJobs += skippedCount;
       if (list === 'active') this.#counts.activeJobs += jobs.length;
     }
     for await (const schedulers of queue.scanSchedulers()) {
@@ -186,7 +191,7 @@ export class BullmqImport {
   async *#scanJobs(queue: SourceQueue, phase: Phase): AsyncIterable<JobPage> {
     for await (const page of queue.scanJobs()) {
       yield this.#options.truncates ? { ...page, jobs: page.jobs.map(truncateJob) } : page;
-      this.#advance(phase, page.jobs.length + page.danglingIds.length);
+      this.#advance(phase, page.jobs.length + page.danglingIds.length + page.skippedCount);
     }
   }
 

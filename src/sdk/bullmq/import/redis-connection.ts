@@ -29,6 +29,7 @@ type Replies = {
   EXISTS: number;
   GET: string | null;
   HEXISTS: number;
+  HGET: string | null;
   HGETALL: string[] | Record<string, string>;
   HSCAN: [cursor: string, items: string[]];
   INFO: string;
@@ -37,11 +38,13 @@ type Replies = {
   PTTL: number;
   SCAN: [cursor: string, items: string[]];
   SELECT: string;
+  SISMEMBER: number;
   SSCAN: [cursor: string, items: string[]];
   TYPE: string;
   ZCARD: number;
   ZRANGE: string[];
   ZSCAN: [cursor: string, items: string[]];
+  ZSCORE: string | null;
 };
 
 const timeoutMs = 60_000;

@@ -23,6 +23,7 @@ const jobLists = [
   { name: 'failed', isSorted: true, state: 'failed' },
 ] as const;
 type JobList = (typeof jobLists)[number];
+const finishedLists: readonly JobList['name'][] = ['completed', 'failed'];
 type Entry = readonly [id: string, score: string];
 
 export type JobPage = {
@@ -31,6 +32,8 @@ export type JobPage = {
   readonly jobs: readonly Imported<'job'>[];
   /** The IDs of the list for which Redis has no job. */
   readonly danglingIds: readonly string[];
+  /** The number of finished jobs that were left out. */
+  readonly skippedCount: number;
 };
 
 export type SourceSettings = {
@@ -55,11 +58,13 @@ export class SourceQueue {
   readonly name: string;
   readonly #redis: RedisConnection;
   readonly #queue: Queue;
+  readonly #skipsFinished: boolean;
 
-  constructor(redis: RedisConnection, qualifiedName: string) {
+  constructor(redis: RedisConnection, qualifiedName: string, skipsFinished: boolean) {
     const end = qualifiedName.lastIndexOf(':');
     this.name = unqualify(qualifiedName);
     this.#redis = redis;
+    this.#skipsFinished = skipsFinished;
     this.#queue = redis.createQueue(qualifiedName.slice(0, end), qualifiedName.slice(end + 1));
   }
 
@@ -87,12 +92,44 @@ export class SourceQueue {
 
   async *scanJobs(): AsyncIterable<JobPage> {
     for (const list of jobLists) {
-      for await (const entries of this.#scanList(list)) {
+      for await (const listed of this.#scanList(list)) {
+        const entries = await this.#omitSkipped(list, listed);
+        const skippedCount = listed.length - entries.length;
         const jobs = await Promise.all(entries.map(entry => this.#readRecord(list, entry)));
         const danglingIds = entries.flatMap(([id], index) => (jobs[index] ? [] : [id]));
-        yield { list: list.name, jobs: jobs.filter(job => job !== undefined), danglingIds };
+        yield {
+          list: list.name,
+          jobs: jobs.filter(job => job !== undefined),
+          danglingIds,
+          skippedCount,
+        };
       }
     }
+  }
+
+  /** Whether the import leaves this job out. */
+  async isSkipped(id: string): Promise<boolean> {
+    if (!this.#skipsFinished) return false;
+    const scores = await Promise.all(
+      finishedLists.map(name => this.#redis.read('ZSCORE', this.#queue.toKey(name), id)),
+    );
+    return scores.some(score => score !== null) && !(await this.#isInOpenFlow(id));
+  }
+
+  async #omitSkipped({ name }: JobList, entries: readonly Entry[]): Promise<readonly Entry[]> {
+    if (!this.#skipsFinished || !finishedLists.includes(name)) return entries;
+    const areNeeded = await Promise.all(entries.map(([id]) => this.#isInOpenFlow(id)));
+    return entries.filter((_, index) => areNeeded[index]);
+  }
+
+  /** Whether the job's parent waits for its retry, or one of its children has yet to report to it. */
+  async #isInOpenFlow(id: string): Promise<boolean> {
+    const key = this.#queue.toKey(id);
+    if ((await this.#redis.read('EXISTS', `${key}:dependencies`)) === 1) return true;
+    const parent = await this.#redis.read('HGET', key, 'parentKey');
+    return (
+      parent !== null && (await this.#redis.read('SISMEMBER', `${parent}:dependencies`, key)) === 1
+    );
   }
 
   async *scanSchedulers(): AsyncIterable<readonly SourceScheduler[]> {

@@ -12,7 +12,13 @@ export type Selection = {
   readonly prefix: string | undefined;
   /** Names under `prefix`, or else names in the cluster. If empty, all queues are selected. */
   readonly queues: readonly string[];
+  /** Leaves out completed and failed jobs, unless an unfinished flow needs them. */
+  readonly skipsFinished: boolean;
 };
+
+/** A foreign queue has jobs, but not the keys of BullMQ. Its predecessor Bull writes such queues. */
+export type OmittedQueue = { readonly name: string; readonly isForeign: boolean };
+type FoundQueues = { readonly found: ReadonlySet<string>; readonly foreign: ReadonlySet<string> };
 
 /** A parent's links of one status. */
 export type ChildSet = {
@@ -40,6 +46,9 @@ type ChildSetLayout = {
   readonly command: 'HSCAN' | 'SSCAN' | 'ZSCAN';
 };
 
+export const foreignAdvice =
+  'not written by BullMQ, but probably by Bull; keep its workers on Redis until it is empty';
+
 const linksPerPage = 100;
 const concurrentVisitsMax = 64;
 const namedQueuesMax = 10;
@@ -51,15 +60,26 @@ export class RedisSource {
   readonly #qualifiedNames: ReadonlySet<string>;
   /** The selected queues, by their names in the cluster. */
   readonly queues: ReadonlyMap<string, SourceQueue>;
+  /** The queues that stay in Redis. */
+  readonly omitted: readonly OmittedQueue[];
 
-  private constructor(redis: RedisConnection, found: ReadonlySet<string>, selection: Selection) {
+  private constructor(
+    redis: RedisConnection,
+    { found, foreign }: FoundQueues,
+    selection: Selection,
+  ) {
     this.#redis = redis;
     this.#qualifiedNames = found;
-    const selected = select(
-      [...found].sort((a, b) => (a < b ? -1 : 1)),
-      selection,
+    const selected = select(sort(found), sort(foreign), selection);
+    this.queues = new Map(
+      selected.map(name => [
+        unqualify(name),
+        new SourceQueue(redis, name, selection.skipsFinished),
+      ]),
     );
-    this.queues = new Map(selected.map(name => [unqualify(name), new SourceQueue(redis, name)]));
+    this.omitted = [...sort(foreign), ...sort(found)]
+      .map(name => ({ name: unqualify(name), isForeign: foreign.has(name) }))
+      .filter(({ name }) => !this.queues.has(name));
   }
 
   static async open(redis: RedisConnection, selection: Selection): Promise<RedisSource> {
@@ -91,6 +111,7 @@ export class RedisSource {
     }
     const parentId = rest.slice(0, end);
     if (layout?.type !== type || !(await this.hasJob({ queue: name, id: parentId }))) return;
+    if (await queue.isSkipped(parentId)) return;
     const pages = this.#readLinks(key, parentId, layout);
     await onChildren(queue, { parentId, status: layout.status, pages });
   }
@@ -124,36 +145,61 @@ export class RedisSource {
 }
 
 /** A `Queue` writes its metadata at once. A queue that only flows have used may have none. */
-async function findQueues(redis: RedisConnection): Promise<Set<string>> {
+async function findQueues(redis: RedisConnection): Promise<FoundQueues> {
   const signs = {
     meta: async (name: string) =>
       (await redis.read('TYPE', `${name}:meta`)) === 'hash' &&
       (await redis.read('HEXISTS', `${name}:meta`, 'opts.maxLenEvents')) === 1,
     id: async (name: string) => (await redis.read('TYPE', `${name}:events`)) === 'stream',
   };
-  const found = new Set<string>();
+  const [found, foreign] = [new Set<string>(), new Set<string>()];
   for (const [suffix, isQueue] of Object.entries(signs)) {
     for await (const keys of redis.scanKeys(`*:?*:${suffix}`)) {
       const names = keys.map(key => key.slice(0, -suffix.length - 1));
       await Promise.all(names.map(async name => (await isQueue(name)) && found.add(name)));
+      const others = suffix === 'id' ? names.filter(name => !found.has(name)) : [];
+      await Promise.all(
+        others.map(async name => (await hasJobLists(redis, name)) && foreign.add(name)),
+      );
     }
   }
-  return found;
+  return { found, foreign };
 }
 
-function select(found: readonly string[], { prefix, queues }: Selection): readonly string[] {
+async function hasJobLists(redis: RedisConnection, name: string): Promise<boolean> {
+  const lists = ['wait', 'paused', 'active', 'delayed', 'completed', 'failed'];
+  const types = await Promise.all(lists.map(list => redis.read('TYPE', `${name}:${list}`)));
+  return types.some(type => type === 'list' || type === 'zset');
+}
+
+const sort = (names: ReadonlySet<string>): string[] => [...names].sort((a, b) => (a < b ? -1 : 1));
+const formatNames = (names: readonly string[]): string =>
+  names
+    .slice(0, namedQueuesMax)
+    .map(name => JSON.stringify(unqualify(name)))
+    .join(', ');
+
+function select(
+  found: readonly string[],
+  foreign: readonly string[],
+  { prefix, queues }: Selection,
+): readonly string[] {
   const wanted = queues.map(name => (prefix === undefined ? qualify(name) : `${prefix}:${name}`));
   const hasPrefix = (name: string): boolean =>
     prefix === undefined || name.slice(0, name.lastIndexOf(':')) === prefix;
   const selected = wanted.length > 0 ? wanted : found.filter(hasPrefix);
   const unknown = wanted.find(name => !found.includes(name));
   if (selected.length > 0 && unknown === undefined) return selected;
+  const refused = foreign.filter(name =>
+    unknown === undefined ? hasPrefix(name) : name === unknown,
+  );
+  if (refused.length > 0)
+    throw new StartupError(`cannot import ${formatNames(refused)}: ${foreignAdvice}`);
   if (found.length === 0)
     throw new StartupError("Redis has no BullMQ queue; check the URL's port and database");
-  const names = found.slice(0, namedQueuesMax).map(name => JSON.stringify(unqualify(name)));
   const subject =
     unknown === undefined
       ? `with the prefix ${JSON.stringify(prefix)}`
       : JSON.stringify(unqualify(unknown));
-  throw new StartupError(`Redis has no queue ${subject}; its queues include ${names.join(', ')}`);
+  throw new StartupError(`Redis has no queue ${subject}; its queues include ${formatNames(found)}`);
 }
