@@ -56,6 +56,11 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'the step has ended, or was not started under this token',
     'Nothing was changed. A step commits only once, while its function runs.',
   ],
+  stepResultTooLarge: [
+    'tooLarge',
+    'the steps of the job hold 16 MiB, so it can store no result over 4 KiB',
+    'Nothing was changed. Commit a smaller result, or continue in a new job.',
+  ],
   tooManyMessages: [
     'queueFull',
     'the job has reached the limit of 1,000 unread messages or 16 MiB',
@@ -314,6 +319,16 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     'jobNotFound',
     `there is no job ${JSON.stringify(id)}: it never existed, has been removed or is in another queue`,
     'GET /v1/jobs lists the jobs.',
+  ],
+  stepNotFound: name => [
+    'wrongState',
+    `the job has no step ${JSON.stringify(name)}`,
+    'Nothing was changed. "job get" and GET /v1/jobs/{id} list its steps.',
+  ],
+  stepNotWaiting: name => [
+    'wrongState',
+    `the job does not wait for ${JSON.stringify(name)}`,
+    'Nothing was changed. Its handler may not have got there yet; see the "waiting_for" of the job.',
   ],
   jobEnded: state => [
     'wrongState',

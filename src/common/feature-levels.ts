@@ -107,6 +107,8 @@ export const featureLevels = {
   journalStreams: 15,
   /** After a restore, counters continue from the leader's clock, and the journal in a new history. */
   restoreJump: 15,
+  /** Races of steps follow the log, started jobs finish at limits, and operators can steer a step. */
+  stepControl: 15,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

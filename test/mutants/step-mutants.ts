@@ -1,7 +1,9 @@
 import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const jobMutant = withFocus('jobs');
+const sdkMutant = withFocus('gateway');
 
+const order = 'machines/jobs/steps/step-order.ts';
 const lifecycle = 'machines/jobs/steps/step-lifecycle.ts';
 const operations = 'machines/jobs/steps/step-operations.ts';
 const store = 'machines/jobs/steps/step-store.ts';
@@ -79,6 +81,34 @@ export const stepMutants: readonly Mutant[] = [
       'if (hasStartedStep(draft.get(jobsSlot), job))',
       "if (hasStartedStep(draft.get(jobsSlot), job) && end === 'timedOut')",
     ),
+  ),
+  jobMutant(
+    'a race goes to the first report instead of the first event',
+    inFile(
+      order,
+      'a.eventAtMs - b.eventAtMs || a.eventOrder - b.eventOrder',
+      '0 * (a.eventAtMs - b.eventAtMs)',
+    ),
+  ),
+  jobMutant(
+    'lost claims add up although steps end between them',
+    inFile('machines/jobs/lifecycle.ts', '? 1 : run.attempt;', '? run.attempt : run.attempt;'),
+  ),
+  jobMutant(
+    'new jobs take the memory that started jobs need',
+    inFile('machines/jobs/quota-rules.ts', '> 0) return { count: 0 };', '> 0) return undefined;'),
+  ),
+  sdkMutant(
+    'a deadline overtakes an earlier unread message',
+    inFile(order, 'unread.length === 0 ||', 'unread.length >= 0 ||'),
+  ),
+  sdkMutant(
+    'jobs SDK: the duration of a call decides a race of steps',
+    inFile('sdk/jobs/worker/job-attempt.ts', 'return isReplayed ?', 'return !isReplayed ?'),
+  ),
+  sdkMutant(
+    'jobs SDK: a result overtakes a message that arrived during its step',
+    inFile('sdk/jobs/steps/step-runner.ts', '    this.scheduler.pollWaits();\n', ''),
   ),
   withFocus('bullmq')(
     'steps start although their results may not fit',

@@ -233,6 +233,11 @@ export const operationRows: OperationRows = {
     refusal: 'stepNotRunning',
   }),
   'jobs.send': load('jobSteps', { id: 'stepped', name: 'vote', data: '1' }, { copies: 4 }),
+  'jobs.steerStep': load(
+    'jobSteps',
+    { action: 'promote', id: 'stepped', name: 'vote' },
+    { copies: 4 },
+  ),
   'jobs.change': load('dependentJobs', { action: 'cancel', id: 'parent-0' }, like('jobs.steer')),
   'jobs.log': load('claimedJobs', facts => ({
     ...firstClaim(facts),

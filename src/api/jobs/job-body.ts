@@ -20,7 +20,7 @@ type JobDetails = NonNullable<QueryResult<'jobs.get'>['found']> & NotedJob;
  */
 export const formatDate = (ms: number): string => new Date(Math.min(ms, dateMaxMs)).toISOString();
 
-export const toJobSummary = (job: ListedJob) => ({
+const toJobFields = (job: ListedJob) => ({
   id: getJobId(job),
   queue: job.queue,
   type: job.type,
@@ -38,11 +38,16 @@ export const toJobSummary = (job: ListedJob) => ({
   ...(job.notes?.lastFailure && { last_failure: job.notes.lastFailure }),
 });
 
+export const toJobSummary = (job: ListedJob) => ({
+  ...toJobFields(job),
+  ...(job.notes?.steps && { waiting_for: toStepSummaries(job.notes.steps.waiting) }),
+});
+
 /** A job in the response of `GET /v1/jobs`. */
 export type JobSummaryBody = ReturnType<typeof toJobSummary>;
 
 const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
-  ...toJobSummary(job),
+  ...toJobFields(job),
   ...toRetryPolicyBody(rules),
   lease_ms: run.claim?.leaseMs ?? rules.leaseMs,
   after: after.map(toParentBody),
@@ -59,7 +64,13 @@ const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
     waiting_for: job.notes.steps.waiting.map(toStepSummary),
     unread_messages: job.notes.steps.unreadMessages,
   }),
+  ...toKeptFailures(job),
 });
+
+export function toKeptFailures(job: ListedJob | undefined): { kept_failures?: readonly string[] } {
+  const names = job?.notes?.steps?.keptFailures ?? [];
+  return names.length === 0 ? {} : { kept_failures: names };
+}
 
 export const toStepFields = (step: StepSummary) => ({
   kind: step.kind,
@@ -70,7 +81,16 @@ export const toStepFields = (step: StepSummary) => ({
   waits_until: step.waitsUntilMs === 0 ? null : formatDate(step.waitsUntilMs),
 });
 
-const toStepSummary = (step: StepSummary) => ({ ...toStepFields(step), error: step.error ?? null });
+const toStepSummary = (step: StepSummary) => ({
+  ...toStepFields(step),
+  error: step.error ?? null,
+  ...(step.startedAtMs ? { started_at: formatDate(step.startedAtMs) } : {}),
+  ...(step.resultPreview ? { result_preview: step.resultPreview } : {}),
+});
+
+const toStepSummaries = (
+  steps: readonly StepSummary[],
+): readonly ReturnType<typeof toStepSummary>[] => steps.map(toStepSummary);
 
 /** Serializes all details of a job to JSON. */
 export const serializeJob = (job: JobDetails): string =>

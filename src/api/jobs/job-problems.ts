@@ -4,6 +4,7 @@ import {
   type AdminAction,
   isActionAllowed,
 } from '../../machines/jobs/operations/admin-operations.ts';
+import type { ResultFor } from '../core/operation-result.ts';
 import { RequestProblem } from '../core/problem.ts';
 
 export const jobNotFoundProblem = (id: string): RequestProblem =>
@@ -43,15 +44,26 @@ export const staleTokenProblem = (id: string, isCancelled: boolean): RequestProb
 export const formatAllowedStates = (action: AdminAction): string =>
   jobStates.filter(state => isActionAllowed[action]({ state })).join(', ');
 
-export const wrongStateProblem = (
-  state: JobState | undefined,
-  action: AdminAction,
-): RequestProblem =>
+const wrongStateProblem = (state: JobState | undefined, action: AdminAction): RequestProblem =>
   new RequestProblem(
     'wrongState',
     `the job is ${state}; "${action}" requires one of these states: ${formatAllowedStates(action)}`,
     "Check the job's state with GET /v1/jobs/{id}.",
   );
+
+/** Returns a job's state after an action, or throws why the action was refused. */
+export function requireActionDone(
+  id: string,
+  action: AdminAction,
+  { outcomes }: ResultFor<'jobs.steer'>,
+): JobState {
+  const { type, state } = outcomes[0] ?? {};
+  if (state === undefined) throw jobNotFoundProblem(id);
+  // Cancelling is idempotent.
+  if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled'))
+    throw wrongStateProblem(state, action);
+  return state;
+}
 
 export const scheduleNotFound = (id: string): RequestProblem =>
   new RequestProblem(

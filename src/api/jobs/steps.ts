@@ -55,6 +55,7 @@ const stepErrorSchema = z.strictObject({
   message: errorTextSchema,
   name: boundedLabelSchema(errorLabelMaxBytes).optional(),
   code: z.union([boundedLabelSchema(errorLabelMaxBytes), z.number()]).optional(),
+  status: z.number().optional(),
 });
 export type StepErrorBody = z.output<typeof stepErrorSchema>;
 

@@ -17,7 +17,7 @@ import {
 } from '../jobs/job-fields.ts';
 import { formatAllowedStates } from '../jobs/job-problems.ts';
 import { jobsBody } from '../jobs/parse-jobs.ts';
-import { messageSchema, stepKeySchema } from '../jobs/steps.ts';
+import { messageSchema, stepKeySchema, stepNameSchema } from '../jobs/steps.ts';
 import { readQuery } from '../kv/key-parameters.ts';
 import {
   anyJson,
@@ -63,16 +63,19 @@ const commandSchema = anyJsonSchema.refine(value => value !== undefined, {
 });
 const eventNames = [...jobStates, 'removed', progressEventName];
 
+const queueQuery = z.strictObject({ queue: queueNameSchema.optional() });
+const queueInput = 'Fail with `jobNotFound` unless the job is in this queue.';
+
 const changeState = (id: string, summary: string) =>
   ({
     id,
     summary,
     permission: 'queues:manage',
     params: jobParamsSchema,
-    query: z.strictObject({ queue: queueNameSchema.optional() }),
+    query: queueQuery,
     isWrite: true,
     retryHint: "Check the job's state with GET /v1/jobs/{id}.",
-    inputs: { queue: 'Fail with `jobNotFound` unless the job is in this queue.' },
+    inputs: { queue: queueInput },
     responses: ({ jobState }) => ({ 200: z.object({ id: text, state: jobState, leader }) }),
     errors: ['jobNotFound', 'wrongState'],
   }) satisfies RouteDefinition;
@@ -126,8 +129,25 @@ export const jobsGroup = {
       errors: ['jobNotFound'],
     },
     'DELETE /v1/jobs/{id}': changeState('cancelJob', 'Cancel a job, even if it is claimed'),
-    'POST /v1/jobs/{id}/retry': changeState('retryJob', 'Requeue a job that ended without success'),
-    'POST /v1/jobs/{id}/promote': changeState('promoteJob', 'End the delay of a job'),
+    'POST /v1/jobs/{id}/retry': {
+      ...changeState('retryJob', 'Requeue a job that ended without success'),
+      query: queueQuery.extend({ from: stepNameSchema.optional() }),
+      inputs: {
+        queue: queueInput,
+        from: 'Run this step again. If it had not failed, also the steps that started after it. Requires feature level 15.',
+      },
+      responses: ({ jobState, keptFailures }) => ({
+        200: z.object({ id: text, state: jobState, kept_failures: keptFailures, leader }),
+      }),
+    },
+    'POST /v1/jobs/{id}/promote': {
+      ...changeState('promoteJob', 'End the delay of a job'),
+      query: queueQuery.extend({ step: stepNameSchema.optional() }),
+      inputs: {
+        queue: queueInput,
+        step: 'End this sleep or backoff, or time out this `receive`. Requires feature level 15.',
+      },
+    },
     'POST /v1/jobs/{id}/remove': {
       id: 'removeJob',
       summary: 'Remove a job',
@@ -188,7 +208,7 @@ export const jobsGroup = {
       inputs: {
         name: 'The name that the handler passes to `receive`.',
         data: 'Any JSON value. Defaults to null.',
-        queue: 'Fail with `jobNotFound` unless the job is in this queue.',
+        queue: queueInput,
       },
       responses: () => ({ 200: z.object({ id: text, name: text, leader }) }),
       errors: ['jobNotFound', 'wrongState', 'queueFull'],

@@ -83,8 +83,20 @@ export const stepFields = {
 };
 const stepSummary = named(
   'StepSummary',
-  z.object({ ...stepFields, error: text.nullable().describe('Its first 256 bytes.') }),
+  z.object({
+    ...stepFields,
+    error: text.nullable().describe('Its first 256 bytes.'),
+    started_at: time.optional().describe('Absent if it started below feature level 15.'),
+    result_preview: text
+      .optional()
+      .describe('The first 256 bytes of the JSON of its result or message.'),
+  }),
 );
+export const keptFailures = texts
+  .optional()
+  .describe(
+    'The first 10 failed steps that a retry runs again only with `from`, because later steps may have undone the work.',
+  );
 const stepCount = integer.optional().describe('Absent if the job has no steps.');
 
 export const job = named(
@@ -107,6 +119,7 @@ export const job = named(
     steps: z.array(stepSummary).optional().describe('The 100 that started last, oldest first.'),
     waiting_for: z.array(stepSummary).optional().describe('The first 100 steps that wait.'),
     unread_messages: integer.optional(),
+    kept_failures: keptFailures,
     trace,
     token: integer.nullable().describe('The token of the current claim.'),
     attempts: z.array(attempt).describe('The most recent attempts that have ended.'),
@@ -120,6 +133,10 @@ export const jobSummary = named(
   'JobSummary',
   z.object({
     ...summaryFields,
+    waiting_for: z
+      .array(stepSummary)
+      .optional()
+      .describe('The last 3 steps that a suspended job waits for.'),
     last_failure: z
       .object({
         // The SDK has released this field as a string.

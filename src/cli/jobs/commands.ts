@@ -103,15 +103,18 @@ function addExistingJobCommands(job: Command): void {
       await listJobs(options);
     });
   for (const [action, description] of Object.entries(jobActionDescriptions)) {
-    job
-      .command(action)
-      .description(description)
-      .argument('<ids...>', 'job IDs')
-      .addOption(configOption())
-      .action(async (ids: readonly string[], options) => {
-        const { applyJobAction } = await import('./jobs.ts');
-        await applyJobAction(action as keyof typeof jobActionDescriptions, ids, options);
-      });
+    const command = job.command(action).description(description).argument('<ids...>', 'job IDs');
+    if (action === 'retry')
+      command.option(
+        '--from <step>',
+        'run this step again; if it had not failed, also the steps after it',
+      );
+    if (action === 'promote')
+      command.option('--step <name>', 'end this sleep or backoff, or time out this receive');
+    command.addOption(configOption()).action(async (ids: readonly string[], options) => {
+      const { applyJobAction } = await import('./jobs.ts');
+      await applyJobAction(action as keyof typeof jobActionDescriptions, ids, options);
+    });
   }
 }
 

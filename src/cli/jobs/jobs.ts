@@ -1,6 +1,9 @@
 import { buffer } from 'node:stream/consumers';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
+import { describeKeptFailures } from '../../api/jobs/kept-failures.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
+import { stepNameSchema } from '../../api/jobs/steps.ts';
+import { assertArgument } from '../../common/errors/arguments.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
@@ -12,7 +15,14 @@ import type { ClientOptions } from '../support/access.ts';
 import { type Api, createLocalApi } from '../support/api.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { Gateway, isPathSegment } from '../support/gateway.ts';
-import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
+import {
+  formatRow,
+  parseJsonArgument,
+  print,
+  printNotice,
+  printResult,
+  toJsonLine,
+} from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
 import { withServers } from '../support/with-client.ts';
 import { getCluster, loadJobRoutes, pageLimit, withJobs } from './with-jobs.ts';
@@ -161,15 +171,28 @@ export const listJobs = ({
 export const applyJobAction = (
   action: 'cancel' | 'retry' | 'promote' | 'remove',
   ids: readonly string[],
-  options: ClientOptions,
+  {
+    from,
+    step = from,
+    ...options
+  }: ClientOptions & { readonly from?: string; readonly step?: string | undefined },
 ): Promise<void> =>
   withJobs(options, async api => {
     const call = `job ${action}`;
+    assertArgument(call, 'step', stepNameSchema.optional(), step);
     const jobs = createBackend(call, getCluster(api), { requestTimeoutMs: commandTimeoutMs });
     for (const id of ids) {
       assertJobId(call, id);
-      await (action === 'remove' ? jobs.admin.remove(id) : jobs.applyAction(id, action));
+      if (action === 'remove') await jobs.admin.remove(id);
+      else if (action !== 'cancel' && step !== undefined)
+        await jobs.admin.steerStep(id, action, step);
+      else warnOfKeptFailures(id, await jobs.applyAction(id, action));
       printResult(options, { id, action });
     }
     jobs.close();
   });
+
+function warnOfKeptFailures(id: string, steps: readonly string[] | undefined): void {
+  if (steps)
+    printNotice(`warning: ${describeKeptFailures(id, steps, step => `pass --from ${step}`)}`);
+}

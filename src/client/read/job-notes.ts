@@ -4,7 +4,11 @@ import type { JobNotes__Output as WireNotes } from '../../transport/generated/go
 export type StepSummary = Pick<
   Step,
   'kind' | 'name' | 'state' | 'attempt' | 'changedAtMs' | 'waitsUntilMs'
-> & { readonly error?: string | undefined };
+> & {
+  readonly error?: string | undefined;
+  readonly startedAtMs?: number;
+  readonly resultPreview?: string | undefined;
+};
 
 /** Diagnostic data that a reply carries beside a job. Releases up to 0.4.0 send none. */
 export type NotedJob = {
@@ -23,12 +27,13 @@ export type NotedJob = {
       readonly children: number;
       readonly scheduler: string | null;
     };
-    /** Set if the job has steps or messages. Only a single job has the lists. */
+    /** Set if the job has steps or messages. A listing has only `waiting`, and a claim no list. */
     readonly steps?: {
       readonly count: number;
       readonly unreadMessages: number;
       readonly recent: readonly StepSummary[];
       readonly waiting: readonly StepSummary[];
+      readonly keptFailures?: readonly string[];
     };
   };
 };

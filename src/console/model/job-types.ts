@@ -6,6 +6,7 @@ export type Queue = ResponseBody<'GET /v1/queues/{queue}'>;
 export type JobSummary = ResponseBody<'GET /v1/jobs'>['jobs'][number];
 export type JobState = JobSummary['state'];
 export type Job = ResponseBody<'GET /v1/jobs/{id}'>;
+export type Step = NonNullable<Job['steps']>[number];
 export type JobLog = ResponseBody<'GET /v1/jobs/{id}/logs'>;
 export type Schedule = ResponseBody<'GET /v1/schedules/{id}'>;
 export type BullmqScheduler = ResponseBody<'GET /v1/bullmq/schedulers'>['schedulers'][number];

@@ -1,11 +1,16 @@
 import type { z } from 'zod';
-import { serializeJob, serializeParents, toJobSummary } from '../../api/jobs/job-body.ts';
+import {
+  serializeJob,
+  serializeParents,
+  toJobSummary,
+  toKeptFailures,
+} from '../../api/jobs/job-body.ts';
 import { formatJobCursor } from '../../api/jobs/job-fields.ts';
 import {
   jobNotFoundProblem,
   partialBulkError,
+  requireActionDone,
   requireJobInQueue,
-  wrongStateProblem,
 } from '../../api/jobs/job-problems.ts';
 import { type bulkSchema, firstPageCursor, jobsGroup } from '../../api/routes/jobs.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
@@ -29,30 +34,36 @@ function waitUntilFinished(
   return jobWaiters.wait(id, signal, client);
 }
 
+type ActionQuery = { readonly [Name in 'queue' | 'from' | 'step']?: string | undefined };
+
 /** Creates the route that cancels, retries or promotes a single job. */
 const jobActionRoute = (
   key: 'DELETE /v1/jobs/{id}' | `POST /v1/jobs/{id}/${'retry' | 'promote'}`,
-  action: AdminAction,
+  action: Exclude<AdminAction, 'remove'>,
 ): Route =>
-  route(jobsGroup, key, async (ctx, context, { params: { id }, query: { queue }, ...options }) => {
-    if (queue !== undefined) {
-      const read = await context.client.query(
-        'jobs.get',
-        { id },
-        leaseReadOptions,
-        options.deadlineMs,
+  route(jobsGroup, key, async (ctx, context, { params: { id }, query, ...options }) => {
+    const { queue, from, step: name = from }: ActionQuery = query;
+    const readJob = async () =>
+      (await context.client.query('jobs.get', { id }, leaseReadOptions, options.deadlineMs)).answer
+        .found;
+    let job = queue === undefined ? undefined : await readJob();
+    if (queue !== undefined) requireJobInQueue(id, job, queue);
+    if (name !== undefined && action !== 'cancel') {
+      const steered = await runOperation(
+        ctx,
+        context,
+        { op: 'jobs.steerStep', action, id, name },
+        options,
       );
-      requireJobInQueue(id, read.answer.found, queue);
+      ctx.body = { id, state: steered.answer.state, leader: steered.leader };
+      return;
     }
+    // The read only adds a warning, so the write decides which error the client gets.
+    if (action === 'retry') job ??= await readJob().catch(() => undefined);
     const operation = { op: 'jobs.steer', action, ids: [id] } as const;
     const { answer, leader } = await runOperation(ctx, context, operation, options);
-    const [{ type, state } = { type: 'notFound', state: undefined }] = answer.outcomes;
-    if (type === 'notFound' || state === undefined) throw jobNotFoundProblem(id);
-    // Cancelling is idempotent.
-    if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled')) {
-      throw wrongStateProblem(state, action);
-    }
-    ctx.body = { id, state, leader };
+    const state = requireActionDone(id, action, answer);
+    ctx.body = { id, state, ...(action === 'retry' && toKeptFailures(job)), leader };
   });
 type BulkRequest = z.output<typeof bulkSchema>;
 

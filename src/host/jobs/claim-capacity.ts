@@ -26,7 +26,7 @@ export function countClaimsWithinQuota(
   usage = measureQuota(state),
 ): number {
   if (state.level < featureLevels.outcomeRoom) return Number.POSITIVE_INFINITY;
-  return getClaimAllowance(state.states, queue, usage).count;
+  return getClaimAllowance(state, queue, usage).count;
 }
 
 /** Tells the leader how many jobs it may assign now, given queue limits, memory and disk space. */

@@ -178,6 +178,16 @@ export function resumeJob(draft: Draft, job: JobRecord, end: Failure['end']): vo
   transition(draft, job, { state: 'ready', sortKey: job.run.claim?.place ?? job.sortKey, run });
 }
 
+/** Restarts the attempt count of a claimed job that has made progress after a lost claim. */
+export function forgiveLostClaims(draft: Draft, job: JobRecord): void {
+  const { run, bull } = job;
+  const { end } = run.attempts.at(-1) ?? {};
+  const attempt = end === 'leaseExpired' || end === 'timedOut' ? 1 : run.attempt;
+  if (attempt === run.attempt && !bull?.stallCount) return;
+  const updates = { run: { ...run, attempt }, bull: bull && { ...bull, stallCount: 0 } };
+  replaceJob(draft, job, updateJob(job, updates));
+}
+
 /**
  * Delays a claimed job, without a limit if `delayMs` is undefined. The attempt does not count towards
  * `maxAttempts`.

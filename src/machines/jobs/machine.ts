@@ -53,6 +53,7 @@ import {
   table,
 } from './snapshot.ts';
 import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
+import { steerStep } from './steps/steer-step.ts';
 import { finishStep, listSteps, reportSteps, sendMessage } from './steps/step-operations.ts';
 import { estimateStepMemory } from './steps/step-store.ts';
 import { fireJobTimers } from './timers.ts';
@@ -100,6 +101,7 @@ export const jobs = machine(jobsSlot, {
     finishStep,
     send: sendMessage,
     change: changeJob,
+    steerStep,
   },
   conditions: { holds: claimHeldCondition },
   queries: {

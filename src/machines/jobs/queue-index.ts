@@ -47,6 +47,8 @@ export class QueueIndex {
   readonly #timedByState = new Map<JobState, JobList>();
   /** The numbers of the ready jobs that have prerequisites. */
   readonly #readyDependents = new RadixMap<true>();
+  /** The numbers of the jobs that have run before, and are ready or delayed. */
+  readonly #started = { ready: new RadixMap<true>(), delayed: new RadixMap<true>() };
   readonly #finished: FinishedTotals = { count: 0, bytes: 0, outputBytes: 0 };
   #bull: BullIndex | undefined;
   #readyCount = 0;
@@ -78,6 +80,20 @@ export class QueueIndex {
 
   get firstReadyDependent(): number | undefined {
     return this.#readyDependents.first?.[0];
+  }
+
+  /** Yields the numbers of the oldest `limit` jobs that have run before. */
+  *listStarted(kind: 'ready' | 'delayed', limit: number): Generator<number> {
+    let count = 0;
+    for (const [number] of this.#started[kind].entries()) {
+      if (count === limit) return;
+      count += 1;
+      yield number;
+    }
+  }
+
+  countClaimedIn(group: string): number {
+    return this.#getStats(group).claimed;
   }
 
   get isEmpty(): boolean {
@@ -150,6 +166,7 @@ export class QueueIndex {
   add(job: JobRecord): void {
     const { state, sortKey, number, group } = job;
     this.#size += 1;
+    this.#findStartedList(job)?.set(number, true);
     if (job.bull !== undefined) {
       this.#bull ??= new BullIndex();
       this.#bull.add(job, job.bull);
@@ -177,6 +194,7 @@ export class QueueIndex {
   remove(job: JobRecord): void {
     const { state, sortKey, group } = job;
     this.#size -= 1;
+    this.#findStartedList(job)?.delete(job.number);
     if (job.bull !== undefined) this.#bull?.remove(job, job.bull);
     if (isRetrying(job)) this.#countRetrying(group, -1);
     if (state !== 'ready') {
@@ -227,6 +245,11 @@ export class QueueIndex {
     stats.turn = turn;
     this.#saveStats(group, stats);
     for (const [, jobs] of this.#readyQueues.entries()) jobs.markServed(group, turn);
+  }
+
+  #findStartedList(job: JobRecord): RadixMap<true> | undefined {
+    if (isRetrying(job)) return this.#started.delayed;
+    return job.state === 'ready' && job.run.token > 0 ? this.#started.ready : undefined;
   }
 
   #countRetrying(group: string, delta: number): void {

@@ -6,7 +6,8 @@ import { countChildren, getLinks, measureChildResults } from './bull/bull-links.
 import type { JobRecord } from './job.ts';
 import type { QueueIndex } from './queue-index.ts';
 import { unsetCount } from './settings.ts';
-import { jobsSlot } from './state.ts';
+import { type JobsState, jobsSlot } from './state.ts';
+import { countSteps, stepWeigher } from './steps/step-store.ts';
 
 /*
  * How both job APIs behave at the memory quota. New jobs stop at the quota. Above it lies a headroom
@@ -50,10 +51,13 @@ export const getOutputQuotaFactor = (outputBytes: number, draft: Draft): number 
 
 /**
  * Whether a claimed job may start a step. Steps stop above claims, so that a job that cleans up can
- * have steps, and below outcomes, so that the result of a started step can be recorded.
+ * have steps, and below outcomes, so that the result of a started step can be recorded. A job that
+ * has steps goes on beyond outcomes, because only its end frees their memory.
  */
-export function hasRoomForStep(draft: Draft): boolean {
+export function hasRoomForStep(draft: Draft, hasSteps: boolean): boolean {
   const { usedBytes = 0, quotaBytes = 0 } = draft.quota?.measure(draft) ?? {};
+  if (hasSteps && draft.level >= featureLevels.stepControl)
+    return usedBytes <= getOutcomeLimitBytes(quotaBytes) + getHeadroomBytes(quotaBytes) / 4;
   return 2 * usedBytes <= getClaimLimitBytes(quotaBytes) + getOutcomeLimitBytes(quotaBytes);
 }
 
@@ -81,13 +85,16 @@ const unlimitedClaims: ClaimAllowance = { count: Number.POSITIVE_INFINITY };
  * largest output, and can always run one job.
  */
 export function getClaimAllowance(
-  states: States,
+  { states, level }: { readonly states: States; readonly level: number },
   queue: string,
   usage: QuotaUsage | undefined,
 ): ClaimAllowance {
   const state = getState(states, jobsSlot);
   const index = state.table.queue(queue);
   if (index === undefined || usage === undefined) return unlimitedClaims;
+  const resumption =
+    level < featureLevels.stepControl ? undefined : getResumption(state, queue, index, usage);
+  if (resumption !== undefined) return resumption;
   const { usedBytes, quotaBytes } = usage;
   const { count, outputBytes } = index.finished;
   const expectedBytes = attemptBytes + outputBytes / Math.max(1, count);
@@ -102,6 +109,37 @@ export function getClaimAllowance(
     return { count: Math.max(0, Math.floor(claimsMax) - claimedCount) };
   const onlyJob = state.groupRules.has(queue) ? undefined : findResultReader(states, index);
   return onlyJob === undefined ? { count: 0 } : { count: 1, onlyJob };
+}
+
+const scannedJobsMax = 1000;
+
+/**
+ * If steps have filled the memory, a queue resumes its jobs that have steps and starts no others.
+ * Returns undefined if that rule does not apply.
+ */
+function getResumption(
+  state: JobsState,
+  queue: string,
+  index: QueueIndex,
+  { usedBytes, quotaBytes }: QuotaUsage,
+): ClaimAllowance | undefined {
+  if (usedBytes <= getClaimLimitBytes(quotaBytes)) return undefined;
+  const { isOrdered = false, rate } = state.groupRules.get(queue) ?? {};
+  if (rate !== undefined || state.steps.weigh(stepWeigher) <= quotaBytes / 4) return undefined;
+  const { groupConcurrency = Number.POSITIVE_INFINITY } =
+    state.configured.get(queue)?.settings ?? {};
+  const hasFreeSlot = ({ group }: JobRecord): boolean =>
+    isOrdered
+      ? index.countClaimedIn(group) === 0 && !index.hasRetryingJob(group)
+      : index.countClaimedIn(group) < groupConcurrency;
+  for (const number of index.listStarted('ready', scannedJobsMax)) {
+    const onlyJob = state.table.get(number);
+    if (onlyJob && hasFreeSlot(onlyJob) && countSteps(state, number) > 0)
+      return { count: 1, onlyJob };
+  }
+  for (const number of index.listStarted('delayed', scannedJobsMax))
+    if (countSteps(state, number) > 0) return { count: 0 };
+  return undefined;
 }
 
 /** Returns the memory that grows if the queue finishes more jobs. */
@@ -132,4 +170,4 @@ function findResultReader(states: States, index: QueueIndex): JobRecord | undefi
 export const getDraftAllowance = (draft: Draft, queue: string): ClaimAllowance =>
   draft.level < featureLevels.outcomeRoom
     ? unlimitedClaims
-    : getClaimAllowance(draft.states, queue, draft.quota?.measure(draft));
+    : getClaimAllowance(draft, queue, draft.quota?.measure(draft));

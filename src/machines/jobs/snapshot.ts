@@ -28,8 +28,8 @@ import { type GroupTurn, JobTable } from './job-table.ts';
 import { jobNotesCodec } from './notes.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
 import { areRulesEqual, shareRules, shareSpecValues, shareText } from './shared-values.ts';
-import { messageCodec, stepCodec, stepTotalsCodec } from './steps/step.ts';
-import { toMessageKey, toStepKey } from './steps/step-store.ts';
+import { messageCodec, stepCodec, stepNoteCodec, stepTotalsCodec } from './steps/step.ts';
+import { toMessageKey, toNoteKey, toStepKey } from './steps/step-store.ts';
 
 const optionalIdCodec = optional(jobIdCodec);
 const groupNameCodec = text({ max: nameMaxBytes });
@@ -198,4 +198,6 @@ export const stepParts = {
   steps: persistedMap(stepCodec, toStepKey),
   messages: persistedMap(messageCodec, toMessageKey),
   stepTotals: persistedMap(stepTotalsCodec, ({ job }) => String(job)),
+  // This one is empty below feature level 15.
+  stepNotes: persistedMap(stepNoteCodec, toNoteKey),
 };

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { isError } from '../is-error.ts';
+import { getLockOwner } from '../lock-owner.ts';
 import { AbortScope } from '../session/signals.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
@@ -39,7 +40,7 @@ function acquire(session: ClientSession, call: string, name: string, options: Lo
   pathName(name, `${call}: name`);
   checkOptions(options, `${call}: options`);
   const { holder = `${hostname()}/${process.pid}` } = options;
-  return acquireLock(session, { ...options, name, holder });
+  return getLockOwner().adopt(name, acquireLock(session, { ...options, name, holder }));
 }
 
 /** Implements `client.lock`. */
@@ -67,7 +68,10 @@ export async function runWithLock<Result>(
     else {
       // A lock that cannot be released expires, which is no reason to fail the finished work.
       const { ttlMs = defaultTtlMs, timeoutMs = session.timeoutMs } = options;
-      await keeper.revoke({ timeoutMs: Math.min(ttlMs, timeoutMs) }).catch(() => undefined);
+      const revocation = keeper.revoke({ timeoutMs: Math.min(ttlMs, timeoutMs) });
+      await getLockOwner()
+        .track(revocation)
+        .catch(() => undefined);
     }
     scope.detach();
   }
@@ -89,7 +93,7 @@ export class Locks {
       token,
       signal: keeper.signal,
       async release(...args) {
-        await keeper.revoke(selectCallOptions(args, 'lock.release: options'));
+        await getLockOwner().track(keeper.revoke(selectCallOptions(args, 'lock.release: options')));
       },
     };
   }

@@ -12,6 +12,7 @@ import { newJobsSchema } from '../../api/jobs/new-jobs.ts';
 import { queueSettingsSchema } from '../../api/jobs/queue-settings.ts';
 import { removableState } from '../../api/jobs/removal.ts';
 import { retryPolicyFields } from '../../api/jobs/retry-policy.ts';
+import { stepNameSchema } from '../../api/jobs/steps.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { assertArgument, optionsSchema, timeoutSchema } from '../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
@@ -125,13 +126,19 @@ const backoffOptionsSchema = optionsSchema(
   backoffAdvice,
 ).optional();
 export const stepOptionNamesSchema = optionsSchema(
-  { maxAttempts: deferredCheckSchema, backoff: backoffOptionsSchema },
+  {
+    maxAttempts: deferredCheckSchema,
+    backoff: backoffOptionsSchema,
+    timeoutMs: deferredCheckSchema,
+  },
   {
     attempts: spellingAdvice.attempts,
     retries: 'use "maxAttempts", which includes the first attempt',
   },
 );
-export const receiveOptionsSchema = optionsSchema({ timeoutMs: millisecondsSchema(0).optional() });
+export const receiveOptionsSchema = optionsSchema({ timeoutMs: deferredCheckSchema });
+export const retryOptionsSchema = optionsSchema({ from: stepNameSchema.optional() });
+export const promoteOptionsSchema = optionsSchema({ step: stepNameSchema.optional() });
 const { queue: _queue, type: _type, payload: _payload, ...jobFields } = newJobsSchema.element.shape;
 const jobOptionFields = {
   ...allowFieldNames(jobFields),

@@ -56,7 +56,7 @@ export type {
 export { Queue } from './queue/queue.ts';
 export { type ProgressEvent, QueueEvents } from './queue/queue-events.ts';
 export type { StoredJob } from './queue/stored-job.ts';
-export type { StepContext, StepOptions } from './steps/step-types.ts';
+export type { StepContext, StepOptions, StepResult } from './steps/step-types.ts';
 export type { ActiveJob } from './worker/active-job.ts';
 export { Worker } from './worker/worker.ts';
 export type {

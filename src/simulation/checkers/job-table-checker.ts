@@ -42,18 +42,24 @@ export function findJobTableMismatch(actual: JobsState, draft: ModelDraft): stri
 function findStepMismatch(state: JobsState, draft: ModelDraft): string | undefined {
   const { steps, messages } = getJobsData(draft);
   const totals = state.stepTotals.values();
+  const ids = new Set([
+    ...steps.map(step => step.startOrder),
+    ...messages.map(({ order }) => order),
+  ]);
   const actual = [
     state.steps.values().toSorted((a, b) => a.startOrder - b.startOrder),
     state.messages.values().toSorted((a, b) => a.order - b.order),
     sumBytes(totals, ({ stepBytes }) => stepBytes),
     sumBytes(totals, ({ messageBytes }) => messageBytes),
     totals.filter(({ job }) => state.table.get(job) === undefined),
+    state.stepNotes.values().filter(({ id }) => !ids.has(id)),
   ];
   const expected = [
     steps,
     messages,
     sumBytes(steps, ({ value }) => value?.length ?? 0),
     sumBytes(messages, ({ data }) => data.length),
+    [],
     [],
   ];
   return isDeepStrictEqual(actual, expected)

@@ -2,8 +2,17 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import { jobMemoryBytes, measureOutput } from '../../machines/jobs/memory.ts';
 import type { ClaimAllowance } from '../../machines/jobs/quota-rules.ts';
+import { estimateStepBytes } from '../../machines/jobs/steps/step-store.ts';
 import { getBullmqData, listLinks } from './bullmq/data.ts';
-import { getJobsData, getQueueSettings, isFinished, listJobs } from './jobs/data.ts';
+import {
+  awaitsRetry,
+  getJobsData,
+  getQueueSettings,
+  hasStepControl,
+  isFinished,
+  listJobs,
+} from './jobs/data.ts';
+import { mayGroupClaim } from './jobs/groups.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 const sum = (jobs: readonly JobRecord[], measure: (job: JobRecord) => number): number =>
@@ -23,6 +32,8 @@ export function getAllowance(
     return { count: Number.POSITIVE_INFINITY };
   const { usedBytes, quotaBytes } = usage;
   const jobs = listJobs(draft).filter(job => job.queue === queue);
+  const resumption = getResumption(draft, queue, jobs);
+  if (resumption !== undefined) return resumption;
   const finished = jobs.filter(isFinished);
   const outputBytes = sum(finished, measureOutput);
   const keepsAll = jobs.some(({ bull }) => bull) && !getQueueSettings(draft, queue).keep;
@@ -48,4 +59,26 @@ export function getAllowance(
           .filter(({ state, flow }) => state === 'ready' && flow?.parents.length)
           .sort((a, b) => a.number - b.number);
   return onlyJob === undefined ? { count } : { count: 1, onlyJob };
+}
+
+/** If steps have filled the memory, only the jobs that have steps run, oldest first. */
+function getResumption(
+  draft: ModelDraft,
+  queue: string,
+  jobs: readonly JobRecord[],
+): ClaimAllowance | undefined {
+  const { usedBytes = 0, quotaBytes = 0 } = draft.at.usage ?? {};
+  const { steps, groupRules } = getJobsData(draft);
+  const stepBytes = steps.reduce((total, step) => total + estimateStepBytes(step), 0);
+  const isFull = usedBytes > 2 * quotaBytes && 4 * stepBytes > quotaBytes;
+  if (!isFull || !hasStepControl(draft) || groupRules.get(queue)?.rate) return undefined;
+  const { groupConcurrency = Number.POSITIVE_INFINITY } = getQueueSettings(draft, queue);
+  const hasFreeSlot = ({ group }: JobRecord): boolean =>
+    jobs.filter(job => job.state === 'claimed' && job.group === group).length < groupConcurrency;
+  const started = jobs.filter(({ number }) => steps.some(({ job }) => job === number));
+  const [onlyJob] = started
+    .filter(job => job.state === 'ready' && hasFreeSlot(job) && mayGroupClaim(draft, job))
+    .sort((a, b) => a.number - b.number);
+  if (onlyJob !== undefined) return { count: 1, onlyJob };
+  return started.some(awaitsRetry) ? { count: 0 } : undefined;
 }

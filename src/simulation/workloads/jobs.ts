@@ -225,7 +225,13 @@ export class JobWorkload {
       checker.stateChecker.level >= featureLevels.durableSteps &&
       this.#random.chance(0.6)
     ) {
-      const context = { holder: 'producer', value: name, ttlMs, draft };
+      const context = {
+        holder: 'producer',
+        value: name,
+        ttlMs,
+        draft,
+        level: checker.stateChecker.level,
+      };
       return {
         transaction: singleOperation(randomStepOperation(this.#random, context)),
         done: () => this.#env.coverage.increment('steps reported or messages sent'),

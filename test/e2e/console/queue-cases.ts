@@ -48,6 +48,43 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
   );
 
   consoleTest(
+    'a waiting job shows its steps, takes a message, and its steps can be steered',
+    async (tab, t) => {
+      const id = 'order-1';
+      await api('POST /v1/jobs', { id, queue: 'orders', payload: 1 });
+      const { token } = (await claim('clerk', 'orders')).jobs[0] ?? {};
+      const report = (...steps: object[]) =>
+        api('POST /v1/steps', { steps: steps.map(step => ({ id, token, ...step })) });
+      await report(
+        { action: 'start', name: 'charge', maxAttempts: 1 },
+        { action: 'complete', name: 'charge', result: markup },
+        { action: 'start', name: 'notify', maxAttempts: 1 },
+        { action: 'fail', name: 'notify', attempt: 1, error: { message: '503' } },
+      );
+      await report(
+        { action: 'sleep', name: 'reminder', delayMs: 86_400_000 },
+        { action: 'receive', name: 'approval', index: 0 },
+        { action: 'suspend', keys: ['receive/approval/00000', 'sleep/reminder/00000'] },
+      );
+      await tab.follow('Queues', 'orders');
+      await tab.row('Jobs', 'the message "approval"').waitFor();
+      await tab.follow(id);
+      await tab.see('0 ms', tab.row('Steps', markup));
+      await tab.review('job-steps');
+      await tab.confirm('End wait reminder', 'End wait');
+      t.like(await api(`GET /v1/jobs/${id}`), { state: 'ready' });
+      await tab.confirm('Send message', 'Send', { 'Data as JSON': '{"by":"ada"}' });
+      await tab.see('{"by":"ada"}', tab.row('Steps', 'approval'));
+      await api(`DELETE /v1/jobs/${id}`);
+      await tab.button(`Retry job ${id}`).click();
+      await tab.see(/stay failed.*"notify"/);
+      await api(`DELETE /v1/jobs/${id}`);
+      await tab.confirm('Retry step notify', 'Retry step');
+      t.like(await api(`GET /v1/jobs/${id}`), { state: 'ready', step_count: 3 });
+    },
+  );
+
+  consoleTest(
     'queues and jobs are paged, and a queue can be paused and changed in bulk',
     async (tab, t) => {
       const job = { queue: 'images', type: 'resize', payload: { width: 640 } };

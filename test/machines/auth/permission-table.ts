@@ -99,6 +99,7 @@ export const permissionTable = {
     row('jobs.reportSteps jobs.finishStep', writers, ['queues:work:app/']),
     row('jobs.send', writers, ['queues:submit:app/']),
     row('jobs.change', writers, ['queues:manage:app/']),
+    row('jobs.steerStep', writers, ['queues:manage:app/']),
     row('jobs.configureGroups', writers, ['queues:manage:app/']),
     row('jobs.claim', writers, ['queues:work:app/', 'queues:work:b/'], {
       takers: [{ id: 'x', queues: ['b/q'] }],

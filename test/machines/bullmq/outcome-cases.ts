@@ -198,17 +198,22 @@ const backlog = (count: number): Operation =>
 export const outcomeCases: readonly Case[] = [
   ...matrixCases,
   {
-    title: 'new steps stop before the result of a started step is refused',
+    title: 'first steps stop before a result is refused, and a job with steps goes on beyond that',
     run: () => {
       const log = startJobs();
-      const start = (name: string) => {
-        const answer = log.answer({ op: 'jobs.reportSteps', reports: [startStep(log, name)] });
+      const start = (name: string, target = log) => {
+        const answer = target.answer({
+          op: 'jobs.reportSteps',
+          reports: [startStep(target, name)],
+        });
         return answer.op === 'jobs.reportSteps' && answer.outcomes[0]?.type;
       };
       assert.equal(start('a'), 'accepted');
       log.fill(2.6);
-      assert.equal(start('b'), 'full');
+      assert.equal(start('a', startJobs().fill(2.6)), 'full');
       assert.ok(!log.refuses(runStep(log, text(payloadMaxBytes))));
+      assert.equal(start('b', log.fill(3.1)), 'accepted');
+      assert.equal(start('c', log.fill(3.6)), 'full');
     },
   },
   ...[20_000, payloadMaxBytes].map(bytes => ({

@@ -4,6 +4,7 @@ import { getState } from '../../../src/machines/contract/draft.ts';
 import { jobs } from '../../../src/machines/jobs/machine.ts';
 import { jobsSlot } from '../../../src/machines/jobs/state.ts';
 import {
+  reservedStepsMax,
   stepsMax,
   stepValueMaxBytes,
   unreadMessagesMax,
@@ -57,12 +58,19 @@ class StepLog extends BullmqLog {
     return result.type === 'aborted' ? result.reason : undefined;
   }
 
+  pass(ms: number): void {
+    this.wallMs += ms;
+    this.tick();
+  }
+
   steer(action: Extract<Operation, { op: 'jobs.steer' }>['action']): void {
     this.do({ op: 'jobs.steer', action, ids: ['a'] });
   }
 }
 
 const start = (name: string): Report => ({ type: 'start', name, maxAttempts: 3 });
+const complete = (name: string): Report => ({ type: 'complete', name, value: jsonOfSize(100) });
+const sleep = (name: string, delayMs: number): Report => ({ type: 'sleep', name, delayMs });
 const receive = (name: string, index = 0): Report => ({
   type: 'receive',
   name,
@@ -79,6 +87,86 @@ const fail = (name: string): Report => ({
 });
 
 export const stepCases: readonly Case[] = [
+  {
+    title: 'outcomes are ordered by their events in the log, and not by their reports',
+    run: () => {
+      const log = StepLog.create();
+      log.send('early');
+      log.report(start('work'), sleep('long', 30), sleep('short', 10), receive('b'), receive('a'));
+      log.pass(20);
+      log.send('a');
+      log.send('b');
+      log.pass(20);
+      log.restart();
+      const latestFirst = [
+        complete('work'),
+        sleep('long', 30),
+        receive('b'),
+        receive('a'),
+        sleep('short', 10),
+        receive('early'),
+      ];
+      const orders = log.report(...latestFirst).map(({ order }) => order);
+      assert.deepEqual(
+        orders,
+        [...new Set(orders)].sort((a, b) => b - a),
+      );
+    },
+  },
+  {
+    title: 'lost claims add up only while no step ends between them',
+    run: () => {
+      const log = StepLog.create();
+      const lose = (): void => {
+        log.pass((log.job.run.claim?.leaseMs ?? 0) + 1);
+        log.steer('promote');
+        log.claim();
+      };
+      for (let month = 0; month < 4; month += 1) {
+        lose();
+        lose();
+        assert.equal(log.report(sleep(`${month}`, 0))[0]?.state, 'done');
+      }
+      for (let count = 0; count < 3; count += 1) lose();
+      assert.equal(log.job.state, 'dead');
+    },
+  },
+  {
+    title: 'a retry from a failed step keeps later results, and one from a finished step does not',
+    run: () => {
+      const log = StepLog.create();
+      for (const name of ['check', 'charge', 'ship', 'refund'])
+        log.report(start(name), name === 'ship' ? fail(name) : complete(name));
+      const retryFrom = (name: string): string[] => {
+        log.steer('cancel');
+        log.do({ op: 'jobs.steerStep', action: 'retry', id: 'a', name });
+        return log.jobs.steps.values().map(step => step.name);
+      };
+      assert.deepEqual(retryFrom('ship'), ['charge', 'check', 'refund']);
+      assert.deepEqual(retryFrom('charge'), ['check']);
+    },
+  },
+  {
+    title: 'if steps fill the memory, a started job is claimed and a new one waits for its end',
+    run: () => {
+      const log = StepLog.create();
+      log.do(addJob('new'));
+      log.report(start('fetch'), { type: 'complete', name: 'fetch', value: jsonOfSize(900_000) });
+      log.report(receive('go'), { type: 'suspend', keys: ['receive/go/00000'] });
+      log.restart();
+      log.state.quotaBytes = 350_000;
+      const claim = () => {
+        log.claim();
+        return [log.job.state, log.table.find('new')?.state];
+      };
+      assert.deepEqual(claim(), ['scheduled', 'ready']);
+      log.steer('promote');
+      assert.deepEqual(claim(), ['claimed', 'ready']);
+      assert.equal(log.report(start('count'))[0]?.state, 'running');
+      log.steer('cancel');
+      assert.deepEqual(claim(), ['cancelled', 'claimed']);
+    },
+  },
   {
     title: 'a message that arrives while the handler is suspending keeps the job ready',
     run: () => {
@@ -107,7 +195,8 @@ export const stepCases: readonly Case[] = [
     title: 'a manual retry runs a failed step again only if no step has started since',
     run: () => {
       const log = StepLog.create();
-      log.report(start('ship'), fail('ship'), start('refund'), fail('refund'));
+      log.report(start('ship'), fail('ship'));
+      log.report(start('refund'), fail('refund'));
       log.steer('cancel');
       log.steer('retry');
       log.claim();
@@ -139,6 +228,9 @@ export const stepCases: readonly Case[] = [
       assert.equal(log.send('a'), 'tooManyMessages');
       for (let from = 0; from < stepsMax; from += 1000)
         log.report(...Array.from({ length: 1000 }, (_, index) => start(`${from + index}`)));
+      assert.equal(log.report(start('over'))[0]?.state, 'failed');
+      for (let index = 0; index < reservedStepsMax; index += 1)
+        assert.equal(log.report(start(`undo-${index}`))[0]?.state, 'running');
       assert.deepEqual(
         log.report(start('more'), fail('0')).map(({ type }) => type),
         ['limit', 'accepted'],
@@ -146,7 +238,8 @@ export const stepCases: readonly Case[] = [
     },
   },
   {
-    title: 'at the size limit, a started step is still recorded, and no further step or message is',
+    title:
+      'at the size limit, a started step is still recorded, and later steps only if they are small',
     run: () => {
       const log = StepLog.create();
       const value = jsonOfSize(stepValueMaxBytes);
@@ -154,7 +247,14 @@ export const stepCases: readonly Case[] = [
       log.report(...names.map(start));
       for (const name of names)
         assert.equal(log.report({ type: 'complete', name, value })[0]?.state, 'done');
-      assert.equal(log.report(start('more'))[0]?.type, 'limit');
+      log.report(start('large'), start('refund'));
+      log.restart();
+      assert.deepEqual(
+        log
+          .report({ type: 'complete', name: 'large', value }, complete('refund'), receive('more'))
+          .map(({ state }) => state),
+        ['failed', 'done', 'failed'],
+      );
       assert.deepEqual(names.map(name => log.send(name, value)).slice(-2), [
         undefined,
         'tooManyMessages',

@@ -55,6 +55,10 @@ export const checkers: readonly Checker[] = [
     async () => (await import('../../sdk/jobs/worker-safety-cases.ts')).workerSafetyCases,
   ),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
+  fromCases(
+    'step replay',
+    async () => (await import('../../sdk/jobs/replay-cases.ts')).replayCases,
+  ),
   fromCases('client safety', async () => [
     ...(await import('../../host/core/journal-watch-cases.ts')).journalWatchCases,
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,

@@ -1,6 +1,7 @@
 import {
   type Handler,
   type Job,
+  type ProcessorContext,
   type Queue,
   type QueueEvents,
   Worker,
@@ -82,4 +83,18 @@ export function callWithPlainObjects(url: string, handler: Handler<Mail, Receipt
   };
   void handler(job, { signal: AbortSignal.abort(), progress: () => Promise.resolve() });
   new Worker(url, 'mail', handler).on('completed', (_, result) => expectType<Receipt>()(result));
+}
+
+export async function checkSteps({ step }: ProcessorContext, mail: Mail): Promise<void> {
+  expectType<Mail>()(await step('plain', async () => mail));
+  expectType<void>()(await step('void', async (): Promise<void> => undefined));
+  expectType<unknown>()(await step('unknown', (): unknown => 1));
+  expectType<{ at: string[] }>()(await step('dates', () => ({ at: [new Date()] })));
+  expectType<{ succeeded: true }>()(
+    await step('own', (): { succeeded: true } => ({ succeeded: true })),
+  );
+  const booked = await step('book', ({ commit }) => commit(7, { compare: [] }));
+  // @ts-expect-error After a commit that succeeded, the value is its result.
+  expectType<boolean>()(booked.succeeded);
+  if (typeof booked !== 'number') expectType<false>()(booked.succeeded);
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { DeliveredJob, QueueBody } from '../../../src/sdk/jobs/backend/backend.ts';
-import type { ClaimedJob } from '../../../src/sdk/jobs/worker/job-attempt.ts';
+import type { ClaimedJob } from '../../../src/sdk/jobs/worker/claimed-job.ts';
 import { PrefetchBuffer, prefetchWaitMaxMs } from '../../../src/sdk/jobs/worker/prefetch-buffer.ts';
 import { QueueLimits } from '../../../src/sdk/jobs/worker/queue-limits.ts';
 import type { Case } from '../../fixtures/cases.ts';

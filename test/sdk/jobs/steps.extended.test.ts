@@ -1,23 +1,12 @@
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
-import { type Client, createClient } from '../../../src/sdk/client.ts';
-import { PostponeError, type Queue, UnrecoverableError } from '../../../src/sdk/jobs/index.ts';
+import { PostponeError, UnrecoverableError } from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
 import { createGate, type QueueFixture, testBothBackends } from './queue-fixture.ts';
+import { add, getClient, soon, waitUntilSuspended } from './step-fixture.ts';
 
 const testBackends = testBothBackends(test);
-
-const getClient = ({ cluster }: QueueFixture): Client =>
-  typeof cluster === 'string' ? createClient({ endpoints: [cluster] }) : (cluster as Client);
-const add = async (queue: Queue, options = {}): Promise<string> =>
-  (await queue.add('a', 1, options)).id;
-const waitUntilSuspended = (queue: Queue, id: string, name: string) =>
-  until(`the wait for ${name}`, async () => {
-    const job = await queue.get(id);
-    return job?.state === 'scheduled' && job.waiting_for?.some(step => step.name === name) && job;
-  });
-const soon = { backoff: { kind: 'fixed', ms: 20 } } as const;
 
 testBackends(
   'a job resumes after a message and a sleep, which no catch or finally sees',

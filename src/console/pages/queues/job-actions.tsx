@@ -7,8 +7,14 @@ import { Name } from '../../ui/values.tsx';
 
 const retryableStates: readonly JobState[] = ['dead', 'cancelled', 'expired'];
 const delayedStates: readonly JobState[] = ['scheduled', 'failed'];
-const isUnfinished = (state: JobState): boolean =>
+export const isUnfinished = (state: JobState): boolean =>
   state !== 'done' && !retryableStates.includes(state);
+
+async function retry(id: string): Promise<void> {
+  const { kept_failures: kept } = await call('POST /v1/jobs/{id}/retry', { params: { id } });
+  if (kept === undefined) showToast('good', 'The job was requeued.');
+  else showToast('bad', `The job was requeued, but these steps stay failed: "${kept.join('", "')}". Its page can retry them.`);
+}
 
 /** The actions that a job's state allows. */
 export function JobActions({ job: { id, queue, state } }: { readonly job: JobSummary }) {
@@ -23,12 +29,7 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
   return (
     <>
       {retryableStates.includes(state) && (
-        <Action
-          {...common}
-          label="Retry"
-          run={() => call('POST /v1/jobs/{id}/retry', { params })}
-          done="The job was requeued."
-        />
+        <Action {...common} label="Retry" run={() => retry(id)} />
       )}
       {delayedStates.includes(state) && (
         <Action

@@ -7,6 +7,7 @@ import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Name, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
+import { describeWaits } from './job-steps.tsx';
 import { JobLink } from './links.tsx';
 
 export const formatAttempts = ({ attempt, max_attempts: max }: JobSummary): string =>
@@ -42,8 +43,19 @@ const errorColumn: Column<JobSummary> = {
       <bdi class="name">{failure?.error ?? none}</bdi>
     ),
 };
-/** No worker holds a job that has failed, so its error takes that column. */
-const failureColumns = columns.map(column => (column.title === 'Worker' ? errorColumn : column));
+const waitColumn: Column<JobSummary> = {
+  title: 'Waits for',
+  kind: 'text',
+  cell: job => <Name text={describeWaits(job) ?? none} />,
+};
+/** No worker holds a job that has failed or waits, so the reason takes that column. */
+const replaceWorker = (reason: Column<JobSummary>) =>
+  columns.map(column => (column.title === 'Worker' ? reason : column));
+const columnsByState: Readonly<Record<string, Column<JobSummary>[]>> = {
+  dead: replaceWorker(errorColumn),
+  failed: replaceWorker(errorColumn),
+  scheduled: replaceWorker(waitColumn),
+};
 
 /** The API bounds the jobs that it scans for one page, so a page before the last can be empty. */
 const emptyPagesSkippedMax = 10;
@@ -73,9 +85,7 @@ export function JobList({
         {({ jobs, cursor }) => (
           <Table
             label="Jobs"
-            columns={
-              filter.state === 'dead' || filter.state === 'failed' ? failureColumns : columns
-            }
+            columns={columnsByState[filter.state ?? ''] ?? columns}
             rows={jobs}
             getKey={({ id }) => id}
             empty={<Empty title={cursor === null ? emptyTitle : 'No jobs on this page'} />}

@@ -11,6 +11,7 @@ import { JobActions } from './job-actions.tsx';
 import { formatAttempts } from './job-list.tsx';
 import { describeWaits, JobSteps } from './job-steps.tsx';
 import { JobLink } from './links.tsx';
+import { SendMessage } from './step-actions.tsx';
 
 const attemptColumns: Column<Job['attempts'][number]>[] = [
   { title: 'Started', cell: attempt => <Time at={attempt.started_at} /> },
@@ -46,6 +47,7 @@ export function JobPage({ id }: { readonly id: string }) {
         name={id}
         status={job && <StateBadge state={job.state} />}
       >
+        {job !== undefined && <SendMessage job={job} />}
         {job !== undefined && <JobActions job={job} />}
       </ItemHeader>
       <Loaded resource={resource}>

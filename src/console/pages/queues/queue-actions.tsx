@@ -12,11 +12,11 @@ type FieldReader = (name: string) => string;
 const readNumber = (text: string, factor = 1): number | undefined =>
   text === '' ? undefined : Math.round(factor * Number(text));
 
-function readPayload(text: string): unknown {
+export function readJsonField(text: string, subject: string): unknown {
   try {
     return parseJson(text);
   } catch (error) {
-    const detail = `the payload is not valid JSON: ${(error as Error).message}`;
+    const detail = `${subject} is not valid JSON: ${(error as Error).message}`;
     throw new ApiError('wrongShape', detail, 'Put text in double quotes.');
   }
 }
@@ -42,7 +42,7 @@ export function AddJobAction({ queue }: { readonly queue: string }) {
     const job = {
       queue,
       type: field('type'),
-      payload: readPayload(field('payload')),
+      payload: readJsonField(field('payload'), 'the payload'),
       delayMs: readNumber(field('delay'), 1000),
       maxAttempts: readNumber(field('attempts')),
     };

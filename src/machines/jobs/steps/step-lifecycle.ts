@@ -1,21 +1,28 @@
 import { type ByteString, encodeUtf8 } from '../../../common/codec/byte-string.ts';
+import { mapRows, type Steps } from '../../../common/steps.ts';
 import type { Draft } from '../../contract/draft.ts';
 import { isHeldUnder, type JobRecord } from '../job.ts';
-import { makeReady, postponeJob, releaseJob } from '../lifecycle.ts';
+import { forgiveLostClaims, makeReady, postponeJob, releaseJob } from '../lifecycle.ts';
 import { hasRoomForStep } from '../quota-rules.ts';
 import { jobsSlot } from '../state.ts';
 import {
   formatStepKey,
   hasEnded,
+  type Message,
+  reservedStepsMax,
   type Step,
+  type StepEvent,
   type StepRef,
+  smallStepValueMaxBytes,
   stepBytesMax,
   stepsMax,
 } from './step.ts';
+import { assignOrder, changeNote, hasStepControl, orderOutcomes } from './step-order.ts';
 import type { StepOutcome, StepReport } from './step-reports.ts';
 import {
   countSteps,
   findStep,
+  getNote,
   getTotals,
   toRange,
   withMessage,
@@ -32,10 +39,21 @@ import {
  */
 
 type Refusal = Exclude<StepOutcome['type'], 'accepted'>;
-type StepChange = Pick<Step, 'state'> & Partial<Pick<Step, 'attempt' | 'token' | 'value'>>;
+type StepChange = Pick<Step, 'state'> &
+  Partial<Pick<Step, 'attempt' | 'token' | 'value'>> & {
+    /** When the step ended, if that was before this entry. */
+    readonly event?: StepEvent;
+  };
 
 const lostError = encodeUtf8(
   '{"name":"JobEnded","message":"the last attempt of the step ended without an outcome: its worker stopped, or the job timed out"}',
+);
+
+const countError = encodeUtf8(
+  '{"name":"RangeError","message":"the job has reached 10,000 steps, and has 100 more to undo its work or to continue in a new job"}',
+);
+const sizeError = encodeUtf8(
+  '{"name":"RangeError","message":"the steps of the job hold 16 MiB, so it can store no result over 4 KiB and receive no message; continue in a new job"}',
 );
 
 function saveStep(draft: Draft, step: Step): Step {
@@ -43,22 +61,34 @@ function saveStep(draft: Draft, step: Step): Step {
   return step;
 }
 
-export function changeStep(draft: Draft, step: Step, change: StepChange, delayMs?: number): Step {
+export function changeStep(
+  draft: Draft,
+  step: Step,
+  { event, ...change }: StepChange,
+  delayMs?: number,
+): Step {
   const { nowMs, wallMs } = draft.at;
   const dueAtMs = delayMs === undefined ? 0 : Math.max(1, nowMs + delayMs);
   const waitsUntilMs = delayMs === undefined ? 0 : wallMs + delayMs;
+  if (hasEnded(change) && hasStepControl(draft)) {
+    const { eventAtMs, eventOrder } = event ?? { eventAtMs: nowMs, eventOrder: draft.nextToken() };
+    changeNote(draft, step.job, step.startOrder, { eventAtMs, eventOrder });
+  }
   return saveStep(draft, { ...step, ...change, dueAtMs, waitsUntilMs, changedAtMs: wallMs });
 }
 
-const isDue = ({ at }: Draft, { dueAtMs }: Step): boolean => dueAtMs > 0 && dueAtMs <= at.nowMs;
+export const isDue = ({ at }: Draft, { dueAtMs }: Step): boolean =>
+  dueAtMs > 0 && dueAtMs <= at.nowMs;
 
-/** Returns a new step, which is not stored yet. */
+/** Returns a new step, which is not stored yet unless it has failed at a limit of its job. */
 function createStep(draft: Draft, job: number, { kind, name, index }: StepRef): Step | Refusal {
   const state = draft.get(jobsSlot);
-  if (countSteps(state, job) >= stepsMax || getTotals(state, job).stepBytes >= stepBytesMax)
+  const count = countSteps(state, job);
+  const isSmall = getTotals(state, job).stepBytes >= stepBytesMax;
+  if (hasStepControl(draft) ? count > stepsMax + reservedStepsMax : count >= stepsMax || isSmall)
     return 'limit';
-  if (!hasRoomForStep(draft)) return 'full';
-  return {
+  if (!hasRoomForStep(draft, count > 0)) return 'full';
+  const step: Step = {
     job,
     kind,
     name,
@@ -73,7 +103,21 @@ function createStep(draft: Draft, job: number, { kind, name, index }: StepRef): 
     waitsUntilMs: 0,
     value: undefined,
   };
+  changeNote(draft, job, step.startOrder, { startedAtMs: draft.at.wallMs, isSmall });
+  // The failure is stored, so that every run of the handler meets the limit at the same step.
+  if (count === stepsMax) return changeStep(draft, step, { state: 'failed', value: countError });
+  if (isSmall && kind === 'receive')
+    return changeStep(draft, step, { state: 'failed', value: sizeError });
+  return step;
 }
+
+export const canStore = (
+  draft: Draft,
+  { job, startOrder }: Step,
+  value: ByteString | undefined,
+): boolean =>
+  (value?.length ?? 0) <= smallStepValueMaxBytes ||
+  !getNote(draft.get(jobsSlot), job, startOrder).isSmall;
 
 const findFunctionStep = (draft: Draft, { number }: JobRecord, name: string): Step | undefined =>
   findStep(draft.get(jobsSlot), number, formatStepKey({ kind: 'step', name, index: 0 }));
@@ -89,7 +133,7 @@ function startStep(draft: Draft, job: JobRecord, report: StepReport<'start'>): S
   const stored = findFunctionStep(draft, job, name);
   if (stored === undefined) {
     const step = createStep(draft, job.number, { kind: 'step', name, index: 0 });
-    if (typeof step === 'string') return step;
+    if (typeof step === 'string' || hasEnded(step)) return step;
     return changeStep(draft, step, { state: 'running', attempt: 1, token });
   }
   const isRunning = stored.state === 'running';
@@ -101,7 +145,7 @@ function startStep(draft: Draft, job: JobRecord, report: StepReport<'start'>): S
   const attempt = stored.attempt + Number(!wasReleased);
   if (isRunning && attempt > maxAttempts)
     return changeStep(draft, stored, { state: 'failed', value: lostError });
-  if (!hasRoomForStep(draft)) return 'full';
+  if (!hasRoomForStep(draft, true)) return 'full';
   return changeStep(draft, stored, { state: 'running', attempt, token });
 }
 
@@ -114,6 +158,8 @@ function endStep(
   if (step === undefined) return 'stale';
   if (hasEnded(step)) return step;
   const { value } = report;
+  if (report.type === 'complete' && !canStore(draft, step, value))
+    return changeStep(draft, step, { state: 'failed', value: sizeError });
   if (report.type === 'complete') return changeStep(draft, step, { state: 'done', value });
   if (step.state !== 'running' || step.attempt !== report.attempt) return step;
   const { delayMs, isPostponed } = report;
@@ -133,23 +179,28 @@ function checkWait(
   let step = findStep(draft.get(jobsSlot), job.number, formatStepKey(ref));
   if (step === undefined) {
     const created = createStep(draft, job.number, ref);
-    if (typeof created === 'string') return created;
-    const value = kind === 'receive' ? takeMessage(draft, job.number, name) : undefined;
-    if (value !== undefined) return changeStep(draft, created, { state: 'done', value });
+    if (typeof created === 'string' || hasEnded(created)) return created;
+    const before = draft.get(jobsSlot);
+    const message = kind === 'receive' ? takeMessage(draft, job.number, name) : undefined;
+    if (message !== undefined) {
+      const event = getNote(before, job.number, message.order);
+      return changeStep(draft, created, { state: 'done', value: message.data, event });
+    }
     step = changeStep(draft, created, { state: 'waiting' }, delayMs);
   }
   if (!isDue(draft, step)) return step;
-  return changeStep(draft, step, { state: kind === 'sleep' ? 'done' : 'timedOut' });
+  const event = { eventAtMs: step.dueAtMs, eventOrder: 0 };
+  return changeStep(draft, step, { state: kind === 'sleep' ? 'done' : 'timedOut', event });
 }
 
-/** Removes the oldest unread message with this name, and returns its data. */
-function takeMessage(draft: Draft, job: number, name: string): ByteString | undefined {
+/** Removes and returns the oldest unread message with this name. */
+function takeMessage(draft: Draft, job: number, name: string): Message | undefined {
   const state = draft.get(jobsSlot);
   // The range also has the names that continue with a slash.
   const candidates = state.messages.valuesIn(...toRange(`${job}/${name}`));
   const message = candidates.find(candidate => candidate.name === name);
   if (message !== undefined) draft.set(jobsSlot, withMessage(state, message, -1));
-  return message?.data;
+  return message;
 }
 
 /** Gives a message to the first `receive` that waits for it, if any, and wakes a suspended job. */
@@ -165,9 +216,13 @@ export function deliverMessage(
     .find(step => step.name === name && step.state === 'waiting' && !isDue(draft, step));
   if (receiver === undefined) return false;
   changeStep(draft, receiver, { state: 'done', value });
+  wakeJob(draft, job);
+  return true;
+}
+
+export function wakeJob(draft: Draft, job: JobRecord): void {
   if (job.state === 'scheduled' && isSuspendedUnder(draft, job, job.run.token))
     makeReady(draft, job);
-  return true;
 }
 
 const isSuspendedUnder = (draft: Draft, { number }: JobRecord, token: number): boolean =>
@@ -198,7 +253,27 @@ const toOutcome = (type: StepOutcome['type'], dueInMs?: number): StepOutcome => 
   dueInMs,
 });
 
-export function applyStepReport(draft: Draft, report: StepReport): StepOutcome {
+const isNewOutcome = (step: Step): boolean => hasEnded(step) && step.order === 0;
+
+export function* applyStepReports(
+  draft: Draft,
+  reports: readonly StepReport[],
+): Steps<StepOutcome[]> {
+  const results = yield* mapRows(reports, report => applyStepReport(draft, report));
+  const steps = results.filter(result => 'kind' in result);
+  const ordered = yield* orderOutcomes(draft, steps.filter(isNewOutcome));
+  return results.map(result => {
+    if ('type' in result) return result;
+    const step = isNewOutcome(result) ? ordered.get(result.startOrder) : result;
+    // The outcome is held back, and the worker asks again at once.
+    if (step === undefined) return { ...toOutcome('accepted', 0), state: 'waiting' };
+    const { state, attempt, order, dueAtMs } = step;
+    const dueInMs = dueAtMs === 0 ? undefined : Math.max(0, dueAtMs - draft.at.nowMs);
+    return { type: 'accepted', state, attempt, order, dueInMs };
+  });
+}
+
+function applyStepReport(draft: Draft, report: StepReport): Step | StepOutcome {
   const job = draft.get(jobsSlot).table.find(report.id);
   if (job === undefined) return toOutcome('stale');
   if (!isHeldUnder(job, report.token)) {
@@ -208,12 +283,10 @@ export function applyStepReport(draft: Draft, report: StepReport): StepOutcome {
   if (report.type === 'suspend') return toOutcome('accepted', suspendJob(draft, job, report.keys));
   const step = advanceStep(draft, job, report);
   if (typeof step === 'string') return toOutcome(step);
-  const isFirstReturned = hasEnded(step) && step.order === 0;
-  const { state, attempt, order, dueAtMs } = isFirstReturned
-    ? saveStep(draft, { ...step, order: draft.nextToken() })
-    : step;
-  const dueInMs = dueAtMs === 0 ? undefined : Math.max(0, dueAtMs - draft.at.nowMs);
-  return { type: 'accepted', state, attempt, order, dueInMs };
+  if (!isNewOutcome(step)) return step;
+  if (!hasStepControl(draft)) return assignOrder(draft, step);
+  forgiveLostClaims(draft, job);
+  return step;
 }
 
 function advanceStep(

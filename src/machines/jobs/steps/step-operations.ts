@@ -1,6 +1,5 @@
 import { count, fields, list, optional } from '../../../common/codec/codecs.ts';
 import { featureLevels } from '../../../common/feature-levels.ts';
-import { mapRows } from '../../../common/steps.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { Aborted, getState } from '../../contract/draft.ts';
@@ -24,7 +23,14 @@ import {
   stepValueCodec,
   unreadMessagesMax,
 } from './step.ts';
-import { applyStepReport, changeStep, deliverMessage, findStartedStep } from './step-lifecycle.ts';
+import {
+  applyStepReports,
+  canStore,
+  changeStep,
+  deliverMessage,
+  findStartedStep,
+} from './step-lifecycle.ts';
+import { changeNote } from './step-order.ts';
 import {
   reportFields,
   type StepReport,
@@ -60,7 +66,7 @@ export const reportSteps = stepwiseOperation({
   cost: ({ reports }) =>
     reports.reduce((sum, report) => sum + (report.type === 'suspend' ? report.keys.length : 1), 0),
   *apply(draft, { reports }) {
-    return { outcomes: yield* mapRows(reports, report => applyStepReport(draft, report)) };
+    return { outcomes: yield* applyStepReports(draft, reports) };
   },
   text: ({ reports }) => `JOBS STEPS ${reports.map(formatReport).join(' ')}`,
 });
@@ -91,6 +97,7 @@ export const finishStep = operation({
     if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');
     const step = findStartedStep(draft, job, name);
     if (step === undefined || hasEnded(step)) throw new Aborted('stepNotRunning');
+    draft.require(canStore(draft, step, value), 'stepResultTooLarge');
     changeStep(draft, step, { state: 'done', value });
     return {};
   },
@@ -135,6 +142,7 @@ export const sendMessage = operation({
     draft.require(hasRoom, 'tooManyMessages');
     const message = { job: job.number, name, order: draft.nextToken(), data };
     draft.set(jobsSlot, withMessage(state, message, 1));
+    changeNote(draft, job.number, message.order, { eventAtMs: draft.at.nowMs });
     return {};
   },
   text: ({ id, name }) => `JOBS SEND ${quoteToken(id)} ${quoteToken(name)}`,

@@ -4,6 +4,7 @@ import {
   count,
   enumeration,
   fields,
+  flag,
   optional,
   text,
 } from '../../../common/codec/codecs.ts';
@@ -13,14 +14,19 @@ import { payloadMaxBytes } from '../job.ts';
 /* The records of durable steps. Changing a limit requires a new feature level. */
 
 export const stepsMax = 10_000;
+/** After the step that fails at `stepsMax`, a job has this many more to undo its work. */
+export const reservedStepsMax = 100;
 export const stepNameMaxBytes = 200;
 /** A key adds the step's kind and index to its name. */
 export const stepKeyMaxBytes = stepNameMaxBytes + 20;
 /** The limit on a step's result, and on a message. */
 export const stepValueMaxBytes = payloadMaxBytes;
-/** A job whose steps hold this much starts no further step. Unread messages have the same limit. */
+/** A job whose steps hold this much stores only small results. Unread messages have the same limit. */
 export const stepBytesMax = 16 * mebibyte;
+export const smallStepValueMaxBytes = 4096;
 export const unreadMessagesMax = 1000;
+/** A race of up to this many waits follows the log. Each outcome costs a report for each of them. */
+export const racingWaitsMax = 100;
 export const reportsPerOperationMax = 1000;
 export const stepsPerPageMax = 1000;
 
@@ -68,6 +74,23 @@ export const messageCodec = fields({
   data: stepValueCodec,
 });
 export type Message = ValueOf<typeof messageCodec>;
+
+/** The fields that steps and unread messages have from feature level 15. Their own encodings are frozen. */
+export const stepNoteCodec = fields({
+  job: count({ min: 1 }),
+  /** The step's `startOrder`, or the message's `order`. */
+  id: count(),
+  /** Wall-clock time of the first start, or 0 if it is unknown. */
+  startedAtMs: count(),
+  /** Log time at which the step ended, its deadline passed or its message arrived. */
+  eventAtMs: count(),
+  /** Orders the events of one millisecond. 0 for a deadline. */
+  eventOrder: count(),
+  /** Whether the step started beyond `stepBytesMax`, so that its result must be small. */
+  isSmall: flag,
+});
+export type StepNote = ValueOf<typeof stepNoteCodec>;
+export type StepEvent = Pick<StepNote, 'eventAtMs' | 'eventOrder'>;
 
 /** What a job's steps and messages add up to, so that no write has to scan them. */
 export const stepTotalsCodec = fields({

@@ -70,6 +70,8 @@ export type AdminBackend = {
   reportSteps(requests: readonly StepRequest[]): Promise<readonly StepOutcomeBody[]>;
   listSteps(id: string, start: string | undefined, limit: number): Promise<StepPage>;
   send(id: string, message: MessageInput): Promise<void>;
+  /** Retries a job from a step, or ends a wait. */
+  steerStep(id: string, action: 'retry' | 'promote', name: string, queue?: string): Promise<void>;
   putSchedule(id: string, schedule: ScheduleInput): Promise<void>;
   getSchedule(id: string): Promise<ScheduleBody>;
   listSchedules(queue: string, start: string | undefined): Promise<SchedulePage>;

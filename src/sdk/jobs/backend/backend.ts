@@ -103,7 +103,11 @@ export type JobBackend = {
   /** Reads a job. Resolves with undefined if the job does not exist. */
   get(id: string, limits: JobReadLimits): Promise<JobBody | undefined>;
   /** With `queue`, rejects with `jobNotFound` if the job belongs to another queue. */
-  applyAction(id: string, action: Exclude<AdminAction, 'remove'>, queue?: string): Promise<void>;
+  applyAction(
+    id: string,
+    action: Exclude<AdminAction, 'remove'>,
+    queue?: string,
+  ): Promise<JobBody['kept_failures']>;
   queue(name: string): Promise<QueueBody>;
   configure(queue: string, settings: QueueSettingsInput): Promise<void>;
   /** Waits for jobs. Returns an empty array if `waitMs` passes or `signal` aborts first. */

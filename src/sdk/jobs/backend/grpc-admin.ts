@@ -7,6 +7,7 @@ import { requireLogged, toLogBody, toLogOperation } from '../../../api/jobs/job-
 import {
   jobNotFoundProblem,
   partialBulkError,
+  requireJobInQueue,
   scheduleNotFound,
 } from '../../../api/jobs/job-problems.ts';
 import {
@@ -94,6 +95,10 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
     await execute(
       toSendOperation(id, message, serializeWithinLimit(message.data, toValueLimit('data'))),
     );
+  },
+  async steerStep(id, action, name, queue) {
+    if (queue !== undefined) requireJobInQueue(id, (await query('jobs.get', { id })).found, queue);
+    await execute({ op: 'jobs.steerStep', action, id, name });
   },
   async putSchedule(id, schedule) {
     const body = validateInput(scheduleSchema, schedule);

@@ -9,13 +9,10 @@ import {
   serializeJob,
   toAddedJobs,
   toClaimedJob,
+  toKeptFailures,
 } from '../../../api/jobs/job-body.ts';
 import { serializeDetailedJobEvent } from '../../../api/jobs/job-events.ts';
-import {
-  jobNotFoundProblem,
-  requireJobInQueue,
-  wrongStateProblem,
-} from '../../../api/jobs/job-problems.ts';
+import { requireActionDone, requireJobInQueue } from '../../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../../api/jobs/new-jobs.ts';
 import {
   type QueueSettingsInput,
@@ -179,14 +176,12 @@ export class GrpcBackend implements JobBackend {
     id: string,
     action: Exclude<AdminAction, 'remove'>,
     queue?: string,
-  ): Promise<void> {
-    if (queue !== undefined) requireJobInQueue(id, await this.#findJob(id, this.#timeoutMs), queue);
-    const { outcomes } = await this.#execute({ op: 'jobs.steer', action, ids: [id] });
-    const [{ type, state } = { type: 'notFound', state: undefined }] = outcomes;
-    if (type === 'notFound') throw jobNotFoundProblem(id);
-    if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled')) {
-      throw wrongStateProblem(state, action);
-    }
+  ): ReturnType<JobBackend['applyAction']> {
+    const isRead = queue !== undefined || action === 'retry';
+    const job = isRead ? await this.#findJob(id, this.#timeoutMs) : undefined;
+    if (queue !== undefined) requireJobInQueue(id, job, queue);
+    requireActionDone(id, action, await this.#execute({ op: 'jobs.steer', action, ids: [id] }));
+    return action === 'retry' ? toKeptFailures(job).kept_failures : undefined;
   }
 
   async queue(name: string): Promise<QueueBody> {

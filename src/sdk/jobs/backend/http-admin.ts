@@ -38,6 +38,12 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
   async send(id, body) {
     await calls.write('POST /v1/jobs/{id}/messages', { params: { id }, body });
   },
+  async steerStep(id, action, name, queue) {
+    const params = { id };
+    if (action === 'retry')
+      await calls.write('POST /v1/jobs/{id}/retry', { params, query: { queue, from: name } });
+    else await calls.write('POST /v1/jobs/{id}/promote', { params, query: { queue, step: name } });
+  },
   async putSchedule(id, body) {
     await calls.write('PUT /v1/schedules/{id}', { params: { id }, body });
   },

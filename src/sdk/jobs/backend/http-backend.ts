@@ -108,11 +108,12 @@ export class HttpBackend implements JobBackend {
     id: string,
     action: Exclude<AdminAction, 'remove'>,
     queue?: string,
-  ): Promise<void> {
+  ): ReturnType<JobBackend['applyAction']> {
     const key =
       action === 'cancel' ? 'DELETE /v1/jobs/{id}' : (`POST /v1/jobs/{id}/${action}` as const);
     try {
-      await this.#calls.write(key, { params: { id }, query: { queue } });
+      const body = await this.#calls.write(key, { params: { id }, query: { queue } });
+      return 'kept_failures' in body ? body.kept_failures : undefined;
     } catch (error) {
       // Gateways up to 0.4.0 reject the parameter.
       const isUnknownParameter = error instanceof RequestProblem && error.code === 'badParameter';
@@ -120,6 +121,7 @@ export class HttpBackend implements JobBackend {
       const job = await this.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
       requireJobInQueue(id, job, queue);
       await this.#calls.write(key, { params: { id } });
+      return undefined;
     }
   }
 

@@ -13,6 +13,7 @@ import {
   readJob,
   toChildrenValues,
 } from './job-reads.ts';
+import { retryJob } from './retry-job.ts';
 
 /* Not a private field, because `toQueuedJob` puts these methods on a plain object. */
 const backendKey = Symbol('backend');
@@ -87,12 +88,12 @@ export abstract class JobHandle<Result = unknown> {
 
   /** Requeues the job after it has ended without success. */
   retry(): Promise<void> {
-    return getBackend(this).applyAction(this.id, 'retry');
+    return retryJob(getBackend(this), this.id);
   }
 
   /** Makes a delayed job ready to run now. */
-  promote(): Promise<void> {
-    return getBackend(this).applyAction(this.id, 'promote');
+  async promote(): Promise<void> {
+    await getBackend(this).applyAction(this.id, 'promote');
   }
 }
 rejectMembers(JobHandle.prototype, 'Job', {

@@ -27,8 +27,10 @@ import {
   jsonValueSchema,
   listOptionsSchema,
   promoteAllSchema,
+  promoteOptionsSchema,
   queueOptionsSchema,
   retryAllSchema,
+  retryOptionsSchema,
   scheduleIdSchema,
   scheduleOptionsSchema,
 } from '../argument-schemas.ts';
@@ -45,6 +47,7 @@ import { type BullMqJobType, toJobStates } from '../bullmq/states.ts';
 import { type JobOptions, type ScheduleOptions, toJobInput, withDefaults } from '../job-options.ts';
 import { type QueuedJob, toQueuedJob } from './job-handle.ts';
 import { readDependencies, readFinishedJob, readJob, unlessMissing } from './job-reads.ts';
+import { retryJob } from './retry-job.ts';
 import { StoredJob } from './stored-job.ts';
 
 export type BulkJob<Data, Type extends string = string> = JobOptions & {
@@ -250,10 +253,20 @@ export class NativeQueue<Data, Result, Type extends string> {
     await this.#backend.admin.send(id, { name, data, queue: this.name });
   }
 
-  /** Requeues a job that ended without success. */
-  async retry(id: string): Promise<void> {
+  /**
+   * Requeues a job that ended without success. A failed step runs again, unless a later step may have
+   * undone the job's work, which causes a process warning.
+   */
+  retry(id: string): Promise<void>;
+  /** Runs the step `from` again in any case. If it had not failed, so do the steps that started after it. */
+  retry(id: string, options: { readonly from?: string | undefined }): Promise<void>;
+  async retry(id: string, given?: unknown): Promise<void> {
     assertJobId('Queue.retry', id);
-    await this.#backend.applyAction(id, 'retry', this.name);
+    const options = unlessIndex(given);
+    assertArgument('Queue.retry', 'options', retryOptionsSchema, options);
+    if (options.from !== undefined)
+      return await this.#backend.admin.steerStep(id, 'retry', options.from, this.name);
+    await retryJob(this.#backend, id, this.name);
   }
 
   /** Requeues all jobs in a state, and returns their number. */
@@ -265,8 +278,18 @@ export class NativeQueue<Data, Result, Type extends string> {
   }
 
   /** Makes a delayed job ready to run now. */
-  async promote(id: string): Promise<void> {
+  promote(id: string): Promise<void>;
+  /**
+   * Ends the wait named `step` now: a sleep ends, a `receive` times out, and a step skips its backoff.
+   * Rejects with `wrongState` unless the job's `waiting_for` has it.
+   */
+  promote(id: string, options: { readonly step?: string | undefined }): Promise<void>;
+  async promote(id: string, given?: unknown): Promise<void> {
     assertJobId('Queue.promote', id);
+    const options = unlessIndex(given);
+    assertArgument('Queue.promote', 'options', promoteOptionsSchema, options);
+    if (options.step !== undefined)
+      return await this.#backend.admin.steerStep(id, 'promote', options.step, this.name);
     await this.#backend.applyAction(id, 'promote', this.name);
   }
 
@@ -418,6 +441,10 @@ export class NativeQueue<Data, Result, Type extends string> {
     this.#backend.close();
   }
 }
+
+/** A method that is passed to `map` gets an index in place of its options. */
+const unlessIndex = (given: unknown): { readonly from?: string; readonly step?: string } =>
+  typeof given === 'number' ? {} : (given ?? {});
 
 const isBullMqJob = (job: unknown): job is BullMqBulkJob<unknown, string> =>
   isObject(job) && 'name' in job && !('type' in job);

@@ -1,42 +1,24 @@
-import { z } from 'zod';
-import { millisecondsSchema } from '../../../api/jobs/job-fields.ts';
-import { retryPolicyFields, toRetryPolicy } from '../../../api/jobs/retry-policy.ts';
 import { stepNameSchema } from '../../../api/jobs/steps.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { defaultRetryRules } from '../../../machines/jobs/job.ts';
-import { formatStepKey, type StepRef } from '../../../machines/jobs/steps/step.ts';
-import { receiveOptionsSchema, stepOptionNamesSchema } from '../argument-schemas.ts';
+import { formatStepKey, hasEnded, type StepRef } from '../../../machines/jobs/steps/step.ts';
 import { type HandlerOutcome, markAsFinal, outcomeFromThrow } from '../worker/handler-outcome.ts';
 import { ObservedPromise } from './observed-promise.ts';
-import type { StepRules } from './step-errors.ts';
+import { ReplayFilter } from './replay-filter.ts';
+import { parseReceiveTimeoutMs, parseSleepMs, parseStepArguments } from './step-arguments.ts';
 import { type StepLink, StepRunner } from './step-runner.ts';
-import type { Wait } from './step-scheduler.ts';
+import { lockedWaitMaxMs, type Wait } from './step-scheduler.ts';
 import type { StepContext, StepOptions } from './step-types.ts';
 
-/** The handler can only wait for these steps. The list is empty if the worker has lost the job. */
+/** The handler can only wait for these steps. The list is empty if the worker has lost the job or is closing. */
 export type Suspension = { readonly keys: string[] };
 
-const functionSchema = z.custom(value => typeof value === 'function', {
-  error: 'expected a function, such as () => charge(order), and not its result',
-});
-const stepOptionsSchema = z.object({
-  maxAttempts: retryPolicyFields.maxAttempts,
-  backoff: retryPolicyFields.backoff,
-});
-const delaySchema = millisecondsSchema(0);
-
-function toStepRules(options: StepOptions | undefined): StepRules {
-  if (options === undefined) return defaultRetryRules;
-  assertArgument('step', 'options', stepOptionNamesSchema, options);
-  assertArgument('step', 'options', stepOptionsSchema, options);
-  const { maxAttempts = defaultRetryRules.maxAttempts, backoff = defaultRetryRules.backoff } =
-    toRetryPolicy(stepOptionsSchema.parse(options)) ?? {};
-  return { maxAttempts, backoff };
-}
+const describeKey = (key: string): string => key.slice(0, key.lastIndexOf('/'));
 
 /** Checks the `step`, `sleep` and `receive` calls of one run of a handler, and ends that run. */
 export class HandlerSteps {
+  readonly replay: ReplayFilter;
   readonly #link: StepLink;
   readonly #runner: StepRunner;
   readonly #waits = new Map<string, Wait>();
@@ -46,6 +28,15 @@ export class HandlerSteps {
   constructor(link: StepLink) {
     this.#link = link;
     this.#runner = new StepRunner(link);
+    this.replay = new ReplayFilter(link, () => ({
+      callCount: this.#waits.size,
+      hasRunStep: this.#runner.hasRunStep,
+    }));
+    link.turns.expect([...link.history.values()].flatMap(({ order }) => order || []));
+  }
+
+  get usesMessages(): boolean {
+    return this.#receives.size > 0;
   }
 
   step(
@@ -54,14 +45,17 @@ export class HandlerSteps {
     options?: StepOptions,
   ): Promise<unknown> {
     return this.#begin({ kind: 'step', name, index: 0 }, (_, wait) => {
-      assertArgument('step', 'run', functionSchema, run);
-      return this.#runner.runStep(name, wait, run, toStepRules(options));
+      const stored = this.#link.history.get(wait.key);
+      const rules =
+        stored && hasEnded(stored) ? defaultRetryRules : parseStepArguments(run, options);
+      return this.#runner.runStep(name, wait, run, rules);
     });
   }
 
-  sleep(name: string, delayMs: number): Promise<unknown> {
+  sleep(name: string, end: number | Date): Promise<unknown> {
     return this.#begin({ kind: 'sleep', name, index: 0 }, (ref, wait) => {
-      assertArgument('sleep', 'ms', delaySchema, delayMs);
+      // A stored wait has its deadline, and its argument may no longer be valid.
+      const delayMs = this.#link.history.has(wait.key) ? 0 : parseSleepMs(end);
       return this.#runner.runWait(ref, wait, { action: 'sleep', name, delayMs });
     });
   }
@@ -70,11 +64,13 @@ export class HandlerSteps {
     name: string,
     options: { readonly timeoutMs?: number | undefined } = {},
   ): Promise<unknown> {
-    const { turn } = this.#runner.scheduler;
+    const turn = this.#link.turns.outcomeCount;
     const calls = this.#receives.get(name) ?? { count: 0, pendingCount: 0, turn };
     const index = calls.count;
     return this.#begin({ kind: 'receive', name, index }, (ref, wait) => {
-      assertArgument('receive', 'options', receiveOptionsSchema, options);
+      const timeoutMs = this.#link.history.has(wait.key)
+        ? undefined
+        : parseReceiveTimeoutMs(options);
       if (calls.pendingCount > 0 && calls.turn !== turn) {
         throw new InvalidArgumentError(
           `receive: an earlier call still waits for ${JSON.stringify(name)} and would take the message; keep its promise and await it again`,
@@ -82,7 +78,6 @@ export class HandlerSteps {
       }
       this.#receives.set(name, Object.assign(calls, { count: index + 1, turn }));
       calls.pendingCount += 1;
-      const { timeoutMs } = options;
       return this.#runner
         .runWait(ref, wait, { action: 'receive', name, index, timeoutMs })
         .finally(() => {
@@ -106,8 +101,8 @@ export class HandlerSteps {
   }
 
   #checkCall({ kind, name }: StepRef, key: string): void {
-    const { enclosingStep, scheduler } = this.#runner;
-    if (scheduler.isSuspended) this.#reportLateProgress();
+    const { enclosingStep } = this.#link.scope;
+    if (this.#runner.scheduler.isSuspended) this.#reportLateProgress();
     if (enclosingStep !== undefined) {
       throw new InvalidArgumentError(
         `${kind}: ${JSON.stringify(name)} is called inside the step ${JSON.stringify(enclosingStep)}, which later runs skip; call it from the handler`,
@@ -130,18 +125,28 @@ export class HandlerSteps {
     this.#runner.scheduler.track(() => call).catch(() => undefined);
   }
 
+  /** Lets the running steps finish, and leaves the others to the next worker. */
+  close(): void {
+    this.#runner.scheduler.close();
+  }
+
   /** Resolves once the handler has ended or cannot go on, and no step's function is running. */
   async awaitEnd<Result>(
     handled: Promise<HandlerOutcome<Result>>,
   ): Promise<HandlerOutcome<Result> | Suspension> {
     const { scheduler } = this.#runner;
     const outcome = await Promise.race([handled, scheduler.blocked.then(keys => ({ keys }))]);
+    const { heldLock } = this.#link.scope;
     await scheduler.finish();
+    if (scheduler.isSuspended && heldLock !== undefined && 'keys' in outcome) {
+      const message = `the handler holds the lock ${JSON.stringify(heldLock)} while it waits for ${describeKey(outcome.keys.at(-1) ?? '')}, which can take over ${lockedWaitMaxMs} ms; a suspended job holds no lock, so take it inside a step`;
+      return outcomeFromThrow(markAsFinal(new Error(message)));
+    }
     if (scheduler.isSuspended)
       handled.then(() => this.#reportLateProgress()).catch(() => undefined);
     else if ('result' in outcome) this.#reportUnawaited();
-    const { refusal } = this.#runner;
-    if (refusal === undefined) return outcome;
+    const { refusal, hasLeftStep } = this.#runner;
+    if (refusal === undefined) return hasLeftStep ? { keys: [] } : outcome;
     // The cluster may refuse the report of the failure too.
     this.#link.reportError(refusal.error);
     return outcomeFromThrow(refusal.error);
@@ -150,7 +155,7 @@ export class HandlerSteps {
   #reportUnawaited(): void {
     const key = [...this.#waits.values()].find(({ isAwaited }) => !isAwaited)?.key;
     if (key === undefined) return;
-    const message = `the handler of job ${this.#link.job.id} returned without awaiting ${key.slice(0, key.lastIndexOf('/'))}`;
+    const message = `the handler of job ${this.#link.job.id} returned without awaiting ${describeKey(key)}`;
     this.#link.reportError(new Error(message));
   }
 }

@@ -10,23 +10,25 @@ export type Persist = <Value>(call: () => Promise<Value>) => Promise<Value>;
 type WithoutClaim<Request> = Request extends unknown ? Omit<Request, 'id' | 'token'> : never;
 export type Report = WithoutClaim<StepRequest>;
 
+type Group = {
+  readonly requests: StepRequest[];
+  /** Resolves when all requests are answered. */
+  readonly answered: Promise<ReadonlyMap<StepRequest, Promise<StepOutcomeBody>>>;
+};
+
 const fullMessage =
   'the memory quota allows no new step, so the job waits; remove finished jobs or raise the quota';
 
 /** Reads and reports the steps of one claimed job. */
 export class StepChannel {
+  /** Runs before a group of reports is sent. Further reports join the group until it resolves. */
+  prepare: (group: readonly Report[]) => Promise<void> = () => Promise.resolve();
   readonly #backend: JobBackend;
   readonly #batcher: SettleBatcher;
   readonly #job: DeliveredJob;
   readonly #persist: Persist;
-  /** The reports that go out next, and a promise that resolves when all of them are answered. */
-  #group:
-    | {
-        readonly ready: Promise<unknown>;
-        readonly sent: Promise<unknown>[];
-        answered: Promise<unknown>;
-      }
-    | undefined;
+  /** The reports that go out next. */
+  #group: Group | undefined;
   #lastAnswered: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -40,10 +42,14 @@ export class StepChannel {
     this.#persist = persist;
   }
 
+  async readLog(): Promise<readonly string[]> {
+    const { lines } = await this.#persist(() => this.#backend.admin.readLog(this.#job.id));
+    return lines.map(({ text }) => text);
+  }
+
   /** Returns the steps of earlier runs by key. */
   async readHistory(): Promise<ReadonlyMap<string, StepBody>> {
     const history = new Map<string, StepBody>();
-    if (!this.#job.step_count) return history;
     for (let start: string | null | undefined; start !== null; ) {
       const { steps, next } = await this.#list(start, stepsPerPageMax);
       for (const step of steps) history.set(step.key, step);
@@ -76,17 +82,25 @@ export class StepChannel {
    */
   async #sendInGroup(request: StepRequest): Promise<StepOutcomeBody> {
     if (this.#group === undefined) {
-      const sent: Promise<unknown>[] = [];
-      const ready = this.#lastAnswered.then(() => {
-        this.#group = undefined;
-      });
-      this.#lastAnswered = ready.then(() => Promise.allSettled(sent));
-      this.#group = { ready, sent, answered: this.#lastAnswered };
+      const requests: StepRequest[] = [];
+      this.#group = { requests, answered: this.#lastAnswered.then(() => this.#send(requests)) };
+      this.#lastAnswered = this.#group.answered;
     }
-    const { ready, sent, answered } = this.#group;
-    const outcome = ready.then(() => this.#batcher.steps.submit(request));
-    sent.push(outcome);
-    await answered;
-    return await outcome;
+    const { requests, answered } = this.#group;
+    requests.push(request);
+    return await ((await answered).get(request) as Promise<StepOutcomeBody>);
+  }
+
+  async #send(requests: readonly StepRequest[]): Group['answered'] {
+    await this.prepare(requests);
+    this.#group = undefined;
+    // Large results can split the group. They are the latest events, so they go last.
+    const sorted = requests.toSorted((a, b) => Number('result' in a) - Number('result' in b));
+    // A report whose response was lost may have got its order, so no later group may overtake it.
+    const submit = (request: StepRequest) =>
+      this.#persist(() => this.#batcher.steps.submit(request));
+    const outcomes = new Map(sorted.map(request => [request, submit(request)]));
+    await Promise.allSettled(outcomes.values());
+    return outcomes;
   }
 }

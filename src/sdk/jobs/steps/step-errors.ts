@@ -5,7 +5,7 @@ import { findStringProblem } from '../../../machines/runtime/input-rules.ts';
 import { type HandlerOutcome, markAsFinal } from '../worker/handler-outcome.ts';
 import type { Report } from './step-channel.ts';
 
-export type StepRules = Pick<JobRules, 'maxAttempts' | 'backoff'>;
+export type StepRules = Pick<JobRules, 'maxAttempts' | 'backoff' | 'timeoutMs'>;
 
 const isLabel = (value: unknown): value is string =>
   typeof value === 'string' && findStringProblem(value, errorLabelMaxBytes) === undefined;
@@ -13,14 +13,20 @@ const isLabel = (value: unknown): value is string =>
 /** Other fields are left out, because they may hold secrets. */
 function toErrorBody(error: Error, message: string): StepErrorBody {
   // A thrown value that is not an Error is the `cause` of one.
-  const { name, code = Object(error.cause).code } = error as {
+  const {
+    name,
+    code = Object(error.cause).code,
+    status = Object(error.cause).status,
+  } = error as {
     readonly name: unknown;
     readonly code?: unknown;
+    readonly status?: unknown;
   };
   return {
     message,
     ...(isLabel(name) && { name }),
     ...((isLabel(code) || Number.isFinite(code)) && { code: code as string | number }),
+    ...(Number.isFinite(status) && { status: status as number }),
   };
 }
 
@@ -51,10 +57,21 @@ export function toEndReport(
  * not catch it, the job is dead: another attempt would get it again.
  */
 export function toStepError(step: string, stored: unknown, stack: string | undefined): Error {
-  const { message = 'the step failed', name, code }: Partial<StepErrorBody> = Object(stored);
+  const {
+    message = 'the step failed',
+    name,
+    code,
+    status,
+  }: Partial<StepErrorBody> = Object(stored);
   // It has no `cause`, on which only the first run could branch.
   const error = Object.assign(new Error(message), stack && { stack });
   return markAsFinal(
-    Object.assign(error, name && { name }, code !== undefined && { code }, { step }),
+    Object.assign(
+      error,
+      name && { name },
+      code !== undefined && { code },
+      status !== undefined && { status },
+      { step },
+    ),
   );
 }

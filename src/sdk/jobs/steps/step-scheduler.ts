@@ -1,40 +1,48 @@
 import { timerMaxMs } from '../../../common/types.ts';
+import { racingWaitsMax } from '../../../machines/jobs/steps/step.ts';
+import type { HandlerScope } from './handler-scope.ts';
+import { otherWorkGraceMs, type TurnQueue } from './turn-queue.ts';
 
-/**
- * A handler that has got an outcome since it last awaited a wait may be past that wait, as after
- * `Promise.race`. It has this long to go on before the job is suspended.
- */
-const unclearWaitGraceMs = 200;
+/** A handler that holds a lock keeps its worker for a wait of up to this length. */
+export const lockedWaitMaxMs = 60_000;
 
 export type Wait = { readonly key: string; isAwaited: boolean };
-type Delivery = { readonly order: number; readonly deliver: () => void };
+type PauseRules = {
+  /** Infinite if the wait has no deadline. */
+  readonly dueInMs: number;
+  /** Set for a sleep or a receive, which can end early: the longest time between two reports. */
+  readonly pollMs?: number;
+  readonly keepsWorker?: boolean;
+};
+type Pause = PauseRules & { readonly ms: number; readonly timer: NodeJS.Timeout; resume(): void };
 
 /**
- * Decides when one run of a handler gets the outcome of each step, and when it can only wait. A
- * suspended run is abandoned with its promises pending, so no `catch` or `finally` sees it.
+ * Decides when one run of a handler can only wait. A suspended run is abandoned with its promises
+ * pending, so no `catch` or `finally` sees it.
  */
 export class StepScheduler {
   /** Resolves with the keys of the waiting steps once the handler cannot go on. */
   readonly blocked: Promise<string[]>;
-  /** The number of outcomes that the handler has got. */
-  turn = 0;
-  /** Whether no further step may start. */
+  /** Whether the run is over, so that further calls get no outcome. */
   isStopped = false;
   isSuspended = false;
+  /** Whether no further function of a step may start. */
+  isClosing = false;
+  readonly #turns: TurnQueue;
+  readonly #scope: HandlerScope;
   #onBlocked: (keys: string[]) => void = () => undefined;
   #onIdle: (() => void) | undefined;
   /** The number of calls that are neither waiting nor finished. */
   #activeCount = 0;
-  readonly #waits = new Map<Wait, NodeJS.Timeout>();
+  readonly #pauses = new Map<Wait, Pause>();
   #hasAbandonedCall = false;
   #lastAwaitedTurn = -1;
-  /** Sorted by descending order, unless `#isSorted` is false. */
-  readonly #deliveries: Delivery[] = [];
-  #isSorted = true;
-  #isDelivering = false;
   #graceTimer: NodeJS.Timeout | undefined;
+  #isCheckScheduled = false;
 
-  constructor() {
+  constructor(turns: TurnQueue, scope: HandlerScope) {
+    this.#turns = turns;
+    this.#scope = scope;
     this.blocked = new Promise(resolve => {
       this.#onBlocked = resolve;
     });
@@ -51,17 +59,33 @@ export class StepScheduler {
   }
 
   /** Within `track`: pauses the call. The job may be suspended meanwhile. */
-  pause(wait: Wait, ms: number): Promise<void> {
+  pause(wait: Wait, rules: PauseRules): Promise<void> {
     if (this.isStopped) return this.abandon();
+    const ms = Math.min(rules.dueInMs, rules.pollMs ?? timerMaxMs, timerMaxMs);
+    if (ms === 0) return Promise.resolve();
     return new Promise(resolve => {
       const resume = (): void => {
-        this.#waits.delete(wait);
+        clearTimeout(timer);
+        this.#pauses.delete(wait);
         this.#changeActiveCount(1);
         resolve();
       };
-      this.#waits.set(wait, setTimeout(resume, Math.min(ms, timerMaxMs)));
+      const timer = setTimeout(resume, ms);
+      this.#pauses.set(wait, { ms, timer, resume, ...rules });
       this.#changeActiveCount(-1);
     });
+  }
+
+  /** Makes the waits that are most likely to have ended report now. */
+  pollWaits(): void {
+    const polled = [...this.#pauses.values()].filter(({ pollMs }) => pollMs !== undefined);
+    for (const { resume } of polled.sort((a, b) => a.ms - b.ms).slice(0, racingWaitsMax)) resume();
+  }
+
+  /** From now on, no wait keeps the worker, which is closing. */
+  close(): void {
+    this.isClosing = true;
+    this.#changeActiveCount(0);
   }
 
   /** Within `track`: ends the call without an outcome. */
@@ -73,54 +97,28 @@ export class StepScheduler {
 
   markAwaited(wait: Wait): void {
     wait.isAwaited = true;
-    this.#lastAwaitedTurn = this.turn;
+    this.#lastAwaitedTurn = this.#turns.outcomeCount;
     this.#changeActiveCount(0);
-  }
-
-  /**
-   * Within `track`: resolves when the outcome with this order is next. Each gets an event-loop
-   * iteration, in which the handler can ask for a stored outcome that precedes the remaining ones.
-   */
-  awaitTurn(order: number, load: () => Promise<void>): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const deliver = (): void => {
-        load()
-          .then(() => {
-            this.turn += 1;
-          })
-          .then(resolve, reject)
-          .finally(() => setImmediate(() => this.#deliverNext()));
-      };
-      this.#deliveries.push({ order, deliver });
-      this.#isSorted = false;
-      if (!this.#isDelivering) setImmediate(() => this.#deliverNext());
-      this.#isDelivering = true;
-    });
-  }
-
-  #deliverNext(): void {
-    if (!this.#isSorted) this.#deliveries.sort((a, b) => b.order - a.order);
-    this.#isSorted = true;
-    const next = this.#deliveries.pop();
-    this.#isDelivering = next !== undefined;
-    next?.deliver();
   }
 
   /** Ends all waits without an outcome. */
   stop(): void {
     this.isStopped = true;
-    this.#hasAbandonedCall ||= this.#waits.size > 0;
-    for (const timer of this.#waits.values()) clearTimeout(timer);
-    this.#waits.clear();
+    this.#turns.expect([]);
+    this.#hasAbandonedCall ||= this.#pauses.size > 0;
+    for (const { timer } of this.#pauses.values()) clearTimeout(timer);
+    this.#pauses.clear();
     this.#changeActiveCount(0);
   }
 
   /** Stops, and resolves once the calls that have started have been recorded. */
   finish(): Promise<void> {
-    this.stop();
-    if (this.#activeCount === 0) return Promise.resolve();
     return new Promise(resolve => {
-      this.#onIdle = resolve;
+      this.#onIdle = () => {
+        if (this.#hasAbandonedCall) this.#scope.abandon();
+        resolve();
+      };
+      this.stop();
     });
   }
 
@@ -129,22 +127,43 @@ export class StepScheduler {
     clearTimeout(this.#graceTimer);
     if (this.#activeCount > 0) return;
     this.#onIdle?.();
+    if (this.#isCheckScheduled || !(this.#pauses.size > 0 || this.#hasAbandonedCall)) return;
+    this.#isCheckScheduled = true;
     // The handler first gets to react to the last outcome.
-    if (this.#waits.size > 0 || this.#hasAbandonedCall) setImmediate(() => this.#checkBlocked());
+    setImmediate(async () => {
+      while (this.#turns.isDraining) await this.#turns.drained;
+      this.#isCheckScheduled = false;
+      this.#checkBlocked(false);
+    });
   }
 
-  #checkBlocked(): void {
+  #checkBlocked(hadGrace: boolean): void {
     if (this.#activeCount > 0) return;
-    if (this.#hasAbandonedCall) this.#onBlocked([]);
-    if (![...this.#waits.keys()].some(({ isAwaited }) => isAwaited)) return;
-    clearTimeout(this.#graceTimer);
-    if (this.#lastAwaitedTurn === this.turn) this.#suspend();
-    else this.#graceTimer = setTimeout(() => this.#suspend(), unclearWaitGraceMs);
+    const mustRelease = this.isClosing && this.#scope.heldLock !== undefined && this.#canSuspend();
+    if (this.#hasAbandonedCall || mustRelease) this.#onBlocked([]);
+    else if (!this.#canSuspend()) return;
+    // A handler that has got an outcome since it last awaited a wait may be past it, as after a race.
+    else if (
+      this.#scope.requestCount === 0 &&
+      (hadGrace || this.#lastAwaitedTurn === this.#turns.outcomeCount)
+    )
+      this.#suspend();
+    else this.#graceTimer = setTimeout(() => this.#checkBlocked(true), otherWorkGraceMs);
+  }
+
+  #canSuspend(): boolean {
+    const awaited = [...this.#pauses].flatMap(([{ isAwaited }, pause]) => (isAwaited ? pause : []));
+    if (this.isClosing) return awaited.length > 0;
+    const keptMaxMs = this.#scope.heldLock === undefined ? 0 : lockedWaitMaxMs;
+    return (
+      awaited.length > 0 &&
+      awaited.every(({ keepsWorker, dueInMs }) => !keepsWorker && dueInMs > keptMaxMs)
+    );
   }
 
   #suspend(): void {
     this.isSuspended = true;
-    this.#onBlocked([...this.#waits.keys()].map(({ key }) => key));
+    this.#onBlocked([...this.#pauses.keys()].map(({ key }) => key));
     this.stop();
   }
 }

@@ -1,7 +1,8 @@
-import { type EventEmitter, once } from 'node:events';
+import { once } from 'node:events';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { isUnsupported } from '../../../api/jobs/job-notes.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
+import type { StepBody } from '../../../api/jobs/steps.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
@@ -17,66 +18,32 @@ import { isTransient } from '../../session/retry.ts';
 import { sleep } from '../../session/signals.ts';
 import { runInTrace } from '../../trace-context.ts';
 import { jsonValueSchema } from '../argument-schemas.ts';
-import type { DeliveredJob, JobBackend, SettleResult } from '../backend/backend.ts';
+import type { DeliveredJob, SettleResult } from '../backend/backend.ts';
 import { JobEnded } from '../job.ts';
 import { readDependencies } from '../queue/job-reads.ts';
 import type { LeaseLoss } from '../renewal/lease-renewer.ts';
 import { readCompletion } from '../renewal/read-completion.ts';
+import { HandlerScope } from '../steps/handler-scope.ts';
 import { HandlerSteps, type Suspension } from '../steps/handler-steps.ts';
 import { StepChannel } from '../steps/step-channel.ts';
+import { TurnQueue } from '../steps/turn-queue.ts';
 import { ActiveJob, type AttemptLink } from './active-job.ts';
 import { awaitHandler } from './await-handler.ts';
+import type { AttemptContext, ClaimedJob } from './claimed-job.ts';
 import {
-  type FailedOutcome,
   fillVoidElements,
   type HandlerOutcome,
   markAsFinal,
   outcomeFromResult,
   outcomeFromThrow,
-  refusedPostponementOutcome,
-  unstorableResultOutcome,
+  toFallbackOutcome,
 } from './handler-outcome.ts';
 import { LogWriter } from './log-writer.ts';
-import type { SettleBatcher } from './settle-batcher.ts';
 import {
   type CompleteJob,
   type CompletionTarget,
   TransactionalCompletion,
 } from './transactional-completion.ts';
-import type { WorkerReporter } from './worker-reporter.ts';
-import type { Processor, WorkerEvents } from './worker-types.ts';
-
-/** A job that a worker holds. The worker calls either `run` or `release`, once. */
-export type ClaimedJob = {
-  readonly body: DeliveredJob;
-  /** Aborts with a JobEnded when the attempt must end. */
-  readonly controller: AbortController;
-  /** Whether the handler is running. */
-  readonly isHandling: boolean;
-  /** Runs the handler, calls `onHandlerEnded`, and resolves once the outcome is reported. */
-  run(onHandlerEnded: () => void): Promise<void>;
-  /** Returns the job to its queue without counting the attempt. */
-  release(): Promise<void>;
-  /** Called when the worker no longer holds the job, or cannot be sure that it does. */
-  endLease(leaseLoss: LeaseLoss): void;
-  /** Called when the cluster has renewed the lease. */
-  confirmLease(): void;
-};
-
-/** The parts of a worker that its attempts share. */
-export type AttemptContext<Data, Result, Type extends string> = {
-  /** Emits the job's events, and is the handler's `this`. */
-  readonly worker: EventEmitter<WorkerEvents<Data, Result, Type>>;
-  readonly handler: Processor<Data, Result, Type>;
-  /** Whether the handler gets the abort signal as its third argument. */
-  readonly passesSignal: boolean;
-  readonly backend: JobBackend;
-  readonly batcher: SettleBatcher;
-  readonly reporter: WorkerReporter;
-  readonly abortGraceMs: number;
-  /** Aborts when the worker has closed and cancels its remaining requests. */
-  readonly closed: AbortSignal;
-};
 
 const completionReadMaxMs = 5000;
 const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
@@ -95,7 +62,11 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   /** `stopped` means that the attempt was aborted while the lease was unconfirmed. */
   #lease: 'confirmed' | 'unconfirmed' | 'stopped' = 'confirmed';
   readonly #completion: TransactionalCompletion;
-  /** Created by the handler's first step. */
+  readonly #scope = new HandlerScope();
+  /** Created by the handler's first call. */
+  #turns: TurnQueue | undefined;
+  #isClosing = false;
+  /** Created by the handler's first step, or before the handler starts if the job has steps. */
   #steps: HandlerSteps | undefined;
   #onFirstStep: (() => void) | undefined;
 
@@ -121,7 +92,10 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
         sent.catch(error => reporter.reportError(error));
         return this.#track(sent);
       },
-      log: line => this.#track(this.#getLogWriter().write(line)),
+      log: line => {
+        const write = () => this.#getLogWriter().write(line);
+        return this.#track(this.#steps?.replay.log(line, write) ?? write());
+      },
       dependencies: () => this.#track(this.#persist(() => readDependencies(backend, this.body.id))),
       outcome: undefined,
     };
@@ -140,10 +114,12 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     if (this.#logWriter !== undefined && !signal.aborted) {
       await Promise.race([this.#logWriter.flushed, once(signal, 'abort')]);
     }
-    if (outcome !== undefined && !signal.aborted)
-      return 'keys' in outcome
+    if (outcome !== undefined && !signal.aborted) {
+      await ('keys' in outcome
         ? this.#suspend(outcome, job, link)
-        : this.#settle(outcome, job, link);
+        : this.#settle(outcome, job, link));
+      return this.#reportUnreadMessages(link);
+    }
     const reason = signal.reason as JobEnded;
     if (reason.reason === 'closed' && this.#completion.committed === undefined)
       await this.#settleInterrupted();
@@ -155,6 +131,22 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       );
     }
     this.#reportEnded(job, link, reason);
+  }
+
+  stopSteps(): void {
+    this.#isClosing = true;
+    this.#steps?.close();
+  }
+
+  /** The sender of a message was told that it is accepted, so it must not vanish without a trace. */
+  async #reportUnreadMessages({ outcome }: AttemptLink<Result>): Promise<void> {
+    if (!this.#steps?.usesMessages || outcome === undefined || !('result' in outcome)) return;
+    const { backend, reporter } = this.#context;
+    const limits = { waitMs: 0, limitMs: completionReadMaxMs };
+    const job = await backend.get(this.body.id, limits).catch(() => undefined);
+    if (job?.state !== 'done' || !job.unread_messages) return;
+    const message = `job ${job.id} is done, but its handler did not receive ${job.unread_messages} of its messages`;
+    reporter.reportError(new Error(message));
   }
 
   endLease(leaseLoss: LeaseLoss): void {
@@ -205,36 +197,60 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   }
 
   /** Calls the handler. If it uses steps, it may be suspended before it ends. */
-  #runHandler(
+  async #runHandler(
     job: ActiveJob<Data, Result, Type>,
     link: AttemptLink<Result>,
   ): Promise<HandlerOutcome<Result> | Suspension> {
-    return new Promise((resolve, reject) => {
-      const handled = this.#callHandler(job, link);
+    if (this.body.step_count) {
+      try {
+        this.#getSteps(await this.#createChannel().readHistory());
+      } catch (error) {
+        this.#context.reporter.reportError(error);
+        return outcomeFromThrow(error);
+      }
+    }
+    return await new Promise((resolve, reject) => {
+      const call = () => this.#callHandler(job, link);
+      const handled = this.#context.canUseSteps ? this.#scope.runHandler(call) : call();
       this.#onFirstStep = () => resolve(this.#getSteps().awaitEnd(handled));
       if (this.#steps === undefined) handled.then(resolve, reject);
       else this.#onFirstStep();
     });
   }
 
-  #getSteps(): HandlerSteps {
+  #createChannel(): StepChannel {
+    return new StepChannel(this.#context, this.body, call => this.#persist(call));
+  }
+
+  #getTurns(): TurnQueue {
+    this.#turns ??= new TurnQueue(this.#scope);
+    return this.#turns;
+  }
+
+  #getSteps(history?: ReadonlyMap<string, StepBody>): HandlerSteps {
     if (this.#steps !== undefined) return this.#steps;
     const { id, token } = this.body;
     this.#steps = new HandlerSteps({
       job: this.body,
-      channel: new StepChannel(this.#context, this.body, call => this.#persist(call)),
+      history: history ?? new Map(),
+      channel: this.#createChannel(),
+      scope: this.#scope,
+      turns: this.#getTurns(),
       signal: this.controller.signal,
       useSignal: () => this.#useSignal(),
       createCompletion: step => this.#createCompletion({ id, token, step }),
       reportError: error => this.#context.reporter.reportError(error),
     });
+    if (this.#isClosing) this.#steps.close();
     this.#onFirstStep?.();
     return this.#steps;
   }
 
-  #track<Call extends Promise<unknown>>(call: Call): Call {
+  /** Makes a call of the handler settle at the same point in every run. */
+  #track<Value>(call: Promise<Value>): Promise<Value> {
     this.#steps?.track(call);
-    return call;
+    const isReplayed = this.#context.canUseSteps && this.#scope.enclosingStep === undefined;
+    return isReplayed ? this.#getTurns().addCall(call) : call;
   }
 
   async #suspend(
@@ -244,6 +260,10 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   ): Promise<void> {
     const { worker, batcher, reporter } = this.#context;
     const { id, token } = this.body;
+    if (keys.length === 0 && this.#isClosing) {
+      await this.release();
+      return this.#reportEnded(job, link, new JobEnded('closed'));
+    }
     const send = () => batcher.steps.submit({ action: 'suspend', id, token, keys });
     // After a failure, the lease expires and another run suspends the job.
     const response =
@@ -279,7 +299,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       dependencies,
       complete,
       step: (...args: Parameters<HandlerSteps['step']>) => this.#getSteps().step(...args),
-      sleep: (name: string, ms: number) => this.#getSteps().sleep(name, ms),
+      sleep: (...args: Parameters<HandlerSteps['sleep']>) => this.#getSteps().sleep(...args),
       receive: (...args: Parameters<HandlerSteps['receive']>) => this.#getSteps().receive(...args),
     };
     const args = passesSignal ? [job, context, context.signal] : [job, context];
@@ -296,6 +316,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
 
   async #sendProgress(job: ActiveJob<Data, Result, Type>, progress: unknown): Promise<void> {
     assertArgument('progress', 'value', jsonValueSchema, progress);
+    if (this.#steps?.replay.isRepeatedProgress(progress)) return;
     const { worker, batcher, reporter, closed } = this.#context;
     const { id, token } = this.body;
     this.#progressCount += 1;
@@ -429,7 +450,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
    */
   async #settleInterrupted(): Promise<void> {
     const { id, token, max_attempts: maxAttempts } = this.body;
-    if (maxAttempts === 1 && this.#steps === undefined)
+    if (maxAttempts === 1 && this.#steps === undefined && !this.body.step_count)
       await this.#trySend({ action: 'fail', id, token, error: interruptedMessage, retry: false });
     else await this.release();
   }
@@ -439,12 +460,3 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
 const isUnstorable = (error: unknown): error is Error =>
   (error instanceof RequestProblem && error.code === 'tooLarge') ||
   (error instanceof ClusterError && error.code === 'level');
-
-/** Returns the failure to report in place of an outcome that the cluster has refused. */
-function toFallbackOutcome<Result>(outcome: HandlerOutcome<Result>, refusal: Error): FailedOutcome {
-  const { request } = outcome;
-  if (request.action === 'fail') throw refusal;
-  return request.action === 'postpone'
-    ? refusedPostponementOutcome(refusal, request.delayMs)
-    : unstorableResultOutcome(refusal);
-}

@@ -1,7 +1,7 @@
 import type { JobBackend } from '../backend/backend.ts';
 import { JobEnded } from '../job.ts';
 import { LeaseRenewerHandle } from '../renewal/lease-renewer-handle.ts';
-import type { ClaimedJob } from './job-attempt.ts';
+import type { ClaimedJob } from './claimed-job.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { QueueLimits } from './queue-limits.ts';
 
@@ -112,6 +112,10 @@ export class JobPool {
 
   resume(): void {
     this.#isPaused = false;
+  }
+
+  stopSteps(): void {
+    for (const job of this.#jobs.values()) job.stopSteps();
   }
 
   /** Aborts the running handlers because the worker is closing. */

@@ -36,8 +36,7 @@ export class LogWriter {
    * that does not await the line causes no unhandled rejection.
    */
   write(line: string): Promise<number> {
-    assertArgument('log', 'line', stringSchema, line);
-    const written = this.#enqueue(truncate(line));
+    const written = this.#enqueue(toStoredLine(line));
     written.catch(this.#onError);
     return written;
   }
@@ -67,7 +66,9 @@ export class LogWriter {
   }
 }
 
-function truncate(line: string): string {
+/** Checks a line, and cuts it to the size limit. */
+export function toStoredLine(line: string): string {
+  assertArgument('log', 'line', stringSchema, line);
   const text = line.toWellFormed();
   if (Buffer.byteLength(text) <= logLineMaxBytes) return text;
   return truncateUtf8(text, logLineMaxBytes - Buffer.byteLength(truncationMark)) + truncationMark;

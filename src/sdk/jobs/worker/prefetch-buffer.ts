@@ -1,5 +1,5 @@
 import type { DeliveredJob } from '../backend/backend.ts';
-import type { ClaimedJob } from './job-attempt.ts';
+import type { ClaimedJob } from './claimed-job.ts';
 
 /**
  * A prefetched job starts within this time or is released. This bounds how long it can precede a

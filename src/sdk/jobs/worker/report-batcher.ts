@@ -16,7 +16,9 @@ type BatchRules<Request, Result> = {
   /** Estimates the length of a request's user data. */
   measure(request: Request): number;
   /** Returns a request to try instead of one that was refused on its own, if there is one. */
-  simplify?(request: Request): Request | undefined;
+  simplify?(request: Request, refusal: unknown): Request | undefined;
+  /** Consecutive requests of one group stay in one batch, if they fit. */
+  getGroup?(request: Request): unknown;
 };
 
 /** A batch takes no further reports beyond this length, so that it fits into a request. */
@@ -71,7 +73,15 @@ export class ReportBatcher<Request, Result> {
       count += 1;
       length += this.#rules.measure(request);
     }
-    return this.#pendingRequests.splice(0, count);
+    return this.#pendingRequests.splice(0, this.#findGroupStart(count) || count);
+  }
+
+  #findGroupStart(index: number): number {
+    const { getGroup } = this.#rules;
+    const member = this.#pendingRequests[index];
+    if (getGroup === undefined || member === undefined) return index;
+    const group = getGroup(member.request);
+    return this.#pendingRequests.findIndex(({ request }) => getGroup(request) === group);
   }
 
   async #sendBatch(
@@ -85,14 +95,15 @@ export class ReportBatcher<Request, Result> {
       // Retry individually, so that one invalid request does not fail the others. The backend has
       // already retried an outage, and a second rejection would hide an unknown outcome.
       const isOutage = isTransient(error) && error.code !== 'overloaded';
-      const retries = batch.length > 1 ? batch : batch.flatMap(pending => this.#simplify(pending));
+      const retries =
+        batch.length > 1 ? batch : batch.flatMap(pending => this.#simplify(pending, error));
       if (retries.length === 0 || isOutage) for (const { reject } of batch) reject(error);
       else await Promise.all(retries.map(pending => this.#sendBatch([pending])));
     }
   }
 
-  #simplify(pending: Pending<Request, Result>): Pending<Request, Result>[] {
-    const request = this.#rules.simplify?.(pending.request);
+  #simplify(pending: Pending<Request, Result>, refusal: unknown): Pending<Request, Result>[] {
+    const request = this.#rules.simplify?.(pending.request, refusal);
     return request === undefined ? [] : [{ ...pending, request }];
   }
 }

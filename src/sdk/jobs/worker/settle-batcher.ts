@@ -1,3 +1,4 @@
+import { RequestProblem } from '../../../api/core/problem.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import type { StepOutcomeBody, StepRequest } from '../../../api/jobs/steps.ts';
 import type {
@@ -30,6 +31,13 @@ function withoutErrorDetails(request: SettleRequest): SettleRequest | undefined 
   return (stack ?? causes) === undefined ? undefined : plain;
 }
 
+/** Gateways of 0.6.0 refuse the field. */
+function withoutErrorStatus(request: StepRequest, refusal: unknown): StepRequest | undefined {
+  if (request.action !== 'fail' || !(refusal instanceof RequestProblem)) return undefined;
+  const { status, ...error } = request.error;
+  return status === undefined ? undefined : { ...request, error };
+}
+
 /** Batches a worker's reports on jobs and on steps. Those on jobs also carry its next claim. */
 export class SettleBatcher {
   readonly steps: ReportBatcher<StepRequest, StepOutcomeBody>;
@@ -48,6 +56,8 @@ export class SettleBatcher {
       // A request costs far more than a report in it, and each step needs two reports.
       inFlightMax: 1,
       measure: request => JSON.stringify(request).length,
+      simplify: withoutErrorStatus,
+      getGroup: ({ token }) => token,
     });
   }
 

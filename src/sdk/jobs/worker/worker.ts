@@ -15,6 +15,7 @@ import { type Cluster, createBackend } from '../backend/create-backend.ts';
 import { unsupportedWorkerEvents, unsupportedWorkerMembers } from '../bullmq/advice.ts';
 import { renameOptions } from '../bullmq/options.ts';
 import { rejectMembers, warnAboutEvents } from '../bullmq/unsupported.ts';
+import { canUseSteps } from '../steps/handler-scope.ts';
 import { waitAtMost } from '../time-limit.ts';
 import { closeAbortGraceMs } from './await-handler.ts';
 import { ClaimLoop } from './claim-loop.ts';
@@ -94,6 +95,7 @@ export class Worker<
     const context = {
       ...shared,
       handler,
+      canUseSteps: canUseSteps(handler),
       passesSignal: mayReadThirdArgument(handler) && takesSignalArgument(handler),
       abortGraceMs,
     };
@@ -181,6 +183,7 @@ export class Worker<
     const isFirstCall = !this.#claimLoop.isStopped;
     this.#claimLoop.stop();
     this.#pool.pause();
+    this.#pool.stopSteps();
     if (isFirstCall) this.#reporter.notify(() => this.emit('closing'));
     const idlePromise = this.#waitUntilIdle();
     await waitAtMost(graceMs, idlePromise);

@@ -8,7 +8,7 @@ import { countSteps } from '../../../machines/jobs/steps/step-store.ts';
 import type { QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../../machines/runtime/replicated-state.ts';
 import type { JobNotes } from '../../../transport/generated/gossipraft/JobNotes.ts';
-import { summarizeSteps } from './step-summary.ts';
+import { createWaitSelector, summarizeSteps } from './step-summary.ts';
 
 /** A listing shows this much of an error message. */
 const listedErrorMaxBytes = 256;
@@ -38,8 +38,13 @@ export function describeJobNotes(
       return describe((result as QueryResult<'jobs.claimed'>).jobs, job =>
         selectForWorker(job, states),
       );
-    case 'jobs.list':
-      return describe((result as QueryResult<'jobs.list'>).jobs, selectLastFailure);
+    case 'jobs.list': {
+      const selectWaits = createWaitSelector(states[jobsSlot.name] as JobsState);
+      return describe(
+        (result as QueryResult<'jobs.list'>).jobs,
+        job => selectLastFailure(job) ?? selectWaits(job),
+      );
+    }
     default:
       return [];
   }

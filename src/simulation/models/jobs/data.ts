@@ -31,6 +31,8 @@ export type JobsData = {
   readonly steps: readonly Step[];
   /** The unread messages, oldest first. */
   readonly messages: readonly Message[];
+  /** The log time and sequence of each outcome or message, by its `startOrder` or `order`. */
+  readonly stepEvents: ReadonlyMap<number, readonly [atMs: number, sequence: number]>;
   /** By job number, the fencing token of the last claim that was suspended. */
   readonly suspensions: ReadonlyMap<number, number>;
   /** The changes that the BullMQ model has not followed yet, oldest first. */
@@ -40,6 +42,8 @@ export type JobsData = {
 export const getJobsData = (draft: ModelDraft): JobsData => draft.get('jobs');
 export const hasMixedApis = ({ at }: ModelDraft): boolean =>
   (at.level ?? 0) >= featureLevels.mixedJobApis;
+export const hasStepControl = ({ at }: ModelDraft): boolean =>
+  (at.level ?? 0) >= featureLevels.stepControl;
 
 export const getQueueSettings = (draft: ModelDraft, queue: string): Partial<QueueSettings> =>
   getJobsData(draft).queues.get(queue)?.settings ?? {};

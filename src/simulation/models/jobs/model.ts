@@ -30,7 +30,7 @@ import { dropEndedWindows, extensionOperations } from './extensions.ts';
 import { randomJob, randomOperation } from './generators.ts';
 import { groupOperations } from './groups.ts';
 import { jobsQueries } from './reads.ts';
-import { listSteps, stepOperations } from './steps.ts';
+import { endWait, listSteps, retryFromStep, stepOperations } from './steps.ts';
 
 type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op: Op }>;
 type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
@@ -220,6 +220,7 @@ export const jobsModel: MachineModel<'jobs'> = {
     firstLines: new Map(),
     steps: [],
     messages: [],
+    stepEvents: new Map(),
     suspensions: new Map(),
     changes: [],
   }),
@@ -236,6 +237,13 @@ export const jobsModel: MachineModel<'jobs'> = {
         `wrongJobState ${job.state} ${action}`,
       );
       return {};
+    },
+    'jobs.steerStep': (draft, { action, id, name }) => {
+      const job = findJob(draft, id);
+      if (job === undefined) throw new ModelAborted(`jobNotFound ${id}`);
+      if (action === 'promote') endWait(draft, job, name);
+      else retryFromStep(draft, job, name, () => jobActions.retry(draft, job));
+      return { state: (findJob(draft, id) ?? job).state };
     },
     'jobs.add': (draft, { jobs }) => addAll(draft, jobs),
     'jobs.claim': (draft, { takers: claimRequests }) => ({

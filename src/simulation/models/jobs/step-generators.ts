@@ -1,4 +1,5 @@
 import { encodeUtf8 } from '../../../common/codec/byte-string.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { getJobId, type JobRecord } from '../../../machines/jobs/job.ts';
 import { formatStepKey } from '../../../machines/jobs/steps/step.ts';
 import type { StepReport } from '../../../machines/jobs/steps/step-reports.ts';
@@ -91,6 +92,12 @@ export function randomStepOperation(random: Random, context: GeneratorContext): 
   const { id } = randomJob(random, context);
   if (roll < 0.76)
     return { op: 'jobs.change', action: random.pick(['cancel', 'promote'] as const), id };
+  if (roll < 0.82 && (context.level ?? 0) >= featureLevels.stepControl) {
+    const jobs = listJobs(context.draft).filter(job => listSteps(context.draft, job).length > 0);
+    const job = jobs[random.below(jobs.length)];
+    const action = random.pick(['retry', 'promote'] as const);
+    return { op: 'jobs.steerStep', action, id: job ? getJobId(job) : id, name };
+  }
   const queue = random.chance(0.1) ? random.pick(queueNames) : undefined;
   return { op: 'jobs.send', id, queue, name, data: value };
 }

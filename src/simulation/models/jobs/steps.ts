@@ -7,8 +7,10 @@ import { ModelAborted, type ModelDraft, withKey } from '../model-draft.ts';
 import {
   findJob,
   getJobsData,
+  hasStepControl,
   isFinished,
   type JobsData,
+  putJob,
   transitionJob,
   undoAttempt,
 } from './data.ts';
@@ -32,9 +34,27 @@ const isOpen = ({ state }: Step): boolean => state === 'running' || state === 'w
 const isOverdue = (draft: ModelDraft, { dueAtMs }: Step): boolean =>
   dueAtMs > 0 && draft.at.nowMs >= dueAtMs;
 
-/** Simulated quotas are tiny, so steps stop at two and a half times the quota. */
-const isFull = ({ at: { usage } }: ModelDraft): boolean =>
-  usage !== undefined && usage.usedBytes > 2.5 * usage.quotaBytes;
+/** Simulated quotas are tiny, so first steps stop at 2.5 times the quota, and others at 3.5 times. */
+function isFull(draft: ModelDraft, job: JobRecord): boolean {
+  const { usage } = draft.at;
+  const factor = hasStepControl(draft) && listSteps(draft, job).length > 0 ? 3.5 : 2.5;
+  return usage !== undefined && usage.usedBytes > factor * usage.quotaBytes;
+}
+
+type Event = readonly [atMs: number, sequence: number];
+
+const getEvent = (draft: ModelDraft, id: number): Event =>
+  getJobsData(draft).stepEvents.get(id) ?? [0, id];
+
+function putEvent(draft: ModelDraft, id: number, event?: Event): void {
+  if (!hasStepControl(draft)) return;
+  const stepEvents = withKey(
+    getJobsData(draft).stepEvents,
+    id,
+    event ?? ([draft.at.nowMs, draft.nextToken()] as const),
+  );
+  draft.change<JobsData>('jobs', { stepEvents });
+}
 
 function putStep(draft: ModelDraft, step: Step): Step {
   const others = getJobsData(draft).steps.filter(other => other.startOrder !== step.startOrder);
@@ -43,7 +63,13 @@ function putStep(draft: ModelDraft, step: Step): Step {
   return step;
 }
 
-function moveStep(draft: ModelDraft, step: Step, change: Partial<Step>, delayMs?: number): Step {
+function moveStep(
+  draft: ModelDraft,
+  step: Step,
+  { event, ...change }: Partial<Step> & { readonly event?: Event },
+  delayMs?: number,
+): Step {
+  if (!isOpen({ ...step, ...change })) putEvent(draft, step.startOrder, event);
   const { nowMs, wallMs } = draft.at;
   const times =
     delayMs === undefined
@@ -73,17 +99,24 @@ function addStep(
   if (report.type === 'sleep' || message === undefined)
     return endWaitIfDue(draft, moveStep(draft, step, {}, report.delayMs));
   draft.change<JobsData>('jobs', { messages: messages.filter(other => other !== message) });
-  return moveStep(draft, step, { state: 'done', value: message.data });
+  return moveStep(draft, step, {
+    state: 'done',
+    value: message.data,
+    event: getEvent(draft, message.order),
+  });
 }
 
 const endWaitIfDue = (draft: ModelDraft, step: Step): Step =>
   isOverdue(draft, step)
-    ? moveStep(draft, step, { state: step.kind === 'sleep' ? 'done' : 'timedOut' })
+    ? moveStep(draft, step, {
+        state: step.kind === 'sleep' ? 'done' : 'timedOut',
+        event: [step.dueAtMs, 0],
+      })
     : step;
 
 function restartStep(
   draft: ModelDraft,
-  { run }: JobRecord,
+  job: JobRecord,
   step: Step,
   { token, maxAttempts }: StepReport<'start'>,
 ): Step | 'full' {
@@ -92,11 +125,11 @@ function restartStep(
   const hasCounted =
     !wasInterrupted ||
     maxAttempts === 1 ||
-    run.attempts.some(attempt => attempt.token === step.token);
+    job.run.attempts.some(attempt => attempt.token === step.token);
   const usedCount = hasCounted ? step.attempt : step.attempt - 1;
   if (wasInterrupted && usedCount >= maxAttempts)
     return moveStep(draft, step, { state: 'failed', value: lostError });
-  return isFull(draft)
+  return isFull(draft, job)
     ? 'full'
     : moveStep(draft, step, { state: 'running', attempt: usedCount + 1, token });
 }
@@ -120,7 +153,7 @@ function advanceStep(
   const step = listSteps(draft, job).find(other => formatStepKey(other) === key);
   if (report.type === 'complete' || report.type === 'fail')
     return step?.token === report.token ? endStep(draft, step, report) : 'stale';
-  if (step === undefined) return isFull(draft) ? 'full' : addStep(draft, job, report);
+  if (step === undefined) return isFull(draft, job) ? 'full' : addStep(draft, job, report);
   return report.type === 'start'
     ? restartStep(draft, job, step, report)
     : endWaitIfDue(draft, step);
@@ -146,7 +179,7 @@ function suspend(draft: ModelDraft, job: JobRecord, keys: readonly string[]): nu
 const findHeldJob = (draft: ModelDraft, id: string, token: number): JobRecord | undefined =>
   [findJob(draft, id)].find(job => job?.state === 'claimed' && job.run.token === token);
 
-function applyReport(draft: ModelDraft, report: StepReport): StepOutcome {
+function applyReport(draft: ModelDraft, report: StepReport): StepOutcome | Step {
   const none = { state: undefined, attempt: 0, order: 0, dueInMs: undefined };
   const job = findHeldJob(draft, report.id, report.token);
   if (job === undefined) {
@@ -158,16 +191,92 @@ function applyReport(draft: ModelDraft, report: StepReport): StepOutcome {
     return { ...none, type: 'accepted', dueInMs: suspend(draft, job, report.keys) };
   const step = advanceStep(draft, job, report);
   if (typeof step === 'string') return { ...none, type: step };
-  const order = isOpen(step) ? 0 : step.order || draft.nextToken();
-  const { state, attempt, dueAtMs } = putStep(draft, { ...step, order });
+  if (!lacksOrder(step)) return step;
+  if (!hasStepControl(draft)) return putStep(draft, { ...step, order: draft.nextToken() });
+  const wasLost = ['leaseExpired', 'timedOut'].includes(job.run.attempts.at(-1)?.end ?? '');
+  const run = wasLost ? { ...job.run, attempt: 1 } : job.run;
+  putJob(draft, { ...job, run, bull: job.bull && { ...job.bull, stallCount: 0 } });
+  return step;
+}
+
+const lacksOrder = (step: Step): boolean => !isOpen(step) && step.order === 0;
+
+/** Orders a job's new outcomes by their events, except the last waits if an unread message precedes them. */
+function orderOutcomes(draft: ModelDraft, steps: readonly Step[]): void {
+  const compare = (a: number, b: number): number => {
+    const [first, second] = [getEvent(draft, a), getEvent(draft, b)];
+    return first[0] - second[0] || first[1] - second[1];
+  };
+  const canWait = ({ job, kind, startOrder }: Step): boolean =>
+    kind !== 'step' &&
+    getJobsData(draft).messages.some(
+      unread => unread.job === job && compare(unread.order, startOrder) < 0,
+    );
+  const sorted = steps.toSorted((a, b) => compare(a.startOrder, b.startOrder));
+  for (const [index, step] of sorted.entries())
+    if (index === 0 || !sorted.slice(index).every(canWait))
+      putStep(draft, { ...step, order: draft.nextToken() });
+}
+
+function toOutcome(draft: ModelDraft, reported: Step): StepOutcome {
+  const stored = getJobsData(draft).steps.find(
+    ({ startOrder }) => startOrder === reported.startOrder,
+  );
+  const step = isOpen(reported) ? reported : (stored ?? reported);
+  const { state, attempt, order, dueAtMs } = step;
+  if (lacksOrder(step)) return { type: 'accepted', state: 'waiting', attempt, order, dueInMs: 0 };
   const dueInMs = dueAtMs === 0 ? undefined : Math.max(0, dueAtMs - draft.at.nowMs);
   return { type: 'accepted', state, attempt, order, dueInMs };
 }
 
+function wake(draft: ModelDraft, job: JobRecord): void {
+  if (job.state === 'scheduled' && getJobsData(draft).suspensions.get(job.number) === job.run.token)
+    transitionJob(draft, job, { state: 'ready' });
+}
+
+const listNamed = (draft: ModelDraft, job: JobRecord, name: string): readonly Step[] =>
+  listSteps(draft, job)
+    .filter(step => step.name === name)
+    .sort((a, b) => (formatStepKey(a) < formatStepKey(b) ? -1 : 1));
+
+export function endWait(draft: ModelDraft, job: JobRecord, name: string): void {
+  const waits = listNamed(draft, job, name).filter(({ state }) => state === 'waiting');
+  if (isFinished(job) || waits.length === 0) throw new ModelAborted(`stepNotWaiting ${name}`);
+  const [wait] = waits.filter(step => !isOverdue(draft, step));
+  if (wait !== undefined) moveStep(draft, wait, {}, 0);
+  wake(draft, job);
+}
+
+export function retryFromStep(
+  draft: ModelDraft,
+  job: JobRecord,
+  name: string,
+  retry: () => boolean,
+): void {
+  const from = listNamed(draft, job, name).at(-1);
+  draft.require(retry(), `wrongJobState ${job.state} retry`);
+  if (from === undefined) throw new ModelAborted(`stepNotFound ${name}`);
+  const isKept = (step: Step): boolean => {
+    if (step.job !== job.number) return true;
+    if (step === from || (step.state === 'failed' && step.order > from.startOrder)) return false;
+    return from.state === 'failed' || from.order === 0 || step.startOrder < from.order;
+  };
+  draft.change<JobsData>('jobs', { steps: getJobsData(draft).steps.filter(isKept) });
+}
+
 export const stepOperations = {
-  'jobs.reportSteps': (draft, { reports }) => ({
-    outcomes: reports.map(report => applyReport(draft, report)),
-  }),
+  'jobs.reportSteps': (draft, { reports }) => {
+    const results = reports.map(report => applyReport(draft, report));
+    const ended = [...new Set(results)].filter(result => 'kind' in result).filter(lacksOrder);
+    for (const number of new Set(ended.map(({ job }) => job)))
+      orderOutcomes(
+        draft,
+        ended.filter(({ job }) => job === number),
+      );
+    return {
+      outcomes: results.map(result => ('kind' in result ? toOutcome(draft, result) : result)),
+    };
+  },
   'jobs.finishStep': (draft, { id, token, name, value }) => {
     const job = findHeldJob(draft, id, token);
     if (job === undefined) throw new ModelAborted('jobNotHeld');
@@ -189,15 +298,15 @@ export const stepOperations = {
           step.kind === 'receive' && step.name === name && isOpen(step) && !isOverdue(draft, step),
       )
       .sort((a, b) => a.index - b.index);
-    const { messages, suspensions } = getJobsData(draft);
+    const { messages } = getJobsData(draft);
     if (receiver === undefined) {
       const message = { job: job.number, name, order: draft.nextToken(), data };
       draft.change<JobsData>('jobs', { messages: [...messages, message] });
+      putEvent(draft, message.order, [draft.at.nowMs, message.order]);
       return {};
     }
     moveStep(draft, receiver, { state: 'done', value: data });
-    if (job.state === 'scheduled' && suspensions.get(job.number) === job.run.token)
-      transitionJob(draft, job, { state: 'ready' });
+    wake(draft, job);
     return {};
   },
 } satisfies Partial<MachineModel<'jobs'>['operations']>;
