@@ -13,7 +13,7 @@ export type Change = {
 const shareCount = 10;
 
 /** A change that touches many files must not make the gate slow. `full` runs the rest. */
-export const gateMutantsMax = 100;
+export const gateMutantsMax = 110;
 
 /**
  * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then a
