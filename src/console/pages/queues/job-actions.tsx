@@ -13,7 +13,11 @@ export const isUnfinished = (state: JobState): boolean =>
 async function retry(id: string): Promise<void> {
   const { kept_failures: kept } = await call('POST /v1/jobs/{id}/retry', { params: { id } });
   if (kept === undefined) showToast('good', 'The job was requeued.');
-  else showToast('bad', `The job was requeued, but these steps stay failed: "${kept.join('", "')}". Its page can retry them.`);
+  else
+    showToast(
+      'bad',
+      `The job was requeued, but these steps stay failed: "${kept.join('", "')}". Its page can retry them.`,
+    );
 }
 
 /** The actions that a job's state allows. */

@@ -1,8 +1,8 @@
-import type { CompleteJob } from '../worker/transactional-completion.ts';
 import type { TxnOperation } from '../../client/operations.ts';
 import type { FencedWriteOptions, TxnRequest, TxnResult } from '../../client/transaction.ts';
 import type { Untyped } from '../../untyped.ts';
 import type { JobOptions } from '../job-options.ts';
+import type { CompleteJob } from '../worker/transactional-completion.ts';
 
 type Json =
   | string
@@ -37,14 +37,14 @@ declare const committed: unique symbol;
 type Committed<Result> = { readonly [committed]?: [Result] };
 
 type CommitStep = <
-    const Success extends readonly TxnOperation[] = [],
-    const Failure extends readonly TxnOperation[] = [],
-    Result = unknown,
-  >(
-    result: Result,
-    request?: TxnRequest<Success, Failure>,
-    options?: FencedWriteOptions,
-  ) => Promise<TxnResult<Success, Failure> & Committed<Result>>;
+  const Success extends readonly TxnOperation[] = [],
+  const Failure extends readonly TxnOperation[] = [],
+  Result = unknown,
+>(
+  result: Result,
+  request?: TxnRequest<Success, Failure>,
+  options?: FencedWriteOptions,
+) => Promise<TxnResult<Success, Failure> & Committed<Result>>;
 
 /** The value of a step whose function returns `Value`. */
 export type StepResult<Value> = unknown extends Value
