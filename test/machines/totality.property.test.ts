@@ -124,7 +124,8 @@ const activation: Operation = {
 function toLoggable(operation: Operation): Operation {
   // Do not test extreme append counts: every release checked the count against the data, so no log
   // contains one.
-  if (operation.op === 'journal.append') return { ...operation, count: 1 };
+  if (operation.op === 'journal.append' || operation.op === 'journal.appendToStream')
+    return { ...operation, count: 1 };
   // A server stops, by design, at the activation of code that it has not loaded.
   if (operation.op === 'custom.activate') return { ...operation, machine: 'ledger', version: 2 };
   // The leader logs only patches that its code has produced, so a random one must not take effect.
