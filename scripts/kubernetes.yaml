@@ -87,11 +87,17 @@ spec:
             - --log-format=json
             - --allowed-hosts
             - gossip-raft-api
+            - gossip-raft-api.$(POD_NAMESPACE)
+            - gossip-raft-api.$(POD_NAMESPACE).svc
+            - gossip-raft-api.$(POD_NAMESPACE).svc.cluster.local
             - $(POD_NAME).gossip-raft
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: { fieldPath: metadata.namespace }
           ports:
             - { name: grpc, containerPort: 7051 }
             - { name: https, containerPort: 8081 }

@@ -1,9 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash, randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { isIPv6 } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 
 const configurationFile = 'cluster-configuration.json';
 const settingsFile = 'deployment.json';
@@ -21,8 +20,7 @@ export class ClusterDirectory {
   #load;
 
   static async open(release, options) {
-    const loader = join(release.root, 'dist/src/config/load-configuration.js');
-    const { loadConfiguration } = await import(pathToFileURL(loader));
+    const { loadConfiguration } = await release.import('config/load-configuration.js');
     return new ClusterDirectory(release, options, loadConfiguration);
   }
 
@@ -82,6 +80,21 @@ export class ClusterDirectory {
     return { ...files, [configurationFile]: formatJson(document) };
   }
 
+  /** The revoked certificates, of which a backup may lack the latest. */
+  readRevocations() {
+    return this.isSecured ? this.#read(join(this.tlsPath, 'revoked.jsonl')) : undefined;
+  }
+
+  /** Whether the server would present a certificate to HTTPS clients that does not name its host. */
+  lacksAddress({ name, host }) {
+    if (!this.isSecured || this.configuration === undefined || this.configuration.security.https)
+      return false;
+    const certificate = new X509Certificate(this.#read(join(this.tlsPath, `servers/${name}.pem`)));
+    return !(isIP(host)
+      ? certificate.checkIP(host)
+      : certificate.checkHost(host.replace(/\.$/, '')));
+  }
+
   get tlsPath() {
     return this.configuration.security.tls;
   }
@@ -125,7 +138,7 @@ export class ClusterDirectory {
   }
 
   #read(file) {
-    const path = join(this.path, file);
+    const path = resolve(this.path, file);
     return existsSync(path) ? readFileSync(path, 'utf8') : undefined;
   }
 

@@ -23,6 +23,8 @@ const stopTimeoutMs = 60_000;
 const probeTimeoutMs = 5000;
 const pollMs = 200;
 const logLines = '15';
+/** A server's metadata, or restored files that its next start moves into place. */
+const stateFilePattern = /^(metadata\.json|\.gossip-raft-(installing|staged-.*))$/;
 const commandPath = '/usr/local/bin/gossip-raft';
 
 /** Runs one step. Prints its result as the last line of stdout, or its error on stderr. */
@@ -36,6 +38,8 @@ export async function serve(request) {
     process.stderr.write(`${error.message}\n`);
     process.exitCode = 1;
   }
+  // An unread upload would keep the process alive.
+  process.stdin.destroy();
 }
 
 /** Returns the OS, CPU and C library in npm's terms, such as `linux-x64-glibc`. */
@@ -71,12 +75,14 @@ class Installation {
     this.#supervisor = new (hasSystemd ? SystemdUnit : BackgroundProcess)(this.#prefix);
   }
 
-  async inspect({ release, nodeVersionMin }) {
+  async inspect({ release, nodeVersionMin, dataDirectory }) {
     if (process.versions.node.localeCompare(nodeVersionMin, 'en', { numeric: true }) < 0) {
       throw new Error(`Node.js ${process.version} is too old; install ${nodeVersionMin} or later`);
     }
     if (spawnSync('tar', ['--version']).error) throw new Error('tar is missing; install it');
-    const { launch, name } = this.#state;
+    const { launch, name, restoring, dataRoot = this.#path(dataDirectory) } = this.#state;
+    const directory = join(dataRoot, name);
+    const files = fs.existsSync(directory) ? fs.readdirSync(directory) : [];
     const hasProcess = launch !== undefined && this.#supervisor.isRunning();
     const status = hasProcess ? await probeReadiness(launch) : {};
     // A server that crashes at every start has a process part of the time, but never listens.
@@ -84,6 +90,9 @@ class Installation {
     return {
       launch,
       isRunning,
+      directory,
+      restoring,
+      hasData: files.some(file => stateFilePattern.test(file)),
       platform: detectPlatform(),
       isLeader: status.leader === name,
       hasRelease: fs.existsSync(this.#path('releases', release)),
@@ -113,7 +122,8 @@ class Installation {
     fs.renameSync(staging, this.#path('releases', release));
   }
 
-  configure({ files, dataDirectory }) {
+  /** `restoring` identifies the backup from which any data on this host comes, until `finishRestore`. */
+  configure({ files, dataDirectory, restoring }) {
     const dataRoot = this.#path(dataDirectory);
     // The server owns its data directory, and must not be able to change what root runs.
     if (join(this.#prefix, '/').startsWith(join(dataRoot, '/'))) {
@@ -127,7 +137,7 @@ class Installation {
     fs.mkdirSync(dirname(dataRoot), { recursive: true });
     fs.mkdirSync(dataRoot, { recursive: true, mode: 0o700 });
     if (user !== undefined) fs.chownSync(dataRoot, user.uid, user.gid);
-    this.#saveState({ dataRoot });
+    this.#saveState({ dataRoot, restoring });
     for (const [file, text] of Object.entries(files))
       replaceFile(this.#path(file), text, 0o600, user);
     return { warnings: this.#installCommand() };
@@ -149,6 +159,40 @@ exec ${quote(process.execPath)} ${quote(this.#path('current/dist/main.js'))} "$@
     } catch ({ code }) {
       return [`cannot create ${commandPath} (${code}); the command is ${path}`];
     }
+  }
+
+  /** Creates the server's data directory from the uploaded backup, as the server's user. */
+  async restore({ release, revocations, upload }) {
+    // A unit that keeps failing could otherwise start on the empty directory.
+    await this.#supervisor.stop();
+    const { name, dataRoot } = this.#state;
+    const user = this.#lookUpUser();
+    if (revocations !== undefined) {
+      const path = this.#path('tls/revoked.jsonl');
+      const lines = new Set(`${readIfPresent(path) ?? ''}\n${revocations}`.match(/.+/g));
+      replaceFile(path, `${[...lines].join('\n')}\n`, 0o600, user);
+    }
+    // Releases up to 0.6.0 cannot read a pipe, and a backup is the only way back to one.
+    const copy = join(dataRoot, '.gossip-raft-incoming.backup');
+    try {
+      fs.rmSync(copy, { force: true });
+      await fs.promises.writeFile(copy, upload, { flag: 'wx', mode: 0o600 });
+      if (user !== undefined) fs.lchownSync(copy, user.uid, user.gid);
+      const args = [
+        ...[this.#path('releases', release, 'dist/main.js'), 'restore', copy, '--server', name],
+        ...['--config', this.#path('cluster-configuration.json')],
+      ];
+      const options = { ...user, cwd: this.#prefix, env: {}, encoding: 'utf8' };
+      const { status, signal, error, stdout, stderr } = spawnSync(process.execPath, args, options);
+      if (status !== 0) throw error ?? new Error(stderr.trim() || `restore was ended by ${signal}`);
+      return { output: `${stdout}${stderr}` };
+    } finally {
+      fs.rmSync(copy, { force: true });
+    }
+  }
+
+  finishRestore() {
+    this.#saveState({ restoring: undefined });
   }
 
   async start({ launch }) {

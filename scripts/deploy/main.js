@@ -2,7 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { verifyBackup } from './backup.js';
 import { ClusterDirectory } from './cluster-directory.js';
 import { checkoutRoot, Release } from './release.js';
 import { deploy, stopServers } from './rollout.js';
@@ -36,6 +37,12 @@ const createCommand = kind =>
     .option('--from <dir>', 'deploy this built checkout (default: build the current one)')
     .option('--timeout <seconds>', 'time limit of each health check', integer(86_400), 120)
     .option('--insecure', 'deploy without TLS and tokens')
+    .addOption(
+      new Option(
+        '--restore <file>',
+        'restore this backup on every host before any server starts',
+      ).conflicts('stop'),
+    )
     .option('--dry-run', 'check the hosts and print the steps, but change nothing')
     .option('--stop', 'stop the servers and keep their data');
 
@@ -64,8 +71,10 @@ async function run(options, createTargets) {
   const release = new Release(resolve(options.from ?? checkoutRoot));
   const cluster = await ClusterDirectory.open(release, options);
   const targets = createTargets(cluster);
+  const backup =
+    options.restore === undefined ? undefined : await verifyBackup(options.restore, release);
   if (options.stop) await stopServers(targets, options);
-  else await deploy({ release, cluster, targets, options });
+  else await deploy({ release, cluster, targets, backup, options });
 }
 
 const [kind, ...args] = process.argv.slice(2);

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { detectPlatform } from './host.js';
 
@@ -47,6 +47,11 @@ export class Release {
       this.#archives.set(platform, gzipSync(tar, { level: 1 }));
     }
     return this.#archives.get(platform);
+  }
+
+  /** Loads a module of the release, by its path in `dist/src`. */
+  import(path) {
+    return import(pathToFileURL(join(this.root, 'dist/src', path)));
   }
 
   #read(file) {

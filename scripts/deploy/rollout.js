@@ -3,18 +3,25 @@
  * run completes an interrupted one.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { assertRestorable } from './backup.js';
 import { formatAddress } from './cluster-directory.js';
 
 const print = line => process.stdout.write(`${line}\n`);
 
 /** Installs the release, starts stopped servers and restarts outdated ones, one at a time. */
-export async function deploy({ release, cluster, targets, options }) {
-  const servers = await inspectHosts(targets, release, cluster);
-  const steps = planSteps(servers, release, cluster, options);
+export async function deploy({ release, cluster, targets, backup, options }) {
+  const servers = await inspectHosts(targets, release, cluster, backup);
+  const steps = planSteps(servers, release, cluster, { ...options, backup });
   if (cluster.configuration === undefined) print(`Create a cluster in ${cluster.path}`);
   if (!options.dryRun) cluster.save(targets);
   await runSteps(steps, options);
   if (!options.dryRun) printSummary(servers, release, cluster);
+  for (const { name, host } of targets.filter(target => cluster.lacksAddress(target))) {
+    print(
+      `Warning: the certificate of ${name} does not name its address ${host}, so HTTPS clients refuse it there. ` +
+        `Run "gossip-raft tls issue server ${name} --config ${cluster.configurationPath}", then deploy again.`,
+    );
+  }
 }
 
 export function stopServers(targets, options) {
@@ -23,12 +30,19 @@ export function stopServers(targets, options) {
 }
 
 /** Checks every host before any is changed, and reports all problems together. */
-async function inspectHosts(targets, { id, nodeVersionMin }, cluster) {
+async function inspectHosts(targets, { id, nodeVersionMin }, cluster, backup) {
+  const request = {
+    release: id,
+    nodeVersionMin,
+    dataDirectory: cluster.configuration?.dataDirectory ?? 'data',
+  };
   const results = await Promise.allSettled(
     targets.map(async target => {
       // Throws if a credential is missing.
       if (cluster.configuration !== undefined) cluster.readServerFiles(target.name);
-      return { target, ...(await target.call('inspect', { release: id, nodeVersionMin })) };
+      const server = { target, ...(await target.call('inspect', request)) };
+      if (backup !== undefined) assertRestorable(server, backup);
+      return server;
     }),
   );
   const problems = results.flatMap(({ reason }) => reason?.message ?? []);
@@ -58,7 +72,7 @@ function planSteps(servers, release, cluster, options) {
     run: () => {
       const { dataDirectory } = cluster.configuration;
       const files = cluster.readServerFiles(target.name);
-      return target.call('configure', { files, dataDirectory });
+      return target.call('configure', { files, dataDirectory, restoring: options.backup?.id });
     },
   });
   const start = ({ target, isRunning, hasSystemd }) => ({
@@ -88,16 +102,43 @@ function planSteps(servers, release, cluster, options) {
     )
     .sort((a, b) => a.isLeader - b.isLeader);
   const stopped = servers.filter(({ isRunning }) => !isRunning);
+  const { restore, finish } = planRestore(servers, release, cluster, options.backup);
   return [
     ...servers.filter(({ hasRelease }) => !hasRelease).map(install),
     ...servers.map(configure),
+    ...restore,
     ...stopped.map(start),
     ...[...new Set([...stopped, ...servers])].map(awaitHealth),
     ...servers
       .filter(server => !outdated.includes(server))
       .flatMap(server => withServices(server, [])),
     ...outdated.flatMap(server => withServices(server, [start(server), awaitHealth(server)])),
+    ...finish,
   ];
+}
+
+/** After `finish`, repeating the command is an error, because the data has moved on since the backup. */
+function planRestore(servers, release, cluster, backup) {
+  if (backup === undefined) return { restore: [], finish: [] };
+  const restore = ({ target }) => ({
+    target,
+    title: `restore ${backup.path}`,
+    run: () =>
+      target.call('restore', {
+        release: release.id,
+        revocations: cluster.readRevocations(),
+        uploadPath: backup.path,
+      }),
+  });
+  const finish = ({ target }) => ({
+    target,
+    title: 'finish the restore',
+    run: () => target.call('finishRestore'),
+  });
+  return {
+    restore: servers.filter(({ hasData }) => !hasData).map(restore),
+    finish: servers.map(finish),
+  };
 }
 
 /** Adds a wait for the server's agent, and for the replicas that were healthy before `steps`. */
@@ -118,7 +159,8 @@ async function runSteps(steps, { dryRun }) {
   for (const [index, { target, title, run }] of steps.entries()) {
     print(`${target.label}: ${title}`);
     try {
-      const { warnings = [] } = (dryRun ? undefined : await run()) ?? {};
+      const { output = '', warnings = [] } = (dryRun ? undefined : await run()) ?? {};
+      process.stdout.write(output.replaceAll(/^(?=.)/gm, '  '));
       for (const warning of warnings) print(`${target.label}: warning: ${warning}`);
     } catch (cause) {
       const progress = `Stopped after ${index} of ${steps.length} steps.`;

@@ -1,20 +1,25 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { createReadStream, readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
 import { quote } from './host.js';
 
 const hostModule = readFileSync(new URL('./host.js', import.meta.url)).toString('base64');
 /**
  * Runs on the host, on any version of Node.js that has modules. The request contains a private key,
- * so it arrives on stdin and a parse error, which would quote it, is never printed.
+ * so it arrives on stdin and a parse error, which would quote it, is never printed. The request is
+ * one line, which the content of a file may follow.
  */
 const bootstrap = `(async () => {
   const chunks = [];
-  for await (const chunk of process.stdin) chunks.push(chunk);
-  const { code, request } = JSON.parse(Buffer.concat(chunks));
+  const input = process.stdin[Symbol.asyncIterator]();
+  do chunks.push((await input.next()).value); while (!chunks[chunks.length - 1].includes(10));
+  const head = Buffer.concat(chunks);
+  const { code, request } = JSON.parse(head.subarray(0, head.indexOf(10)));
+  request.upload = (async function* () { yield head.subarray(head.indexOf(10) + 1); yield* input; })();
   await (await import("data:text/javascript;base64," + code)).serve(request);
 })().catch(() => {
   console.error("the request is incomplete, or Node.js " + process.version + " is too old");
@@ -41,16 +46,20 @@ class Target {
   }
 
   /** Runs a step and returns its result. An error names the host and the step. */
-  async call(step, fields = {}) {
+  async call(step, { uploadPath, ...fields } = {}) {
     const [program, ...args] = this.#command;
     const child = spawn(program, args, {
       env: { ...process.env, GOSSIP_RAFT_TOKEN: undefined },
-      timeout: stepTimeoutMs + (fields.timeoutMs ?? 0),
+      // A file can have any size. The keep-alives of ssh detect a dead connection.
+      timeout: uploadPath !== undefined ? 0 : stepTimeoutMs + (fields.timeoutMs ?? 0),
     });
     // The exit code reports a broken connection.
     child.stdin.on('error', () => undefined);
     const request = { ...this.#identity, ...fields, step };
-    child.stdin.end(JSON.stringify({ code: hostModule, request }));
+    child.stdin.write(`${JSON.stringify({ code: hostModule, request })}\n`);
+    if (uploadPath === undefined) child.stdin.end();
+    // The step reports an incomplete file.
+    else pipeline(createReadStream(uploadPath), child.stdin).catch(() => undefined);
     const [stdout, stderr, [code]] = await Promise.all([
       text(child.stdout),
       text(child.stderr),

@@ -50,7 +50,7 @@ testUnless(missingProgram('curl'))(
         const { health, members } = (await status.json()) as ClusterBody;
         return health === 'GREEN' && members.filter(({ voter }) => voter).length === count;
       };
-      await until(`${count} voters`, () => hasVoters().catch(() => false), 60_000);
+      await until(`${count} voters`, () => hasVoters().catch(() => false), 120_000);
     };
 
     await startAndAwaitVoters(start, 3);

@@ -7,12 +7,21 @@ import { until } from '../../fixtures/until.ts';
 import { createDirectory, run } from './support.ts';
 
 /**
- * A Kubernetes control plane for an isolated network. It has no nodes, so tests write the status of
+ * A Kubernetes control plane for an isolated network. Without a node, tests write the status of
  * pods themselves, and `kubectl logs` prints the file `POD.log` in `directory`.
  */
 export class ControlPlane {
   readonly directory = createDirectory();
   readonly #scope = new TeardownScope();
+
+  readonly #controllers: string;
+
+  /** `controllers` is the list for kube-controller-manager. */
+  constructor(
+    controllers = 'deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection',
+  ) {
+    this.#controllers = controllers;
+  }
 
   readonly kubectl = (...args: string[]): Promise<string> =>
     run('kubectl', '--warnings-as-errors', ...args);
@@ -23,7 +32,7 @@ export class ControlPlane {
     const { url, token, caFile } = await startKubeApiServer(
       this.#scope,
       ['127.0.0.1:2379'],
-      ['--allow-privileged'],
+      ['--allow-privileged', '--kubelet-preferred-address-types=InternalIP'],
     );
     const kubeconfig = {
       clusters: [{ name: 'test', cluster: { server: url, 'certificate-authority': caFile } }],
@@ -42,7 +51,7 @@ export class ControlPlane {
     this.#start(
       'kube-controller-manager',
       ...['--kubeconfig=kubeconfig', '--leader-elect=false', '--secure-port=0'],
-      '--controllers=deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection',
+      `--controllers=${this.#controllers}`,
     );
     const hasAccount = () => this.kubectl('get', 'serviceaccount/default').catch(() => false);
     await until('the default service account', hasAccount, 120_000);

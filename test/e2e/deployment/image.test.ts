@@ -2,10 +2,20 @@ import { chownSync, cpSync, mkdirSync, readFileSync, statSync, writeFileSync } f
 import { join } from 'node:path';
 import test from 'ava';
 import { parseAllDocuments } from 'yaml';
+import { readCodeBlocks } from '../../docs/pages.ts';
 import { isIsolated } from '../../fixtures/namespaces.ts';
 import { Podman } from '../../fixtures/podman.ts';
 import { until } from '../../fixtures/until.ts';
-import { createAdminClient, createDirectory, rerunIsolated, run } from './support.ts';
+import { createMachineModule, EveryKind, workloads } from './every-kind.ts';
+import {
+  createAdminClient,
+  createCheckout,
+  createDirectory,
+  editConfiguration,
+  rerunIsolated,
+  run,
+  runIn,
+} from './support.ts';
 
 type Probe = { httpGet: { path: string; scheme: string } };
 type Probes = Record<'startupProbe' | 'livenessProbe' | 'readinessProbe', Probe>;
@@ -99,6 +109,45 @@ if (isIsolated) {
   });
 
   test.serial(
+    "the manual's commands restore every kind of data into new Compose volumes",
+    async t => {
+      await podman.run('volume', 'rm', '--all');
+      const checkout = createCheckout();
+      const directory = join(checkout, 'data/compose');
+      const shell = (script = '') =>
+        runIn(checkout, script.replaceAll('docker compose', 'docker-compose'));
+      const [, init, up] = readCodeBlocks('docs/operations/deployment.md', 'Compose')[0].split(
+        '\n',
+      );
+      const [restore] = readCodeBlocks(
+        'docs/operations/backup-and-restore.md',
+        'Restore with Compose',
+      );
+      await shell(init);
+      editConfiguration(directory, { workloads });
+      writeFileSync(join(checkout, 'counter.mjs'), createMachineModule('/app'));
+      const file = join(checkout, 'scripts/compose.cluster.yaml');
+      const withMachine = readFileSync(file, 'utf8')
+        .replaceAll('--http 8081', '$& --machine /counter.mjs')
+        .replaceAll(':/data"', '$&, "../counter.mjs:/counter.mjs:ro"');
+      writeFileSync(file, withMachine);
+      await shell(up);
+      const [client, url] = [createAdminClient(directory), 'https://127.0.0.1:8081'];
+      await until('a healthy cluster', () => client.isHealthy(url), 60_000);
+      const data = new EveryKind(directory, url);
+      await data.write(['node', '-e', 'setInterval(() => {}, 1e9)']);
+      await data.cli('backup', join(checkout, 'whole.backup'));
+      t.true(await client.put(url, 'greeting', 'after the backup'));
+
+      await t.throwsAsync(shell(`head -c -1 whole.backup > cluster.backup\n${restore}`), {
+        message: /is truncated/,
+      });
+      t.is(await client.get(url, 'greeting'), 'after the backup');
+      await data.assertRestoredBy(() => shell(`cp whole.backup cluster.backup\n${restore}`));
+    },
+  );
+
+  test.serial(
     "pods started with the StatefulSet's arguments and Secret pass its health probes",
     async t => {
       const documents = parseAllDocuments(readFileSync('scripts/kubernetes.yaml', 'utf8'));
@@ -116,7 +165,12 @@ if (isIsolated) {
           ...['run', '--detach', '--read-only', '--read-only-tmpfs=false', '--cap-drop=ALL'],
           ...['--network=pods', `--network-alias=${pod}.gossip-raft`, `--volume=${pod}:/data`],
           ...[`--publish=127.0.0.1:${9000 + index}:8081`, `--volume=${secret}:/etc/gossip-raft:ro`],
-          ...[image, ...args.map(arg => arg.replace('$(POD_NAME)', pod))],
+          ...[
+            image,
+            ...args.map(arg =>
+              arg.replace('$(POD_NAME)', pod).replace('$(POD_NAMESPACE)', 'default'),
+            ),
+          ],
         );
       }
       const client = createAdminClient(directory);

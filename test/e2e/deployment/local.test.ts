@@ -1,8 +1,10 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { runCli } from '../../fixtures/cli-runner.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
-import { createAdminClient, createDirectory, run } from './support.ts';
+import { until } from '../../fixtures/until.ts';
+import { createAdminClient, createDirectory, editConfiguration, run } from './support.ts';
 
 async function prepare(t: ExecutionContext) {
   const directory = createDirectory();
@@ -13,7 +15,13 @@ async function prepare(t: ExecutionContext) {
     await deploy('--stop');
     rmSync(directory, { recursive: true });
   });
-  return { directory, deploy, httpPort, ports: [`--port=${port}`, `--http-port=${httpPort}`] };
+  return {
+    directory,
+    deploy,
+    port,
+    httpPort,
+    ports: [`--port=${port}`, `--http-port=${httpPort}`],
+  };
 }
 
 test.serial(
@@ -43,5 +51,36 @@ test.serial(
     t.regex(await deploy('1', '--insecure', ...ports), /Warning/);
     t.is((await fetch(`http://127.0.0.1:${httpPort}/v1/cluster`)).status, 200);
     await t.throwsAsync(deploy(), { message: /is not secured/ });
+  },
+);
+
+test.serial(
+  'after a restore at a new address, the script and doctor warn until the certificate names it',
+  async t => {
+    const { directory, deploy, port, httpPort, ports } = await prepare(t);
+    const cli = async (...args: string[]) => (await runCli(args, { cwd: directory })).stdout;
+    const [client, origin] = [createAdminClient(directory), `https://127.0.0.1:${httpPort}`];
+    const asAdmin = ['--token-file', 'admin.token'];
+    const backup = join(directory, 'backup');
+    await deploy('1', ...ports);
+    t.true(await client.put(origin, 'greeting', 'hello'));
+    await cli('backup', backup, ...asAdmin);
+    await deploy('--stop');
+    await t.throwsAsync(deploy('--restore', backup), { message: /already has a server/ });
+    await t.throwsAsync(deploy('--restore', 'README.md'), { message: /is not a backup/ });
+    rmSync(join(directory, 'servers'), { recursive: true });
+
+    editConfiguration(directory, { nodes: { n0: `127.0.0.3:${port}` } });
+    const warning =
+      /certificate of n0 does not name its address 127\.0\.0\.3.*tls issue server n0/s;
+    const doctor = () => cli('doctor', '--url', origin, '--ca', 'tls/ca.pem', ...asAdmin);
+    t.regex(await deploy('--restore', backup), warning);
+    t.is(await client.get(origin, 'greeting'), 'hello');
+    t.regex(await doctor(), warning);
+    await cli('tls', 'issue', 'server', 'n0');
+    t.notRegex(await deploy(), warning);
+    await until('doctor to accept the certificate', async () =>
+      /^ok +certificates/m.test(await doctor()),
+    );
   },
 );

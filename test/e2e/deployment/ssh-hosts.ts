@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Podman } from '../../fixtures/podman.ts';
 import { until } from '../../fixtures/until.ts';
@@ -121,6 +121,15 @@ export class SshHosts {
   /** Kills every process of a host and boots it again. */
   async reboot(index: number): Promise<void> {
     await this.#podman.run('restart', '--time=0', `host${index}`);
+    await this.#awaitSsh(index);
+  }
+
+  /** Replaces a host with a new one at the same address. */
+  async replace(index: number): Promise<void> {
+    await this.#podman.run('rm', '--force', '--time=0', `host${index}`);
+    for (const name of ['host', 'engine'])
+      rmSync(join(this.#directory, `${name}${index}`), { recursive: true });
+    await this.#createHost(index);
     await this.#awaitSsh(index);
   }
 

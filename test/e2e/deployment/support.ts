@@ -71,3 +71,21 @@ export function createRelease(statement: string): string {
   );
   return root;
 }
+
+/** Replaces top-level settings of the configuration in `directory`. */
+export function editConfiguration(directory: string, settings: object): void {
+  const path = join(directory, 'cluster-configuration.json');
+  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), ...settings }));
+}
+
+/** Returns a directory in which the manual's commands find the scripts and the build. */
+export function createCheckout(): string {
+  const root = createDirectory();
+  cpSync('scripts', join(root, 'scripts'), { recursive: true });
+  for (const name of ['dist', 'node_modules']) symlinkSync(resolve(name), join(root, name));
+  return root;
+}
+
+/** Runs shell commands in a directory, which is also their home directory. */
+export const runIn = (directory: string, script: string): Promise<string> =>
+  run('env', `--chdir=${directory}`, `HOME=${directory}`, 'bash', '-ec', script);
