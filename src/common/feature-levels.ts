@@ -103,6 +103,8 @@ export const featureLevels = {
   /** Steps and messages of jobs, and cancelling and promoting in transactions. */
   durableSteps: 14,
 
+  /** The journal's checksum takes four bytes at a time. */
+  wordChecksum: 15,
   /** Streams and consumers of the journal. */
   journalStreams: 15,
   /** After a restore, counters continue from the leader's clock, and the journal in a new history. */

@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { parseJsonBody, parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
+import { parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
 import { validateInput } from '../../src/api/core/validate.ts';
 import { parseNewJobs } from '../../src/api/jobs/new-jobs.ts';
 import { parseTransaction } from '../../src/api/txn/parse.ts';
@@ -89,11 +89,15 @@ test('a large body is repaired or refused like a small one', t => {
     ' '.repeat(70_000),
   ].map(text => Buffer.from(text));
   bodies.push(Buffer.from(`[${entries}"\xff"]`, 'latin1'));
-  for (const body of bodies)
-    t.is(
-      JSON.stringify(attempt(() => runToEnd(parseJsonBodyInSteps(body)))),
-      JSON.stringify(attempt(() => parseJsonBody(body))),
-    );
+  const [repaired, ...invalid] = bodies.map(body => () => runToEnd(parseJsonBodyInSteps(body)));
+  const valid = `[${entries.slice(0, -1)}]`;
+  t.is(
+    JSON.stringify(repaired?.()),
+    JSON.stringify({ bytes: Buffer.from(valid), value: JSON.parse(valid), wasRepaired: true }),
+  );
+  const messages = [/not JSON/, /not JSON/, /nested deeper/, /is empty/, /not valid UTF-8/];
+  for (const [index, message] of messages.entries())
+    t.throws(() => invalid[index]?.(), { message });
 });
 
 const createBody = (lastOperation: object) => {

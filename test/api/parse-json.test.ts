@@ -1,16 +1,17 @@
 import test from 'ava';
-import { parseJsonBody } from '../../src/api/core/parse-json.ts';
+import { parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
+import { runToEnd } from '../../src/common/steps.ts';
 
-const parse = (text: string) => parseJsonBody(Buffer.from(text));
+const parse = (text: string) => runToEnd(parseJsonBodyInSteps(Buffer.from(text)));
 
-test('parseJsonBody removes trailing commas, and keeps all other bytes', t => {
+test('parseJsonBodyInSteps removes trailing commas, and keeps all other bytes', t => {
   const { bytes, value, wasRepaired } = parse('[{"a":"é,]\\",}" , },\n[1e0,\t] ,]');
   t.is(Buffer.from(bytes).toString(), '[{"a":"é,]\\",}"  },\n[1e0\t] ]');
   t.deepEqual([value, wasRepaired], [[{ a: 'é,]",}' }, [1]], true]);
   t.false(parse('{"a":",}"}').wasRepaired);
 });
 
-test('parseJsonBody parses any body once, whether it is valid, repaired or malformed', t => {
+test('parseJsonBodyInSteps parses any body once, whether it is valid, repaired or malformed', t => {
   const { parse: parseJson } = JSON;
   const texts: string[] = [];
   JSON.parse = text => parseJson(texts[texts.push(text) - 1] ?? '');

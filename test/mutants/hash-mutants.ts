@@ -21,7 +21,7 @@ export const hashMutants: readonly Mutant[] = [
     'state hash: the contents of journal entries are left out',
     inFile(
       'machines/journal/appends.ts',
-      'extendChecksum(checksum, data, start, start + checksumStepBytes)',
+      'extend(checksum, data, start, start + checksumStepBytes)',
       'state.checksum',
     ),
   ),

@@ -22,9 +22,22 @@ export type ParsedBody = {
 };
 
 /** Parses a JSON body. Valid JSON keeps its exact bytes; trailing commas are removed. */
-export function parseJsonBody(body: Uint8Array): ParsedBody {
-  const structure = startScan();
-  while (!scanStructure(body, structure));
+export function* parseJsonBodyInSteps(body: Uint8Array): Steps<ParsedBody> {
+  const structure: Structure = { offset: 0, depth: 0, trailingCommas: [] };
+  while (!scanStructure(body, structure)) yield;
+  if (body.length <= jsonStepBytes) return parseWhole(body, structure);
+  const { depth, trailingCommas } = structure;
+  const wasRepaired = trailingCommas.length > 0;
+  const bytes = wasRepaired ? removeBytes(body, trailingCommas) : body;
+  yield;
+  try {
+    if (depth <= jsonDepthMax && isUtf8(bytes))
+      return { bytes, value: yield* parseJsonInSteps(bytes), wasRepaired };
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  yield;
+  // This throws the error with its position.
   return parseWhole(body, structure);
 }
 
@@ -41,26 +54,6 @@ function parseWhole(body: Uint8Array, { depth, trailingCommas }: Structure): Par
   }
   const value = parse(text);
   return { bytes: wasRepaired ? removeBytes(body, trailingCommas) : body, value, wasRepaired };
-}
-
-/** Like `parseJsonBody`, for a body that can be large. */
-export function* parseJsonBodyInSteps(body: Uint8Array): Steps<ParsedBody> {
-  if (body.length <= jsonStepBytes) return parseJsonBody(body);
-  const structure = startScan();
-  while (!scanStructure(body, structure)) yield;
-  const { depth, trailingCommas } = structure;
-  const wasRepaired = trailingCommas.length > 0;
-  const bytes = wasRepaired ? removeBytes(body, trailingCommas) : body;
-  yield;
-  try {
-    if (depth <= jsonDepthMax && isUtf8(bytes))
-      return { bytes, value: yield* parseJsonInSteps(bytes), wasRepaired };
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-  }
-  yield;
-  // This throws the error with its position.
-  return parseWhole(body, structure);
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -86,8 +79,6 @@ function parse(text: string): unknown {
 }
 
 type Structure = { offset: number; depth: number; readonly trailingCommas: number[] };
-
-const startScan = (): Structure => ({ offset: 0, depth: 0, trailingCommas: [] });
 
 /**
  * Finds the offsets of commas before closing brackets, so that any body is parsed only once. It

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import { scanJsonInSteps } from '../../common/codec/scan-json.ts';
-import { jsonStepBytes } from '../../common/codec/split-json-array.ts';
 import type { Steps } from '../../common/steps.ts';
 import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
 import { countObjects, parseJsonBodyInSteps, requireObject } from './parse-json.ts';
@@ -72,20 +71,18 @@ export const binaryBody: RequestBody<Buffer, undefined> = {
   getLimit: largeBodyLimit,
 };
 
-type JsonBodyOptions<Value> = {
+type JsonBodyOptions = {
   /** Raises the limit to `bodyMaxBytes`. */
   readonly isLarge?: boolean;
   /** Treats an empty body as `{}`. */
   readonly isOptional?: boolean;
-  /** Validates like the schema. Needed if the schema allows more than about 10,000 objects. */
-  readonly validateInSteps?: (value: unknown) => Steps<Value>;
 };
 
 /** A JSON body that matches the schema. */
 export const jsonBody = <Schema extends z.ZodType>(
   schema: Schema,
   example: string,
-  { isLarge = false, isOptional = false, validateInSteps }: JsonBodyOptions<z.output<Schema>> = {},
+  { isLarge = false, isOptional = false }: JsonBodyOptions = {},
 ): RequestBody<z.output<Schema>, Schema> => ({
   schema,
   example,
@@ -95,9 +92,7 @@ export const jsonBody = <Schema extends z.ZodType>(
   *parse(body) {
     if (isOptional && body.length === 0) return { value: validateInput(schema, {}), bytes: body };
     const { value, bytes } = yield* parseJsonBodyInSteps(body);
-    if (validateInSteps === undefined || body.length <= jsonStepBytes)
-      return { value: validateInput(schema, value), bytes: isOptional ? body : bytes };
-    return { value: yield* validateInSteps(value), bytes };
+    return { value: validateInput(schema, value), bytes: isOptional ? body : bytes };
   },
 });
 

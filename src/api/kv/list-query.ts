@@ -57,8 +57,6 @@ export function toRangeQuery(query: ListQuery): KeyRangeQuery {
   const { limit, keys_only: keysOnly, count_only: countOnly, cursor, revision } = query;
   const page = typeof cursor === 'object' ? cursor : { revision: revision ?? 0 };
   return keyRange({
-    ...toKeyBounds(query),
-    ...page,
     limit,
     withValues: !keysOnly,
     countOnly,
@@ -68,5 +66,7 @@ export function toRangeQuery(query: ListQuery): KeyRangeQuery {
     createdThrough: query.max_create_revision ?? 0,
     modifiedFrom: query.min_mod_revision ?? 0,
     modifiedThrough: query.max_mod_revision ?? 0,
+    ...toKeyBounds(query),
+    ...page,
   });
 }

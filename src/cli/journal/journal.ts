@@ -1,7 +1,6 @@
-import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
-import { findJsonMember } from '../../common/codec/json-member.ts';
-import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { type JsonContainer, scanJsonInSteps } from '../../common/codec/scan-json.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { followEntries, type TailPosition } from '../../sdk/client/journal-entries.ts';
 import type { ClientSession, EntryPageBody, QueryParameters } from '../../sdk/client/transport.ts';
 import { type RequestOptions, Session } from '../../sdk/session/session.ts';
@@ -33,8 +32,17 @@ export async function readPage(
   options?: RequestOptions,
 ): Promise<TextPage> {
   const text = await api.callForText('GET /v1/entries', { query, expects: 'first_kept' }, options);
-  const entries = splitJsonArray(findJsonMember(Buffer.from(text), 'entries') ?? Buffer.of());
-  return { ...JSON.parse(text), entries: entries.map(decodeUtf8Bytes) };
+  const bytes = Buffer.from(text);
+  // The entries are the only containers at depth 3.
+  const spans: JsonContainer[] = [];
+  runToEnd(scanJsonInSteps(bytes, { depth: 3, onContainer: span => spans.push(span) }));
+  const rest =
+    bytes.toString('utf8', 0, spans[0]?.start ?? 0) +
+    bytes.toString('utf8', spans.at(-1)?.end ?? 0);
+  return {
+    ...JSON.parse(rest),
+    entries: spans.map(({ start, end }) => bytes.toString('utf8', start, end)),
+  };
 }
 
 export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<TextPage> =>

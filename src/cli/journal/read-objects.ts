@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import { parseJsonBody } from '../../api/core/parse-json.ts';
+import { parseJsonBodyInSteps } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { readJsonDocument } from '../../config/json-document.ts';
 import { InputError, ObjectSplitter, type ObjectText } from './object-splitter.ts';
@@ -33,7 +34,7 @@ function* validateAll(texts: Iterable<ObjectText>): Generator<ObjectText[]> {
 function validate(object: ObjectText): ObjectText {
   const { bytes, line } = object;
   try {
-    const parsed = parseJsonBody(bytes);
+    const parsed = runToEnd(parseJsonBodyInSteps(bytes));
     return parsed.wasRepaired ? { bytes: Buffer.from(parsed.bytes), line } : object;
   } catch (error) {
     if (!(error instanceof RequestProblem)) throw error;

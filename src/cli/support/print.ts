@@ -27,6 +27,7 @@ export const printRow = (...columns: readonly string[]): void => print(formatRow
  * character is in a string, where its escape is valid.
  */
 export function toJsonLine(json: string): string {
+  if (!/[ \t\r\n]/.test(json)) return escapeControls(json);
   let isInString = false;
   const compact = json.replace(/\\.|"|[ \t\r\n]+/g, token => {
     if (token === '"') isInString = !isInString;

@@ -1,5 +1,7 @@
+import { runToEnd } from '../steps.ts';
 import { asBuffer, type ByteString, decodeUtf8, decodeUtf8Bytes, toBuffer } from './byte-string.ts';
-import { scanJson } from './scan-json.ts';
+import { skipSpace } from './json-tokens.ts';
+import { type JsonContainer, scanJson, scanJsonInSteps } from './scan-json.ts';
 import { splitJsonArray } from './split-json-array.ts';
 
 /*
@@ -18,6 +20,25 @@ export function readStoredJson(storedBytes: ByteString): string {
  * of entries must match `splitJsonArray`, which was used to assign their sequence numbers.
  */
 export function readStoredBatch(data: Uint8Array): Uint8Array[] {
+  return splitValidBatch(data) ?? splitUnusualBatch(data);
+}
+
+/** Splits and validates in one pass. Returns undefined unless all elements are objects or arrays. */
+export function splitValidBatch(data: Uint8Array): Uint8Array[] | undefined {
+  const elements: Uint8Array[] = [];
+  const skipPunctuation = (offset: number): number => skipSpace(data, skipSpace(data, offset) + 1);
+  // A scalar or a member's name stops it from advancing.
+  let nextStart = skipPunctuation(0);
+  const onContainer = ({ start, end }: JsonContainer): void => {
+    if (start !== nextStart) return;
+    elements.push(data.subarray(start, end));
+    nextStart = skipPunctuation(end);
+  };
+  const { isValid } = runToEnd(scanJsonInSteps(data, { depth: 2, onContainer }));
+  return isValid && elements.length > 0 && nextStart === data.length ? elements : undefined;
+}
+
+function splitUnusualBatch(data: Uint8Array): Uint8Array[] {
   const elements = splitJsonArray(data);
   const scan = scanJson(data);
   if (scan.isValid && scan.isArray) return elements;

@@ -1,10 +1,5 @@
-import { scanJson } from '../../common/codec/scan-json.ts';
-import {
-  type ArrayChunk,
-  findArrayChunks,
-  splitJsonArray,
-} from '../../common/codec/split-json-array.ts';
-import { readStoredBatch } from '../../common/codec/stored-json.ts';
+import { type ArrayChunk, findArrayChunks } from '../../common/codec/split-json-array.ts';
+import { readStoredBatch, splitValidBatch } from '../../common/codec/stored-json.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { Timers } from './environment.ts';
 
@@ -45,8 +40,9 @@ export async function* readLargeBatch(
   for (const { start, end, firstElement } of needed) {
     await timers.yieldToEventLoop();
     const array = Buffer.concat([arrayStart, batch.data.subarray(start, end), arrayEnd]);
-    if (!scanJson(array).isValid) break;
-    yield { offset: firstElement, payloads: splitJsonArray(array), isWhole: false };
+    const payloads = splitValidBatch(array);
+    if (payloads === undefined) break;
+    yield { offset: firstElement, payloads, isWhole: false };
     if (end === needed.at(-1)?.end) return;
   }
   yield { offset: 0, payloads: readStoredBatch(batch.data), isWhole: true };

@@ -17,6 +17,8 @@ import { firstSelectableSeq, narrowToStream, selectBatches } from './journal-sel
 
 /** A page ends once it reaches this size, so even a larger entry can be returned. */
 const pageMaxBytes = 4 * mebibyte;
+/** A batch of up to this size that fits into a page is split at once, without finding its chunks. */
+const wholeBatchMaxBytes = 4 * batchChunkBytes;
 
 export type PageRequest = JournalFilter & {
   readonly from: number;
@@ -49,7 +51,8 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
       ? selectBatches(sources, selection)
       : readBatches(sources, selection.firstSeq, throughSeq, { keepsTrimmed: true });
   for await (const batch of limit === 0 ? [] : batches) {
-    if (batch.data.length > batchChunkBytes) await page.addInParts(sources, batch);
+    const wholeMaxBytes = batch.count <= limit ? wholeBatchMaxBytes : batchChunkBytes;
+    if (batch.data.length > wholeMaxBytes) await page.addInParts(sources, batch);
     else page.addWhole(batch);
     if (page.isFull) break;
   }

@@ -9,7 +9,7 @@ import { stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
-import { extendChecksum } from './checksum.ts';
+import { extendChecksum, extendChecksumByWords } from './checksum.ts';
 import { findDivergence, historyCodec, journalSlot } from './state.ts';
 import { streamNameCodec, weighStream } from './streams.ts';
 
@@ -98,9 +98,10 @@ function* appendBatch(
   const [first, last] = [state.lastSeq + 1, state.lastSeq + count];
   let { checksum } = state;
   const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
+  const extend = draft.level < featureLevels.wordChecksum ? extendChecksum : extendChecksumByWords;
   for (let start = 0; start < coveredBytes; start += checksumStepBytes) {
     if (start > 0) yield;
-    checksum = extendChecksum(checksum, data, start, start + checksumStepBytes);
+    checksum = extend(checksum, data, start, start + checksumStepBytes);
   }
   draft.set(journalSlot, { ...state, lastSeq: last, checksum });
   draft.onCommit(() => {

@@ -17,3 +17,20 @@ export function extendChecksum(
   }
   return hash >>> 0;
 }
+
+/** Like `extendChecksum`, but takes four bytes per multiplication. It is used from feature level 15 on. */
+export function extendChecksumByWords(
+  checksum: number,
+  batch: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  const view = new DataView(batch.buffer, batch.byteOffset, batch.length);
+  let [hash, offset] = [checksum | 0, start];
+  for (const lastOffset = Math.min(end, batch.length) - 4; offset <= lastOffset; offset += 4) {
+    hash = Math.imul(hash ^ view.getInt32(offset, true), 0x9e3779b1 | 0);
+    // A product never carries a difference in its high bits to the low ones.
+    hash ^= hash >>> 15;
+  }
+  return extendChecksum(hash, batch, offset, end);
+}

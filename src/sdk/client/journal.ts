@@ -13,6 +13,7 @@ import {
   type ConsumerHandler,
   checkConsumeOptions,
 } from './consumer.ts';
+import { hasBacklog, readBacklog } from './journal-backlog.ts';
 import {
   appendTargetFields,
   checkConsumerName,
@@ -115,7 +116,7 @@ export class Journal {
     checkEntries(entries, 'log.append: entries');
     checkAppend(options, 'log.append: options');
     const { encode, decode } = operations.append;
-    return await sendOperation(this.#session, encode({ ...options, entries }), options, decode);
+    return await sendOperation(this.#session, encode({ entries, ...options }), options, decode);
   }
 
   /**
@@ -138,9 +139,24 @@ export class Journal {
     const { stream, prefix, since } = options;
     let position: TailPosition | undefined;
     const subscription = subscribe(this.#session, options, async call => {
-      position = await this.#findTailStart(options, call);
+      const { last, ...start } = await this.#findTailStart(options, call);
+      position = start;
       const filter = { stream, prefix, since: formatTime(since) };
-      return decodeBatches<Data>(followEntries(this.#session, call, filter, position));
+      const backlog = readBacklog<Data>(
+        this.#session,
+        { ...filter, signal: call.signal },
+        position,
+        last,
+      );
+      return decodeBatches(
+        backlog,
+        followEntries(
+          this.#session,
+          { ...call, hasConnected: hasBacklog(position, last) },
+          filter,
+          position,
+        ),
+      );
     });
     return Object.defineProperty(subscription, 'history', { get: () => position?.history });
   }
@@ -183,7 +199,10 @@ export class Journal {
     return consumers;
   }
 
-  async #findTailStart(options: TailOptions, call: StreamCall): Promise<TailPosition> {
+  async #findTailStart(
+    options: TailOptions,
+    call: StreamCall,
+  ): Promise<TailPosition & { last: number }> {
     // Unless the server must find or check the position, a range after the end gives just the bounds.
     const isSearch =
       options.from === undefined ? options.since !== undefined : options.history !== undefined;
@@ -195,7 +214,7 @@ export class Journal {
       limit: 1,
     });
     const { from = entries[0]?.seq ?? last + 1 } = options;
-    if (from <= last + 1) return { from, history };
+    if (from <= last + 1) return { from, history, last };
     throw new ClusterError(
       'future',
       `cannot tail from entry ${from}: the next entry will be ${last + 1}`,
@@ -204,8 +223,10 @@ export class Journal {
 }
 
 async function* decodeBatches<Data>(
+  backlog: AsyncIterable<readonly LogEntry<Data>[]>,
   batches: AsyncIterable<TailBatch>,
 ): AsyncGenerator<LogEntry<Data>> {
+  for await (const entries of backlog) for (const entry of entries) yield entry;
   for await (const { changes } of batches) {
     for (const json of changes) yield decodeEntry<Data>(JSON.parse(json));
   }

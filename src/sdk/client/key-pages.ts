@@ -27,7 +27,7 @@ export function readKeyPage(
   options: KeyReadOptions,
 ): Promise<KeyPageBody> {
   const { revision, consistency, maxStalenessMs } = options;
-  const query = { ...parameters, revision, consistency, maxStalenessMs };
+  const query = { revision, consistency, maxStalenessMs, ...parameters };
   return session.read(options, (transport, attempt) => transport.listKeys(query, attempt));
 }
 

@@ -109,7 +109,7 @@ export class KeyValueStore<Type = Value> {
   async get(key: string, options: KeyReadOptions = {}): Promise<KeyItem<Type> | undefined> {
     nonEmptyText(key, 'kv.get: key');
     checkGet(options, 'kv.get: options');
-    const { keys } = await readKeyPage(this.#session, { ...rangeOfKey(key), limit: 1 }, options);
+    const { keys } = await readKeyPage(this.#session, { limit: 1, ...rangeOfKey(key) }, options);
     const item = keys.find(body => body.key === key);
     return item && decodeItem(item, this.#format);
   }

@@ -47,7 +47,7 @@ export async function startClient(
     cpuUs,
     hasStreams: 'consume' in log,
     append: async (events, stream) =>
-      (await log.append(events, { signal: undefined, ...(stream && { stream }) })).last,
+      (await log.append(events, stream === undefined ? {} : { stream })).last,
     async replay(from, last) {
       let count = 0;
       for await (const { seq } of log.tail({ from })) {

@@ -140,7 +140,9 @@ const keyRows: readonly Row<KeySystem>[] = [
     compilationMs,
   ),
   createRow<KeySystem>('kv.get, 64 callers', {}, async system => {
-    await system.put('read', value);
-    return async () => assert.equal(await system.get('read'), value);
+    await Promise.all(
+      Array.from({ length: nameCount }, (_, index) => system.put(keyName(index), value)),
+    );
+    return async () => assert.equal(await system.get(pickName()), value);
   }),
 ].map(row => ({ ...row, programs: ['etcd'] }));

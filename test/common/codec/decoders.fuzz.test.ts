@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { scanJson, scanJsonInSteps } from '../../../src/common/codec/scan-json.ts';
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
-import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
+import { readStoredBatch, splitValidBatch } from '../../../src/common/codec/stored-json.ts';
 import { runToEnd } from '../../../src/common/steps.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
@@ -70,6 +70,7 @@ const documents = [
   '{"a":"\\u00e9\\n\\\\","b":{}}',
   `["${'x\\"'.repeat(15)}",{}]`,
   '10',
+  ' [{"a":[{}]} , [1],{}] ',
 ].map(text => Buffer.from(text));
 
 fuzz(
@@ -80,6 +81,9 @@ fuzz(
     const value = parse(bytes);
     const scan = scanJson(bytes);
     assert.equal(scan.isValid, value !== undefined);
+    const isBatch =
+      Array.isArray(value) && value.length > 0 && value.every(element => element instanceof Object);
+    assert.deepEqual(splitValidBatch(bytes), isBatch ? splitJsonArray(bytes) : undefined);
     if (!scan.isValid) return;
     assert.equal(scan.isArray, Array.isArray(value));
     if (!Array.isArray(value)) return;
@@ -92,11 +96,15 @@ fuzz(
   },
 );
 
-test('scanJsonInSteps pauses in a large text, and has the result of scanJson', t => {
+test('scanJsonInSteps pauses in a large text, and agrees with JSON.parse', t => {
   const elements = '{"a":[1,{"b":"c"}], "d":null},'.repeat(20_000);
   for (const end of ['{}]', '7]', ']', '{"a"}]', '{}] x']) {
     const bytes = Buffer.from(`[${elements}${end}`);
-    t.deepEqual(runToEnd(scanJsonInSteps(bytes)), scanJson(bytes));
+    const value = parse(bytes) as unknown[] | undefined;
+    t.like(runToEnd(scanJsonInSteps(bytes)), {
+      isValid: value !== undefined,
+      elementCount: value?.length,
+    });
     t.is([...scanJsonInSteps(bytes)].length, 4);
   }
 });

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { ConsumerHandler, LogReadOptions } from '../../../src/sdk/client.ts';
 import { until } from '../../fixtures/until.ts';
 import type { ConformanceCase } from './conformance.ts';
-import { take } from './streams.ts';
+import { range, take } from './streams.ts';
 
 export const journalCases: readonly ConformanceCase[] = [
   {
@@ -33,6 +33,24 @@ export const journalCases: readonly ConformanceCase[] = [
       assert.deepEqual([streams.map(({ name }) => name), next], [[a], b]);
       await assert.rejects(log.read({ since: 'yesterday' }), { code: 'badParameter' });
       await assert.rejects(log.tail({ from, history: 'other' }).next(), { code: 'restored' });
+    },
+  },
+  {
+    title: 'a tail that starts far behind gets each old entry once, and then the new ones',
+    async run({ client: { log }, name: stream }) {
+      const numbers = range(6500);
+      const { first: from } = await log.append(
+        numbers.map(n => ({ n })),
+        { stream },
+      );
+      const tail = log.tail({ stream, from });
+      const received: unknown[] = [];
+      for await (const { data } of tail) {
+        if (received.push(data['n']) === numbers.length)
+          await log.append([{ n: 'new' }], { stream });
+        if (data['n'] === 'new') break;
+      }
+      assert.deepEqual(received, [...numbers, 'new']);
     },
   },
   {

@@ -10,7 +10,7 @@ import {
   withMockGateways,
 } from './mock-gateways.ts';
 import { clientSafetyCases } from './safety-cases.ts';
-import { range } from './streams.ts';
+import { range, take } from './streams.ts';
 
 for (const { title, run } of clientSafetyCases) {
   test.serial(title, t => t.notThrowsAsync(async () => run()));
@@ -77,3 +77,31 @@ test('a waiter that the stream limit keeps from watching its lock gives up its l
     await until('the revocation', () => requests.some(({ body }) => body.includes('"leases":[7]')));
   });
 });
+
+for (const [what, secondPage] of [
+  ['fails', undefined],
+  ['comes from another history', { history: 'new' }],
+] as const) {
+  test(`a tail continues with its event stream if a page of its backlog ${what}`, async t => {
+    const gateway: MockGateway = ({ url }, response) => {
+      const seq = Number(/from=(\d+)/.exec(url)?.[1]);
+      const page = {
+        entries: [{ seq, data: 'page' }],
+        next: seq + 1,
+        last: 9000,
+        first_kept: 1,
+        history: 'old',
+      };
+      if (url.includes('/tail?'))
+        respond(response, formatEvent('entry', seq, { seq, data: 'event' }));
+      else if (seq === 2) respond(response, { ...page, ...secondPage }, secondPage ? 200 : 400);
+      else respond(response, page);
+    };
+    await withMockGateways([gateway], async ({ client }) => {
+      t.deepEqual(await take(client.log.tail({ from: 1 }), 2), [
+        { seq: 1, data: 'page' },
+        { seq: 2, data: 'event' },
+      ]);
+    });
+  });
+}
