@@ -36,6 +36,7 @@ export const callsGroup = {
         `are known, in any order. Routes: \`${shareableRoutes.join('`, `')}\`.`,
       // A caller without a valid token must not be able to start many calls at once.
       permission: 'authenticated',
+      retryHint: 'Retry each call that has no result, with its idempotency key.',
       body: {
         ...jsonBody(callsSchema, '{"calls":[{"method":"GET","path":"/v1/kv?prefix=a"}]}'),
         getLimit: () => ({
