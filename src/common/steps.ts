@@ -39,23 +39,20 @@ export function* mapInSteps<Item, Result>(
   items: readonly Item[],
   map: (item: Item, index: number) => Result,
 ): Steps<Result[]> {
-  const results: Result[] = [];
-  for (const item of items) {
-    yield;
-    results.push(map(item, results.length));
-  }
-  return results;
+  if (items.length > 0) yield;
+  return yield* mapRows(items, map, 1);
 }
 
-/** Like `Array.map`, with one step per `rowsPerStep` items. */
+/** Like `Array.map`, with one step per `itemsPerStep` items. */
 export function* mapRows<Item, Result>(
   items: readonly Item[],
   map: (item: Item, index: number) => Result,
+  itemsPerStep = rowsPerStep,
 ): Steps<Result[]> {
   // Sessions keep the results of operations, and `push` would allocate spare room.
   const results = new Array<Result>(items.length);
   for (let index = 0; index < items.length; index += 1) {
-    if (index > 0 && index % rowsPerStep === 0) yield;
+    if (index > 0 && index % itemsPerStep === 0) yield;
     results[index] = map(items[index] as Item, index);
   }
   return results;

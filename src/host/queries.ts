@@ -1,10 +1,6 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
-import {
-  CostScheduler,
-  type ScheduledRequest,
-  type SchedulerLimits,
-} from '../common/cost-scheduler.ts';
-import { isSteps, runUntil, type Steps } from '../common/steps.ts';
+import { CostLimiter, type CostLimits } from '../common/scheduling/cost-limiter.ts';
+import { isSteps } from '../common/steps.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
 import { customState, isActive } from '../machines/custom/state.ts';
 import { isJustRestored } from '../machines/runtime/apply/restore-jump.ts';
@@ -86,12 +82,11 @@ const staleDiskReadRejection: ReadRejection = {
  * Expensive reads may take about 10 ms between two turns of the event loop. Started reads can wait at
  * the read barrier and then run together, so they count until they end.
  */
-export const readLimits: SchedulerLimits = {
+export const readLimits: CostLimits = {
   getBudgetRows: () => 10_000,
-  isPerTurn: true,
+  isPerIteration: true,
   waitingMax: 10_000,
 };
-const querySliceMaxMs = 5;
 /** The longest time for which a read waits behind expensive ones. */
 const turnWaitMaxMs = 10_000;
 const noTurnRejection: ReadRejection = {
@@ -104,50 +99,23 @@ const noTurnRejection: ReadRejection = {
 export class QueryExecutor {
   readonly #context: QueryServices;
   readonly #barrier: ReadBarrier;
-  readonly #scheduler: CostScheduler;
+  /** Admits expensive reads, also those that the etcd port runs itself. */
+  readonly limiter: CostLimiter;
 
   constructor(context: QueryServices) {
     this.#context = context;
     this.#barrier = new ReadBarrier(context);
     const timers = {
       after: (delayMs: number, run: () => void) => context.timers.after(delayMs, run),
-      yieldToEventLoop: () => this.#yield(),
+      yieldToEventLoop: () =>
+        context.timers.yieldToEventLoop().then(() => context.timers.scheduler.admit('queries')),
     };
-    this.#scheduler = new CostScheduler({ clock: context.clock, timers }, readLimits);
-  }
-
-  /** Running a query and encoding the results of earlier ones in one turn would add up to a pause. */
-  #yield(): Promise<void> {
-    const { timers } = this.#context;
-    return timers.yieldToClients?.() ?? timers.yieldToEventLoop();
+    this.limiter = new CostLimiter({ clock: context.clock, timers }, readLimits);
   }
 
   listConditions(): ConditionReport[] {
-    const backlog = this.#scheduler.findBacklog();
-    if (backlog === undefined) return [];
-    const { id } = this.#context.host.view().identity;
-    const cause = `${id} is delaying ${backlog.count} expensive reads, mainly ${backlog.source}`;
     const remedy = 'Make that client read smaller pages or ranges, or fewer at once.';
-    return [{ code: 'overloaded', cause, remedy }];
-  }
-
-  /**
-   * Gives a turn to a read that the caller runs itself, and in time slices. Resolves to false if it
-   * gets none. Returns undefined if it need not wait.
-   */
-  takeTurn(
-    rows: number,
-    describe: () => Omit<ScheduledRequest, 'rows'>,
-  ): Promise<boolean> | undefined {
-    const scheduler = this.#scheduler;
-    if (scheduler.tryStart(rows)) {
-      scheduler.finish(rows);
-      return undefined;
-    }
-    return scheduler.wait({ ...describe(), rows }).then(hasTurn => {
-      if (hasTurn) scheduler.finish(rows);
-      return hasTurn;
-    });
+    return this.limiter.listConditions(this.#context.host.view().identity.id, 'reads', remedy);
   }
 
   async run<Name extends QueryName>(
@@ -172,17 +140,16 @@ export class QueryExecutor {
       return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
     }
     const rows = queryCost(this.#context.applyLoop.state.states, name, query);
-    if (!this.#scheduler.tryStart(rows)) {
+    if (!this.limiter.tryStart(rows)) {
       const waitedMs = this.#context.host.now() - receivedAtMs;
       const waitMaxMs = Math.min(turnWaitMaxMs, (options.waitMaxMs ?? turnWaitMaxMs) - waitedMs);
       const read = { kind: name, caller: describeCaller(this.#context, caller), rows, waitMaxMs };
-      if (!(await this.#scheduler.wait(read)))
-        return { answer: undefined, refused: noTurnRejection };
+      if (!(await this.limiter.wait(read))) return { answer: undefined, refused: noTurnRejection };
     }
     try {
       return await this.#serve(name, query, options, receivedAtMs);
     } finally {
-      this.#scheduler.finish(rows);
+      this.limiter.finish(rows);
     }
   }
 
@@ -287,20 +254,11 @@ export class QueryExecutor {
       const started = startQuery(states, name, query, this.view());
       if (!isSteps(started)) return () => started;
       const step = started.next();
-      return step.done ? () => step.value : () => this.#runInSlices(started);
+      return step.done ? () => step.value : () => this.#context.timers.scheduler.run(name, started);
     } catch (error) {
       return () => {
         throw error;
       };
-    }
-  }
-
-  async #runInSlices<Result>(steps: Steps<Result>): Promise<Result> {
-    const { timers } = this.#context;
-    for (;;) {
-      const step = runUntil(steps, timers.slice(querySliceMaxMs));
-      if (step.done) return step.value;
-      await this.#yield();
     }
   }
 

@@ -2,7 +2,7 @@ import { constants, type X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { handshakeRecordType } from '../common/network.ts';
-import { processSlices } from '../common/platform/slice-queue.ts';
+import { scheduler } from '../common/scheduling/scheduler.ts';
 import {
   type CertificateInfo,
   describeCertificate,
@@ -100,7 +100,7 @@ export class TlsAcceptor {
       const isTls = bytes[0] === handshakeRecordType;
       socket.on('readable', awaitEnd).off('readable', detectProtocol);
       // A handshake takes milliseconds. Each port has a line, so that clients cannot delay peers.
-      if (isTls) await processSlices.waitForTurn(`TLS on port ${socket.localPort}`);
+      if (isTls) await scheduler.admit(`TLS on port ${socket.localPort}`);
       if (socket.destroyed) return;
       socket.off('readable', awaitEnd).off('end', destroy).unshift(bytes);
       // The stream leaves paused mode one tick after its last `readable` listener is removed.

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
+import { scheduler } from '../../src/common/scheduling/scheduler.ts';
 import type { Entry, MonotonicMs, WallMs } from '../../src/consensus/state/types.ts';
 import { Host } from '../../src/host/core/host.ts';
 import type { HostContext } from '../../src/host/core/host-context.ts';
@@ -56,6 +57,7 @@ class Leader {
         };
       },
       yieldToEventLoop: () => Promise.resolve(),
+      scheduler,
       slice: () => () => false,
     };
     // Disable the host's timers, so that only expiry timers are counted.

@@ -14,7 +14,6 @@ import { authorizeTransaction } from '../../src/machines/runtime/access/authoriz
 import {
   commitDraft,
   createDraft,
-  isSlowToCommit,
   prepareCommit,
 } from '../../src/machines/runtime/apply/entry-draft.ts';
 import { encodeRequest } from '../../src/machines/runtime/command.ts';
@@ -157,7 +156,7 @@ test('committing a transaction with many jobs takes short steps, and emits every
   const draft = createDraft(log.state, at);
   runToEnd(transact(draft, transaction));
   const { stepAccesses } = countPerStep(function* (): Steps<void> {
-    if (isSlowToCommit(draft)) yield* prepareCommit(draft);
+    yield* prepareCommit(draft);
     commitDraft(log.state, draft);
   });
   t.true(stepAccesses <= accessesPerStepMax, `${stepAccesses}`);

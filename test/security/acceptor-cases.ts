@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { processSlices } from '../../src/common/platform/slice-queue.ts';
+import { scheduler } from '../../src/common/scheduling/scheduler.ts';
 import type { SecurityMode } from '../../src/config/security-settings.ts';
 import type { KeyPair } from '../../src/security/certificates.ts';
 import { clientTlsOptions } from '../../src/security/client-tls.ts';
@@ -65,7 +65,7 @@ const scenarios: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
     function* block(): Generator<void> {
       while (isBlocked) yield;
     }
-    void processSlices.run(`TLS on port ${address.port}`, block());
+    void scheduler.run(`TLS on port ${address.port}`, block());
     t.teardown(() => {
       isBlocked = false;
     });

@@ -1,6 +1,6 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { copyMap } from '../../common/collections/copy-map.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply__Output as NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply__Output as QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
@@ -96,7 +96,7 @@ export class QueryStream {
   async #resolveInTurns(call: Call, replies: readonly NumberedReply[]): Promise<void> {
     call.pause();
     for (const reply of replies) {
-      await processSlices.waitForTurn('query results');
+      await scheduler.admit('query results');
       this.#resolveQuery(reply);
     }
     call.resume();

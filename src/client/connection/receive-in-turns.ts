@@ -1,5 +1,5 @@
 import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { rowsPerStep } from '../../common/steps.ts';
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 
@@ -13,7 +13,7 @@ export const receiveChangesInTurns: Interceptor = (options, nextCall) =>
       next(metadata, {
         onReceiveMessage: (reply: WatchReply, deliver: (reply: WatchReply) => void) => {
           if (reply.changes.length <= rowsPerStep) deliver(reply);
-          else void processSlices.waitForTurn('changes').then(() => deliver(reply));
+          else void scheduler.admit('changes').then(() => deliver(reply));
         },
       }),
   });

@@ -1,6 +1,6 @@
-import { CostScheduler, cheapMaxRows } from '../../common/cost-scheduler.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { systemTimers } from '../../common/platform/system-timers.ts';
+import { CostLimiter, cheapMaxRows } from '../../common/scheduling/cost-limiter.ts';
 import { mebibyte } from '../../common/types.ts';
 import { encodeRequest, type TransactRequest } from '../../machines/runtime/command.ts';
 import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
@@ -41,9 +41,9 @@ export class WriteLanes {
   readonly main: CommandPipeline;
   /** Connects with its first write. */
   readonly #bulk: CommandPipeline;
-  readonly #window = new CostScheduler(environment, {
+  readonly #window = new CostLimiter(environment, {
     getBudgetRows: () => bytesToRows(bulkWindowBytes),
-    isPerTurn: false,
+    isPerIteration: false,
     // `pendingMaxBytes` bounds them.
     waitingMax: Number.POSITIVE_INFINITY,
   });

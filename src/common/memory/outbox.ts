@@ -1,5 +1,4 @@
-import { processSlices, type SliceQueue } from '../platform/slice-queue.ts';
-import type { Steps } from '../steps.ts';
+import { type Scheduler, scheduler } from '../scheduling/scheduler.ts';
 import { mebibyte } from '../types.ts';
 import { type BufferHolder, sharedMinBytes } from './buffer-holder.ts';
 
@@ -23,7 +22,7 @@ export const isBacklogFull = ({ bytes, budget }: BufferHolder, maxBytes: number)
 export class Outbox {
   readonly #output: Output;
   readonly #holder: BufferHolder;
-  readonly #slices: SliceQueue;
+  readonly #scheduler: Scheduler;
   #queue: Uint8Array[] = [];
   /** The part of the first queued chunk that has been written. */
   #offset = 0;
@@ -32,8 +31,8 @@ export class Outbox {
   #finish: (() => void) | undefined;
 
   /** Closes the holder when the output closes. */
-  constructor(output: Output, holder: BufferHolder, slices = processSlices) {
-    this.#slices = slices;
+  constructor(output: Output, holder: BufferHolder, writeScheduler = scheduler) {
+    this.#scheduler = writeScheduler;
     this.#output = output;
     this.#holder = holder;
     holder.setState('awaitsClient');
@@ -79,7 +78,7 @@ export class Outbox {
     this.#drainListeners.push(listener);
   }
 
-  #flush(): void {
+  readonly #flush = (): void => {
     if (this.#holder.isClosed || this.#output.destroyed) return;
     for (let [chunk] = this.#queue; chunk !== undefined; [chunk] = this.#queue) {
       if (this.#bytesInFlight >= pieceBytes) return;
@@ -88,12 +87,7 @@ export class Outbox {
     const finish = this.#finish;
     this.#finish = undefined;
     finish?.();
-  }
-
-  // biome-ignore lint/correctness/useYield: it is a single step.
-  *#flushInStep(): Steps<void> {
-    this.#flush();
-  }
+  };
 
   #writePiece(chunk: Uint8Array): void {
     const start = this.#offset;
@@ -107,7 +101,7 @@ export class Outbox {
       this.#holder.setState('awaitsClient');
       if (isLast) this.#holder.releaseBuffer(chunk);
       // A socket accepts megabytes at once, and then calls back before the event loop continues.
-      if (this.#queue.length > 0) void this.#slices.run('socket writes', this.#flushInStep());
+      if (this.#queue.length > 0) this.#scheduler.wake(this.#flush, 'socket writes');
       if (this.#drainListeners.length > 0 && !this.isFull && !this.#holder.isClosed)
         for (const listener of this.#drainListeners.splice(0)) listener();
     });

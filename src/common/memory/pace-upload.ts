@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream';
-import { ReadPacer } from '../platform/read-pacer.ts';
+import { ReadPacer } from '../scheduling/read-pacer.ts';
 import type { BufferHolder } from './buffer-holder.ts';
 import { countUpload } from './count-upload.ts';
 

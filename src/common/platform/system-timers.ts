@@ -1,8 +1,10 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { scheduler } from '../scheduling/scheduler.ts';
 import { timerMaxMs } from '../types.ts';
 
 /** The timers of Node.js, in the form that code with an injected environment expects. */
 export const systemTimers = {
+  scheduler,
   after(delayMs: number, run: () => void): () => void {
     // Round up: a timer that fired before the deadline would find nothing to do.
     const timer = setTimeout(run, Math.min(timerMaxMs, Math.ceil(delayMs)));

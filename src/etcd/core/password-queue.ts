@@ -1,5 +1,6 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { OverloadDetector } from '../../common/resource-usage.ts';
+import { FairQueue } from '../../common/scheduling/fair-queue.ts';
 import { etcdError } from '../wire/errors.ts';
 
 export type PasswordQueueLimits = { readonly waitingMax: number; readonly waitMaxMs: number };
@@ -17,8 +18,7 @@ type Waiter = {
 export class PasswordQueue {
   readonly #limits: PasswordQueueLimits;
   readonly #overload = new OverloadDetector();
-  /** The waiters of each sender, with the sender whose turn is next first. No list is empty. */
-  readonly #waiters = new Map<string, Waiter[]>();
+  readonly #waiting = new FairQueue(() => new Set<Waiter>());
   #waitingCount = 0;
   #isBusy = false;
 
@@ -43,34 +43,31 @@ export class PasswordQueue {
 
   #waitForTurn(sender: string): Promise<void> {
     return new Promise((start, reject) => {
-      const waiters = this.#waiters.get(sender) ?? [];
-      waiters.push({ deadlineMs: performance.now() + this.#limits.waitMaxMs, start, reject });
-      this.#waiters.set(sender, waiters);
+      const deadlineMs = performance.now() + this.#limits.waitMaxMs;
+      const waiters = this.#waiting.open(sender).add({ deadlineMs, start, reject });
       this.#waitingCount += 1;
-      if (this.#waitingCount > this.#limits.waitingMax) this.#shed(sender, waiters);
+      if (this.#waitingCount > this.#limits.waitingMax) this.#shed(waiters);
     });
   }
 
   /** Refuses the newest waiter of the sender that has the most. */
-  #shed(sender: string, waiters: Waiter[]): void {
-    let longest = { sender, waiters };
-    for (const [other, otherWaiters] of this.#waiters) {
-      if (otherWaiters.length > longest.waiters.length)
-        longest = { sender: other, waiters: otherWaiters };
-    }
+  #shed(waiters: Set<Waiter>): void {
+    let longest = waiters;
+    for (const other of this.#waiting.queues.values())
+      if (other.size > longest.size) longest = other;
+    const newest = [...longest].pop() as Waiter;
+    longest.delete(newest);
     this.#waitingCount -= 1;
-    this.#refuse(longest.waiters.pop(), `${this.#limits.waitingMax} password checks are waiting`);
-    if (longest.waiters.length === 0) this.#waiters.delete(longest.sender);
+    this.#refuse(newest, `${this.#limits.waitingMax} password checks are waiting`);
   }
 
   #startNext(): void {
-    // The loop visits a sender again after it has moved to the end.
-    for (const [sender, waiters] of this.#waiters) {
-      const waiter = waiters.shift();
+    for (let waiters = this.#waiting.first; waiters; waiters = this.#waiting.first) {
+      const waiter = waiters.values().next().value as Waiter;
+      waiters.delete(waiter);
       this.#waitingCount -= 1;
-      this.#waiters.delete(sender);
-      if (waiters.length > 0) this.#waiters.set(sender, waiters);
-      if (waiter !== undefined && performance.now() < waiter.deadlineMs) {
+      this.#waiting.charge();
+      if (performance.now() < waiter.deadlineMs) {
         waiter.start();
         return;
       }
@@ -79,9 +76,9 @@ export class PasswordQueue {
     this.#isBusy = false;
   }
 
-  #refuse(waiter: Waiter | undefined, problem: string): void {
+  #refuse(waiter: Waiter, problem: string): void {
     this.#overload.recordRejection();
     const detail = `${problem}; retry later, or use a token as the password`;
-    waiter?.reject(etcdError('tooManyRequests', detail));
+    waiter.reject(etcdError('tooManyRequests', detail));
   }
 }

@@ -10,13 +10,13 @@ export function waitForReadTurn(
   caller: EtcdCaller,
   rows: number,
 ): Promise<void> | undefined {
-  const turn = context.queries.takeTurn(rows, () => ({
-    kind: 'an etcd read',
-    caller: describeCaller(context, caller.identify()),
-    waitMaxMs: requestTimeoutMs,
-  }));
-  return turn?.then(hasTurn => {
+  const { limiter } = context.queries;
+  if (limiter.tryStart(rows)) return void limiter.finish(rows);
+  const name = describeCaller(context, caller.identify());
+  const read = { kind: 'an etcd read', caller: name, rows, waitMaxMs: requestTimeoutMs };
+  return limiter.wait(read).then(hasTurn => {
     if (!hasTurn)
       throw etcdError('tooManyRequests', 'too many expensive reads are waiting; read in pages');
+    limiter.finish(rows);
   });
 }

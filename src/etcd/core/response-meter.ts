@@ -1,5 +1,5 @@
 import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { etcdError } from '../wire/errors.ts';
@@ -52,12 +52,12 @@ export async function encodeWithinBudget(
   const steps = encode(meter);
   // Most responses take one step, and must not wait for long ones.
   const first = steps.next();
-  const response = first.done ? first.value : await processSlices.run(expectedBytes, steps);
+  const response = first.done ? first.value : await scheduler.run(expectedBytes, steps);
   if (!meter.isMeasuring) return response;
   memory.resize(requestBytes);
   // Awaiting here would keep the partial response in memory.
   return memory.waitFor(meter.bytes, requestTimeoutMs).then(hasRoom => {
     if (!hasRoom) throw buffersFullError();
-    return processSlices.run(meter.bytes, encode(new ResponseMeter(memory, meter.bytes)));
+    return scheduler.run(meter.bytes, encode(new ResponseMeter(memory, meter.bytes)));
   });
 }

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { ReadPacer } from '../../common/platform/read-pacer.ts';
+import { ReadPacer } from '../../common/scheduling/read-pacer.ts';
 
 /** A shorter chunk belongs to a small request, or ends a large one. */
 const countedMinBytes = 8 * 1024;

@@ -1,8 +1,8 @@
 import type { Type } from 'protobufjs';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
 import { reportUsage, type Usage } from '../../common/resource-usage.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { cheapWriteMaxBytes } from '../../machines/runtime/quota/write-cost.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
@@ -203,7 +203,7 @@ export class EtcdApi {
 }
 
 async function waitForDecodeTurn({ memory }: Call, sizeBytes: number): Promise<void> {
-  await processSlices.waitForTurn(sizeBytes);
+  await scheduler.admit(sizeBytes);
   throwIfEnded(memory);
 }
 

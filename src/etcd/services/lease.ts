@@ -1,5 +1,5 @@
 import { toBuffer } from '../../common/codec/byte-string.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { Steps } from '../../common/steps.ts';
 import { needs } from '../../machines/contract/permission.ts';
 import { getLeasesState, resolveLease } from '../../machines/etcd/leases.ts';
@@ -101,7 +101,7 @@ export async function timeToLive(
   const steps = encodeList(iterateLeaseKeys(attached, lease), call, keys =>
     encode(timeToLiveResponse, { keys: keys.filter(key => !isReservedKey(key)).map(toBuffer) }),
   );
-  return [summary, ...(await processSlices.run(count * itemBytes, steps))];
+  return [summary, ...(await scheduler.run(count * itemBytes, steps))];
 }
 
 /** The rule of `leases.list`. */
@@ -120,7 +120,7 @@ export async function listLeases(member: EtcdMember, _: object, call: Call): Pro
       .map(([key]) => ({ ID: writeId(getEtcdLeaseId(aliases, parseLeaseKey(key))) }));
     return encode(leasesResponse, { leases });
   });
-  const chunks = await processSlices.run(granted.size * itemBytes, steps);
+  const chunks = await scheduler.run(granted.size * itemBytes, steps);
   return [encode(leasesResponse, { header }), ...chunks];
 }
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
 import { rootBranch } from '../../machines/etcd/steps.ts';
@@ -84,7 +84,7 @@ export async function hashKeys(
   const { compacted = -1 } = getEtcdState(member.states);
   const allKeys = { start: firstUserKey, end: undefined };
   const entries = scanKeys(getKeysState(member.states), allKeys, revision || undefined);
-  const hash = await processSlices.run('etcd hash', hashEntries(entries, memory));
+  const hash = await scheduler.run('etcd hash', hashEntries(entries, memory));
   return { header, hash, compact_revision: compacted };
 }
 

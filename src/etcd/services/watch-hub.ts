@@ -1,6 +1,6 @@
 import { endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { binarySearch } from '../../common/collections/binary-search.ts';
-import { watchScheduler } from '../../common/platform/watch-scheduler.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { PendingRequests } from '../../host/core/pending-requests.ts';
 import type { States } from '../../machines/contract/draft.ts';
@@ -104,7 +104,7 @@ export class WatchHub {
 
   schedule(sender: Sender): void {
     this.#senders.add(sender);
-    watchScheduler.defer(this.#flush);
+    scheduler.defer(this.#flush);
   }
 
   /** Returns the page of events after `cursor`, during a flush. The caller reads its parts. */
@@ -147,7 +147,7 @@ export class WatchHub {
   readonly #flush = (): void => {
     for (const sender of [...this.#senders]) {
       // The senders that are left stay first in line.
-      if (watchScheduler.isOver) {
+      if (scheduler.isOver) {
         this.schedule(sender);
         break;
       }

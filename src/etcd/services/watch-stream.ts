@@ -1,4 +1,4 @@
-import { watchScheduler } from '../../common/platform/watch-scheduler.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { getKeysState } from '../../machines/etcd/state.ts';
 import { needsRangeRead } from '../../machines/kv/permissions.ts';
 import { oldestRevision } from '../../machines/kv/state.ts';
@@ -160,7 +160,7 @@ class WatchStream implements Sender {
       if (this.#responses.isFull) break;
       this.#behind.delete(watcher);
       if (this.#sendEvents(watcher, revision)) this.#behind.add(watcher);
-      if (watchScheduler.isOver) break;
+      if (scheduler.isOver) break;
     }
     if (this.#behind.size === 0) this.#responses.releaseReserved();
     if (this.#behind.size > 0) this.#continueLater();

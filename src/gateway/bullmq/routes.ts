@@ -1,7 +1,7 @@
 import { fetchWaitHeader } from '../../api/bullmq/requests.ts';
 import { toSchedulerBody } from '../../api/bullmq/scheduler-body.ts';
 import { bullmqGroup } from '../../api/routes/bullmq.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { mapInSteps, type Steps } from '../../common/steps.ts';
 import { isPage, parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
@@ -46,7 +46,7 @@ export const bullmqRoutes: readonly Route[] = [
     const outcomes = await runQueries(client, body.queries, deadlineMs);
     if (body.queries.filter(isPage).length <= 1) ctx.body = { outcomes };
     else {
-      ctx.body = await processSlices.run('responses', serializeOutcomes(outcomes));
+      ctx.body = await scheduler.run('responses', serializeOutcomes(outcomes));
       ctx.type = 'application/json; charset=utf-8';
     }
   }),

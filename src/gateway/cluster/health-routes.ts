@@ -1,6 +1,6 @@
 import { clusterGroup } from '../../api/routes/cluster.ts';
 import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { GatewayContext } from '../http/context.ts';
 import { readServiceHealth } from '../http/metrics/service-metrics.ts';
 import { setRoleHeader } from '../http/role-header.ts';
@@ -29,11 +29,8 @@ const scrape = shareReport(1, async ({ client, metrics, conditions }: GatewayCon
     await fetchClusterView(client, { wantsQueues: true }),
     conditions.list(),
   );
-  await processSlices.run('metrics', metrics.observeCluster(view));
-  await processSlices.run(
-    'metrics',
-    metrics.services.observe(await readServiceHealth(client, view)),
-  );
+  await scheduler.run('metrics', metrics.observeCluster(view));
+  await scheduler.run('metrics', metrics.services.observe(await readServiceHealth(client, view)));
   await metrics.consumers.refresh(client, view);
   return Buffer.from(await metrics.text());
 });

@@ -11,7 +11,7 @@ import {
   type SentDocument,
 } from '../../api/services/parse-deployment.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 
 /** Parsing takes about 3 ms per KiB, and cannot be divided into steps. */
 const inlineMaxBytes = 8 * 1024;
@@ -34,7 +34,7 @@ export async function parseDeploymentInTurn(
   };
   const isShort = document.length <= inlineMaxBytes && !document.includes(anchorByte);
   const reading = isShort
-    ? processSlices.waitForTurn('Compose').then(() => read(readDocument))
+    ? scheduler.admit('Compose').then(() => read(readDocument))
     : oneThread(read, readInThread);
   return readingToRequest(await reading, context);
 }

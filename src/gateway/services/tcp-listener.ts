@@ -3,7 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { isLoopback } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { DocumentBuffer } from './document-buffer.ts';
@@ -157,7 +157,7 @@ export class DeploymentListener {
       const onIdle = async (): Promise<void> => {
         const { bytes, text } = documentBuffer;
         const submission = await this.#authenticate(socket, text);
-        await processSlices.waitForTurn('Compose');
+        await scheduler.admit('Compose');
         if (documentBuffer.bytes !== bytes) return;
         if (typeof submission === 'string') {
           if (text.includes('\n')) finish(submission);

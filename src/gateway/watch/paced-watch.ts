@@ -5,7 +5,7 @@ import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { BufferGate } from '../../common/memory/buffer-gate.ts';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
-import { watchScheduler } from '../../common/platform/watch-scheduler.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 
@@ -77,7 +77,7 @@ export class PacedWatch<Name extends WatchName> {
   }
 
   resume(): void {
-    watchScheduler.run(this.#advance);
+    scheduler.wake(this.#advance);
   }
 
   close(): void {

@@ -1,3 +1,4 @@
+import { budgetsMs } from '../../common/scheduling/budgets.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import { PendingEntry } from '../../machines/runtime/apply/pending-entry.ts';
 import {
@@ -10,15 +11,8 @@ import type { Timers } from './environment.ts';
 
 /** Maximum size of one log read. */
 const readMaxBytes = 256 * 1024;
-/** Maximum time spent applying entries before yielding, so that peer messages are handled. */
-const timeSliceMaxMs = 5;
-/**
- * A server that is this many entries behind, as after a restart, uses longer slices. Its clients
- * retry until it has caught up, and their retries would otherwise take most of its time.
- */
-const catchUp = { entriesMin: 500, timeSliceMaxMs: 25 };
-/** The time for which one entry runs before it pauses. Reads wait for an entry that has paused. */
-const entrySliceMaxMs = 10;
+/** A server that is this many entries behind, as after a restart, uses longer slices. */
+const catchUpMinEntries = 500;
 const emptyReadsMax = 100;
 
 export type ApplyListener = {
@@ -86,7 +80,7 @@ export class ApplyLoop {
     return this.#isSliceOver();
   }
 
-  /** Whether one entry is taking several time slices, for which reads and keep-alives wait. */
+  /** Whether one entry is taking several time slices, for which reads wait. */
   get isPaused(): boolean {
     return this.#pendingEntry !== undefined;
   }
@@ -135,8 +129,8 @@ export class ApplyLoop {
 
   /** Applies `entries` from `startOffset` for one time slice. Returns the offset to resume at. */
   #applySlice(entries: readonly Entry[], startOffset: number): number {
-    const isCatchingUp = this.#targetIndex - this.state.appliedIndex >= catchUp.entriesMin;
-    this.#isSliceOver = this.#timers.slice(isCatchingUp ? catchUp.timeSliceMaxMs : timeSliceMaxMs);
+    const isCatchingUp = this.#targetIndex - this.state.appliedIndex >= catchUpMinEntries;
+    this.#isSliceOver = this.#timers.slice(isCatchingUp ? budgetsMs.catchUp : budgetsMs.apply);
     for (let offset = startOffset; offset < entries.length; offset += 1) {
       const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.
@@ -154,7 +148,7 @@ export class ApplyLoop {
     while (pendingEntry.prepareStep()) if (this.#isSliceOver()) return false;
     const wasPaused = this.state.isMidEntry;
     if (!wasPaused) this.#listener.applying?.();
-    const items = pendingEntry.apply(this.#timers.slice(entrySliceMaxMs, 'entry'));
+    const items = pendingEntry.apply(this.#timers.slice(budgetsMs.entry, 'entry'));
     if (items === undefined) return false;
     this.#pendingEntry = undefined;
     // Waiting reads get a turn before the next entry, which could pause too.

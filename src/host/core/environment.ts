@@ -1,5 +1,6 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
+import type { Scheduler } from '../../common/scheduling/scheduler.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type {
   Entry,
@@ -31,8 +32,8 @@ export type Timers = {
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after pending I/O and timers have had a chance to run. */
   yieldToEventLoop(): Promise<void>;
-  /** Like `yieldToEventLoop`, but also takes turns with the process's other long work for clients. */
-  readonly yieldToClients?: () => Promise<void>;
+  /** Runs long work other than applying entries. */
+  readonly scheduler: Scheduler;
   /**
    * Starts a time slice. The returned function reports whether the slice is used up. `scope` tells
    * the simulator that the slice is for the steps of one log entry.

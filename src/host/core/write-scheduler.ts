@@ -1,5 +1,5 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { CostScheduler } from '../../common/cost-scheduler.ts';
+import { CostLimiter } from '../../common/scheduling/cost-limiter.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { TransactCommand } from '../../machines/runtime/command.ts';
 import {
@@ -40,7 +40,7 @@ type Context = Pick<HostContext, 'host' | 'applyLoop' | 'requests' | 'clock' | '
 export class WriteScheduler {
   readonly #context: Context;
   readonly #maxCost: number | undefined;
-  readonly #scheduler: CostScheduler;
+  readonly #limiter: CostLimiter;
   /** The proposed messages with expensive writes, by the index of their last entry. */
   #unapplied: { readonly index: number; readonly rows: number }[] = [];
   #waitingBytes = 0;
@@ -48,20 +48,20 @@ export class WriteScheduler {
   constructor(context: Context, transactionMaxCost?: number) {
     this.#maxCost = transactionMaxCost;
     this.#context = context;
-    this.#scheduler = new CostScheduler(context, {
+    this.#limiter = new CostLimiter(context, {
       getBudgetRows: () => this.#budgetRows,
-      isPerTurn: false,
+      isPerIteration: false,
       waitingMax: waitingWritesMax,
     });
     context.requests.onAdvance(() => this.#finishThrough(context.applyLoop.state.appliedIndex));
     context.requests.onDeposed(() => {
-      this.#scheduler.refuseWaiters();
+      this.#limiter.refuseWaiters();
       this.#finishThrough(Number.POSITIVE_INFINITY);
     });
   }
 
   get hasWaiters(): boolean {
-    return this.#scheduler.hasWaiters;
+    return this.#limiter.hasWaiters;
   }
 
   /** On the leader, rejects the first transaction that exceeds `limits.transactionMaxCost`. */
@@ -113,7 +113,7 @@ export class WriteScheduler {
 
   /** Returns whether writes of this cost may be proposed at once. If so, call `finishAt`. */
   tryStart(rows: number): boolean {
-    return this.#scheduler.tryStart(rows);
+    return this.#limiter.tryStart(rows);
   }
 
   /** Whether a message of this size may wait. One that comes alone always may. */
@@ -130,24 +130,20 @@ export class WriteScheduler {
     const { kind, principal } = writes.reduce((a, b) => (b.rows > a.rows ? b : a));
     const caller = describeCaller(this.#context, { address, principal });
     this.#waitingBytes += sizeBytes;
-    const hasTurn = await this.#scheduler.wait({ kind, caller, rows: sumRows(writes), waitMaxMs });
+    const hasTurn = await this.#limiter.wait({ kind, caller, rows: sumRows(writes), waitMaxMs });
     this.#waitingBytes -= sizeBytes;
     return hasTurn;
   }
 
   /** Ends a turn when the entry at `index` is applied, or at once if nothing was appended. */
   finishAt(index: number | undefined, rows: number): void {
-    if (index === undefined) this.#scheduler.finish(rows);
+    if (index === undefined) this.#limiter.finish(rows);
     else this.#unapplied.push({ index, rows });
   }
 
   listConditions(): ConditionReport[] {
-    const backlog = this.#scheduler.findBacklog();
-    if (backlog === undefined) return [];
-    const { id } = this.#context.host.view().identity;
-    const cause = `${id} is delaying ${backlog.count} expensive writes, mainly ${backlog.source}`;
     const remedy = 'Make that client send smaller writes, or fewer at once.';
-    return [{ code: 'overloaded', cause, remedy }];
+    return this.#limiter.listConditions(this.#context.host.view().identity.id, 'writes', remedy);
   }
 
   /** Entries that travel on a long link delay no others, and a fixed budget would idle the link. */
@@ -158,7 +154,7 @@ export class WriteScheduler {
   #finishThrough(appliedIndex: number): void {
     if (this.#unapplied.length === 0) return;
     for (const { index, rows } of this.#unapplied)
-      if (index <= appliedIndex) this.#scheduler.finish(rows);
+      if (index <= appliedIndex) this.#limiter.finish(rows);
     this.#unapplied = this.#unapplied.filter(({ index }) => index > appliedIndex);
   }
 }

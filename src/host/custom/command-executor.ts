@@ -1,6 +1,6 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { reportedWaitMs } from '../../common/cost-scheduler.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { reportedWaitMs } from '../../common/scheduling/cost-limiter.ts';
 import type { Entry, RequestResult } from '../../consensus/state/types.ts';
 import { describePrincipal, getOwnerId } from '../../machines/auth/caller.ts';
 import type { TransactionEffects } from '../../machines/contract/call-effects.ts';

@@ -3,7 +3,7 @@ import type { Hashing } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { hashState, type OwnCheckpoint } from './hash-state.ts';
 
-/** How long hashing runs before it lets the server handle messages. */
+/** Hashing is never urgent, so it uses at most this much of the scheduler's budget. */
 const sliceMs = 2;
 /** If a hash takes more than this many times the previous one, the process was probably paused. */
 const costGrowthMax = 3;
@@ -49,7 +49,10 @@ export class BackgroundHasher {
   }
 
   #scheduleSlice(steps: Generator<void, OwnCheckpoint>): void {
-    this.#cancelTimer = this.#options.timers.after(0, () => this.#runSlice(steps));
+    const { timers } = this.#options;
+    const run = () => this.#cancelTimer === cancel && this.#runSlice(steps);
+    const cancel = timers.after(0, () => timers.scheduler.wake(run, 'hashes'));
+    this.#cancelTimer = cancel;
   }
 
   #runSlice(steps: Generator<void, OwnCheckpoint>): void {

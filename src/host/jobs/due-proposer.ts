@@ -6,8 +6,6 @@ import type { HostContext } from '../core/host-context.ts';
 import { encodeTick } from './commands.ts';
 import { DueIndex, type DueRow } from './due-index.ts';
 
-/** The time per turn of the event loop for finding due times, and again for preparing proposals. */
-const sliceMs = 4;
 /** A round ends when its operations add this many jobs. One round is in flight at a time. */
 export const jobsPerRoundMax = 500;
 /** Shortest delay before a row is proposed again after a refusal. */
@@ -56,9 +54,7 @@ export class DueProposer<Row extends object> {
   /** The row whose preparation continues in the next slice. */
   #preparing: { readonly item: DueRow<Row>; readonly steps: Steps<Proposal> } | undefined;
   #inFlightCount = 0;
-  #timer:
-    | { readonly atMs: number; readonly isNextSlice: boolean; readonly cancel: () => void }
-    | undefined;
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext, table: DueTable<Row>) {
@@ -86,7 +82,9 @@ export class DueProposer<Row extends object> {
       .map(({ dueMs, isRefused }) => ({ lateMs: Math.min(ledMs, nowMs - dueMs), isRefused }));
   }
 
-  #update(): void {
+  readonly #work = (): void => this.#index && this.#update(true);
+
+  #update(isAdmitted = false): void {
     const { host, timers } = this.#context;
     if (host.view().role !== 'leader') {
       if (this.#index !== undefined) this.#reset();
@@ -100,10 +98,12 @@ export class DueProposer<Row extends object> {
     }
     const index = this.#index;
     index.follow(rows);
-    // Entries can be applied many times per turn of the event loop, and must not each get a slice.
-    if (this.#timer?.isNextSlice === true) return;
-    if (!index.isComplete) index.fill(timers.slice(sliceMs));
     this.#releaseRetries(index);
+    if (!isAdmitted && this.#findDelayMs() <= 0) {
+      timers.scheduler.wake(this.#work, 'schedules');
+      return;
+    }
+    if (!index.isComplete) index.fill(() => timers.scheduler.isOver);
     if (this.#isRoundDue(index) && !this.#isHeld()) this.#propose(this.#prepareRound(index));
     this.#sleep();
   }
@@ -126,7 +126,7 @@ export class DueProposer<Row extends object> {
   }
 
   #prepareRound(index: DueIndex<Row>): Prepared<Row>[] {
-    const isSliceOver = this.#context.timers.slice(sliceMs);
+    const { scheduler } = this.#context.timers;
     const nowMs = this.#table.now();
     const round: Prepared<Row>[] = [];
     let jobCount = 0;
@@ -146,7 +146,7 @@ export class DueProposer<Row extends object> {
       index.dequeue(item);
       round.push({ item, operation: step.value.operation });
       jobCount += Math.max(1, step.value.jobCount);
-    } while (jobCount < jobsPerRoundMax && !isSliceOver());
+    } while (jobCount < jobsPerRoundMax && !scheduler.isOver);
     return round;
   }
 
@@ -194,15 +194,14 @@ export class DueProposer<Row extends object> {
     if (delayMs === Number.POSITIVE_INFINITY) return;
     const boundedMs = Math.min(timerDelayMaxMs, Math.max(0, delayMs));
     const atMs = host.now() + boundedMs;
-    const isNextSlice = boundedMs === 0;
-    if (!isNextSlice && this.#timer !== undefined && this.#timer.atMs < atMs + timerToleranceMs)
+    if (boundedMs > 0 && this.#timer !== undefined && this.#timer.atMs < atMs + timerToleranceMs)
       return;
     this.#timer?.cancel();
     const cancel = timers.after(boundedMs, () => {
       this.#timer = undefined;
       this.#update();
     });
-    this.#timer = { atMs, isNextSlice, cancel };
+    this.#timer = { atMs, cancel };
   }
 
   /** Returns the time until there is work that no applied entry announces. */

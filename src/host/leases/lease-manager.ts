@@ -1,3 +1,4 @@
+import { getState } from '../../machines/contract/draft.ts';
 import { DeadlineHeap } from '../../common/collections/deadline-heap.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
@@ -130,10 +131,7 @@ export class LeaseManager {
 
   /** True if the lease is not in the replicated state, so it has ended permanently. */
   hasEnded(lease: number): boolean {
-    const { granted: grantedLeases } = this.#context.applyLoop.state.states[
-      leasesSlot.name
-    ] as LeasesState;
-    return !grantedLeases.has(leaseKey(lease));
+    return !getState(this.#context.applyLoop.state.states, leasesSlot).granted.has(leaseKey(lease));
   }
 
   /**

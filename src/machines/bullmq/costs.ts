@@ -1,4 +1,4 @@
-import { cheapMaxRows } from '../../common/cost-scheduler.ts';
+import { cheapMaxRows } from '../../common/scheduling/cost-limiter.ts';
 import { getState, type States } from '../contract/draft.ts';
 import type { BullRetention } from '../jobs/bull/bull-fields.ts';
 import { promotionsPerClaimMax } from '../jobs/bull/bull-lifecycle.ts';

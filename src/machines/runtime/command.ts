@@ -1,8 +1,8 @@
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
-import { type Codec, decode, decodeInSteps, encode } from '../../common/codec/codec.ts';
+import { type Codec, decodeInSteps, encode } from '../../common/codec/codec.ts';
 import { count, fields, list, oneOf, optional, text } from '../../common/codec/codecs.ts';
-import type { Steps } from '../../common/steps.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
 import type { ClaimRequest } from '../jobs/operations/worker-operations.ts';
@@ -127,31 +127,17 @@ const commandCodec = oneOf<Command>('type', {
 export const encodeCommand = (command: Command): Buffer => encode(commandCodec, command);
 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
-export function decodeCommand(bytes: Uint8Array): Command {
-  const envelopes = readEnvelopes(bytes);
-  return addEnvelopes(decode(commandCodec, envelopes.body), envelopes);
-}
+export const decodeCommand = (bytes: Uint8Array): Command => runToEnd(decodeCommandInSteps(bytes));
 
 /** Like `decodeCommand`, but yields between the operations of a large command. */
 export function* decodeCommandInSteps(bytes: Uint8Array): Steps<Command> {
-  const envelopes = readEnvelopes(bytes);
-  return addEnvelopes(yield* decodeInSteps(commandCodec, envelopes.body), envelopes);
-}
-
-/** Separates what the leader has added from the client's command, outermost first. */
-function readEnvelopes(bytes: Uint8Array) {
+  // The envelopes that the leader has added, outermost first.
   const claims = hasClaims(bytes) ? readClaims(bytes) : undefined;
   const unclaimed = claims?.command ?? bytes;
   const effects = hasEffects(unclaimed) ? readEffects(unclaimed) : undefined;
   const attributed = effects?.command ?? unclaimed;
   const attribution = isAttributed(attributed) ? readAttribution(attributed) : undefined;
-  return { claims, effects, attribution, body: attribution?.command ?? attributed };
-}
-
-function addEnvelopes(
-  body: Command,
-  { claims, effects, attribution }: ReturnType<typeof readEnvelopes>,
-): Command {
+  const body = yield* decodeInSteps(commandCodec, attribution?.command ?? attributed);
   let command = attribution === undefined ? body : addAttribution(body, attribution);
   if (effects !== undefined) {
     if (command.type !== 'transact') throw new MalformedBytes('only transactions can have effects');

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { cronCalendar } from '../../common/platform/calendar.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
 import { systemTimers } from '../../common/platform/system-timers.ts';
 import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Clock } from '../../host/core/environment.ts';
@@ -14,11 +13,7 @@ export const systemClock: Clock = {
 /** The production clock, timers, calendar and hash for `createHost`. */
 export const systemEnvironment = {
   clock: systemClock,
-  timers: {
-    ...systemTimers,
-    yieldToClients: () =>
-      systemTimers.yieldToEventLoop().then(() => processSlices.waitForTurn('queries')),
-  },
+  timers: systemTimers,
   calendar: cronCalendar,
   hashing: { createHash: () => createHash('sha256'), periodMinMs: 1000 },
 } as const;

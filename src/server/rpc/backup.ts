@@ -1,7 +1,7 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
@@ -101,7 +101,7 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
   const { applyLoop, host, archive } = context;
   const { state } = applyLoop;
   await context.retention.expire();
-  await processSlices.waitForTurn(backupLine);
+  await scheduler.admit(backupLine);
   while (state.isMidEntry) await waitForEntry(applyLoop);
   // Read the state and its log position synchronously, so that the backup is consistent. Archived
   // journal entries are protected from deletion until they have been sent.
@@ -181,7 +181,7 @@ class BackupItemSender {
     holder.setState('busy');
     this.#itemCount += 1;
     // Producing the next item takes a while.
-    await processSlices.waitForTurn(backupLine);
+    await scheduler.admit(backupLine);
   }
 
   async end(gapReason = ''): Promise<void> {

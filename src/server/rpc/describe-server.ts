@@ -1,5 +1,5 @@
 import { version } from '../../common/platform/package.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { Steps } from '../../common/steps.ts';
 import { getIdempotencyMetrics } from '../../host/core/admission.ts';
 import { findLevelHold } from '../../host/core/feature-level.ts';
@@ -44,7 +44,7 @@ export const describeServer = (
       if (wantsQueues) yield;
       reply({ description: { ...description, ...queues, telemetry, diagnostics } });
     }
-    await processSlices.run(wantsQueues ? 'queue status' : 'status', describe());
+    await scheduler.run(wantsQueues ? 'queue status' : 'status', describe());
   };
 };
 

@@ -2,7 +2,7 @@ import type { ServerUnaryCall, ServiceDefinition, sendUnaryData } from '@grpc/gr
 import { encodeUtf8, endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
 import { sharedMinBytes } from '../../common/memory/buffer-holder.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
+import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { checkDiskSpace } from '../../host/core/admission.ts';
 import { InternalSession } from '../../host/core/internal-session.ts';
 import { parseDenial } from '../../machines/auth/principal.ts';
@@ -117,7 +117,7 @@ async function executeGet(
   const [holder, bytes] = [buffers.open('result'), value?.length ?? 0];
   if (!holder.tryAdd(bytes) && !(await holder.waitFor(bytes, memoryWaitMs)))
     return failWith('the memory for responses is used up; retry later');
-  if (bytes >= sharedMinBytes) await processSlices.waitForTurn(bytes);
+  if (bytes >= sharedMinBytes) await scheduler.admit(bytes);
   if (holder.isClosed) return failWith('the call has ended');
   return { data: value === undefined ? '' : toBuffer(value).toString(), isDone: true };
 }

@@ -1,6 +1,6 @@
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { scanJson } from '../../common/codec/scan-json.ts';
-import type { Steps } from '../../common/steps.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 
 /** A message that starts with the path of the invalid field; undefined if the input is valid. */
 export type Violation = string | undefined;
@@ -11,13 +11,7 @@ export function validateEach<Item>(
   items: readonly Item[],
   validate: (item: Item) => Violation,
 ): Violation {
-  let index = 0;
-  for (const item of items) {
-    const violation = validate(item);
-    if (violation !== undefined) return `${field}[${index}].${violation}`;
-    index += 1;
-  }
-  return undefined;
+  return runToEnd(validateEachInSteps(field, items, validate));
 }
 
 /** Like `validateEach`, with one step per item. An item can have a megabyte of JSON. */

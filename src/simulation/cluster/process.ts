@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Scheduler } from '../../common/scheduling/scheduler.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Entry, Message } from '../../consensus/state/types.ts';
@@ -384,7 +385,15 @@ export class SimulatedProcess implements ProcessLifetime {
 
   #createTimers(): Timers {
     const { clock } = this.#options;
+    // Simulated time does not pass while code runs, so the scheduler counts its readings instead.
+    let readingCount = 0;
+    const later = (run: () => void): void => void this.resolveAfter(0.01, run);
     return {
+      scheduler: new Scheduler({
+        nowMs: () => readingCount++,
+        atNextIteration: later,
+        afterCallbacks: later,
+      }),
       after: (delayMs, run) => {
         let isActive = true;
         this.after(Math.max(0.01, clock.trueDuration(delayMs)), () => {

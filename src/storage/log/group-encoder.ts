@@ -1,7 +1,6 @@
-import type { Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import { encodeEntry, encodeEntryInSteps, encodeStepBytes, recordBytes } from './record.ts';
+import { encodeEntry, recordBytes } from './record.ts';
 import { addCheckpoint, type Segment } from './segment.ts';
 
 /** Larger buffers are not retained for reuse. */
@@ -14,25 +13,18 @@ const retainedBufferMaxBytes = mebibyte;
 export class GroupEncoder {
   #buffer = Buffer.alloc(0);
 
-  /**
-   * Returns the bytes to append, valid until the next call, and the CRC of the last record. It yields
-   * only within a large entry.
-   */
-  *encode(
+  /** Returns the bytes to append, valid until the next call, and the CRC of the last record. */
+  encode(
     segment: Segment,
     entries: readonly Entry[],
     durableBefore: number,
-  ): Steps<{ readonly bytes: Buffer; readonly lastCrc: number }> {
+  ): { readonly bytes: Buffer; readonly lastCrc: number } {
     const sizeBytes = entries.reduce((sum, entry) => sum + recordBytes(entry), 0);
     const buffer = this.#getBuffer(sizeBytes);
     let offset = 0;
     let lastCrc = segment.lastCrc;
     for (const entry of entries) {
-      const chain = { previousCrc: lastCrc, durableBefore };
-      lastCrc =
-        entry.payload.length > encodeStepBytes
-          ? yield* encodeEntryInSteps(buffer, offset, entry, chain)
-          : encodeEntry(buffer, offset, entry, chain);
+      lastCrc = encodeEntry(buffer, offset, entry, { previousCrc: lastCrc, durableBefore });
       addCheckpoint(segment, entry.index, segment.endOffset + offset);
       offset += recordBytes(entry);
     }

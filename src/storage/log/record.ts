@@ -1,5 +1,4 @@
 import { crc32 } from 'node:zlib';
-import type { Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../consensus/state/types.ts';
 
@@ -56,14 +55,14 @@ type RecordFields = Omit<Entry, 'kind' | 'index' | 'term' | 'wallMs'> & {
 
 type ChainFields = { readonly previousCrc: number; readonly durableBefore: number };
 
-/** Writes all of a record except its payload and its CRC. */
-function encodeFrame(
+function encodeRecord(
   target: Buffer,
   offset: number,
   fields: RecordFields,
   chain: ChainFields,
-): void {
-  const { length } = fields.payload;
+): number {
+  const { payload } = fields;
+  const { length } = payload;
   target.writeUInt32LE(fields.magic, offset);
   target.writeUInt32LE(length, offset + 4);
   target.writeUInt32LE(chain.previousCrc, offset + 12);
@@ -72,16 +71,6 @@ function encodeFrame(
   target.writeDoubleLE(fields.wallMs, offset + 32);
   target.writeDoubleLE(chain.durableBefore, offset + 40);
   target.fill(0, offset + recordHeaderBytes + length, offset + paddedBytes(length));
-}
-
-function encodeRecord(
-  target: Buffer,
-  offset: number,
-  fields: RecordFields,
-  chain: ChainFields,
-): number {
-  const { payload } = fields;
-  encodeFrame(target, offset, fields, chain);
   target.set(payload, offset + recordHeaderBytes);
   const crc = crc32(target.subarray(offset + 12, offset + recordHeaderBytes + payload.length));
   target.writeUInt32LE(crc, offset + 8);
@@ -100,29 +89,6 @@ export const encodeEntry = (
   entry: Entry,
   chain: ChainFields,
 ): number => encodeRecord(target, offset, toFields(entry), chain);
-
-/** Copying and checksumming this many bytes takes a few milliseconds. */
-export const encodeStepBytes = 4 * mebibyte;
-
-/** Like `encodeEntry`, for an entry that can be large. */
-export function* encodeEntryInSteps(
-  target: Buffer,
-  offset: number,
-  entry: Entry,
-  chain: ChainFields,
-): Steps<number> {
-  const payloadOffset = offset + recordHeaderBytes;
-  encodeFrame(target, offset, toFields(entry), chain);
-  let crc = crc32(target.subarray(offset + 12, payloadOffset));
-  for (let start = 0; start < entry.payload.length; start += encodeStepBytes) {
-    if (start > 0) yield;
-    const part = entry.payload.subarray(start, start + encodeStepBytes);
-    target.set(part, payloadOffset + start);
-    crc = crc32(part, crc);
-  }
-  target.writeUInt32LE(crc, offset + 8);
-  return crc;
-}
 
 const emptyPayload = new Uint8Array(0);
 

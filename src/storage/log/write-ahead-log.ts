@@ -1,4 +1,3 @@
-import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { assert } from '../../common/assert.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
@@ -342,10 +341,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   async #writeGroup(segment: Segment, entries: readonly Entry[]): Promise<void> {
-    const steps = this.#encoder.encode(segment, entries, this.#durableIndex);
-    let step = steps.next();
-    for (; !step.done; step = steps.next()) await yieldToEventLoop();
-    const { bytes, lastCrc } = step.value;
+    const { bytes, lastCrc } = this.#encoder.encode(segment, entries, this.#durableIndex);
     const startedAtMs = performance.now();
     await writeDurably(segment, bytes);
     this.#syncCount += 1;

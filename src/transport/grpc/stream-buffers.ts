@@ -8,21 +8,8 @@ import {
 import { countUpload } from '../../common/memory/count-upload.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import type { Ports } from '../../common/memory/send-queues.ts';
-import { processSlices } from '../../common/platform/slice-queue.ts';
-
-/** Private members of the pinned grpc-js, which does not expose its streams and buffers. */
-type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendMessage'> & {
-  readonly stream: Http2Stream;
-  readonly decoder: {
-    readonly readMessageSize: number;
-    readonly readMessageRemaining: number;
-    /** Each message gets a new array. */
-    readonly readPartialMessage: readonly Buffer[];
-  };
-  /** Decodes a complete message. The stream stays paused until that is done. */
-  decompressAndMaybePush(entry: { readonly compressedMessage: Buffer }): Promise<void>;
-};
-type WrappedCall = BaseCall | { readonly nextCall: WrappedCall };
+import { scheduler } from '../../common/scheduling/scheduler.ts';
+import { type BaseCall, findBaseCall } from './internals.ts';
 
 const peerPathPrefix = '/gossipraft.ServerToServer/';
 const clientPathPrefix = '/gossipraft.ClientToServer/';
@@ -40,8 +27,7 @@ export function resetStream(stream: Http2Stream): void {
 
 /** Returns how to identify and end a handler's call, or undefined if it has no socket. */
 export function findCallStream(call: object): { connection: Ports; evict(): void } | undefined {
-  let inner = (call as { readonly call?: WrappedCall }).call;
-  while (inner !== undefined && 'nextCall' in inner) inner = inner.nextCall;
+  const inner = findBaseCall(call);
   return inner && describeStream(inner);
 }
 
@@ -54,10 +40,11 @@ function describeStream(call: BaseCall): { connection: Ports; evict(): void } {
 
 /**
  * Counts half-received requests and unsent replies in the buffer budget, and lets large requests take
- * turns. It must get the call from grpc-js itself, so it must be the first interceptor.
+ * turns.
  */
 export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) => {
-  const baseCall = call as unknown as BaseCall;
+  const baseCall = findBaseCall(call);
+  if (baseCall === undefined) return call as ServerInterceptingCall;
   const open = (stage: BufferStage): BufferHolder => {
     const caller = call.getConnectionInfo().remoteAddress ?? 'an unknown address';
     const describe = () => ({ caller, request: path.slice(path.lastIndexOf('/') + 1) });
@@ -103,7 +90,7 @@ function decodeInTurns(call: BaseCall, open: (stage: BufferStage) => BufferHolde
     if (length > inlineDecodeMaxBytes) {
       const holder = open('request');
       holder.add(length);
-      await processSlices.waitForTurn(length);
+      await scheduler.admit(length);
       holder.close();
       if (stream.destroyed) return;
     }

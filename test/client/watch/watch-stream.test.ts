@@ -1,6 +1,6 @@
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { processSlices } from '../../../src/common/platform/slice-queue.ts';
+import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { encodeChange } from '../../../src/machines/runtime/query.ts';
 import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { until } from '../../fixtures/until.ts';
@@ -53,7 +53,7 @@ test.serial('a large reply waits for its turn, and later replies stay behind it'
     }
     order.push('earlier work');
   }
-  void processSlices.run('changes', blockLine());
+  void scheduler.run('changes', blockLine());
   const onChanges = ({ length }: readonly unknown[]) => void order.push(length);
   client.watch({ machine: 'bullmq', filter: { queue: 'q' }, after: 0, onChanges, onEnd: t.log });
   await until('all replies', () => order.length === 4);

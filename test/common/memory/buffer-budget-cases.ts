@@ -8,7 +8,7 @@ import { IncidentLog } from '../../../src/common/memory/incident-log.ts';
 import { Outbox } from '../../../src/common/memory/outbox.ts';
 import { computeBufferBudgetBytes } from '../../../src/common/memory/process-budget.ts';
 import { parseSendQueues } from '../../../src/common/memory/send-queues.ts';
-import { SliceQueue } from '../../../src/common/platform/slice-queue.ts';
+import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { TestBudget } from './test-budget.ts';
@@ -257,9 +257,9 @@ export const bufferBudgetCases: readonly Case[] = [
       // Each write takes 1 ms of virtual time.
       let writeCount = 0;
       const turnStarts: (() => void)[] = [];
-      const slices = new SliceQueue({
+      const slices = new Scheduler({
         nowMs: () => writeCount,
-        atNextTurn: run => turnStarts.push(run),
+        atNextIteration: run => turnStarts.push(run),
         afterCallbacks: run => process.nextTick(run),
       });
       const outputs = Array.from({ length: 3 }, () => {

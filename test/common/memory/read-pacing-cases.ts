@@ -6,7 +6,10 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from '
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { discardUpload, paceUpload } from '../../../src/common/memory/pace-upload.ts';
-import { readBytesPerTurn, readPortionBytes } from '../../../src/common/platform/read-pacer.ts';
+import {
+  readBytesPerIteration,
+  readPortionBytes,
+} from '../../../src/common/scheduling/read-pacer.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import { paceConnection } from '../../../src/etcd/port/pace-connection.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -15,7 +18,7 @@ import { TestBudget } from './test-budget.ts';
 const clientCount = 24;
 const body = Buffer.alloc(2 * mebibyte);
 /** A paused source still reads until its buffer is full. Without pacing, a turn reads 48 MiB. */
-const turnMaxBytes = readBytesPerTurn + clientCount * 4 * readPortionBytes;
+const turnMaxBytes = readBytesPerIteration + clientCount * 4 * readPortionBytes;
 
 /** Runs the clients, and asserts that the server reads all of their bytes in short turns. */
 async function assertPaced(server: Server, send: (port: number) => Promise<unknown>) {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import type { Event, MonotonicMs, WallMs } from '../../../src/consensus/state/types.ts';
 import { Host } from '../../../src/host/core/host.ts';
 import { makeLeader, replica } from '../../consensus/fixtures.ts';
@@ -18,6 +19,7 @@ function createTestHost(server = replica({ terms: [1] })) {
         return () => undefined;
       },
       yieldToEventLoop: () => Promise.resolve(),
+      scheduler,
       slice: () => () => false,
     },
   });

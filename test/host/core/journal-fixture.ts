@@ -1,5 +1,6 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
+import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { Compactor } from '../../../src/host/core/compactor.ts';
@@ -39,6 +40,7 @@ import { SimulatedDisk } from '../../storage/simulated-disk.ts';
 const timers = {
   after: () => () => undefined,
   yieldToEventLoop: () => Promise.resolve(),
+  scheduler,
   slice: () => () => true,
 };
 

@@ -1,6 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
+import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { batchChunkBytes, readLargeBatch } from '../../../src/host/core/journal-batch-reader.ts';
 import { readPage } from '../../../src/host/core/journal-page.ts';
 
@@ -18,6 +19,7 @@ function createServer(text: string, expiredBefore = 0) {
   const counts = { steps: 0 };
   const timers = {
     after: () => () => undefined,
+    scheduler,
     slice: () => () => true,
     yieldToEventLoop: async () => {
       counts.steps += 1;

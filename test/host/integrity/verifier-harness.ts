@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
+import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { StateVerifier } from '../../../src/host/integrity/state-verifier.ts';
@@ -112,6 +113,8 @@ export class VerifierCluster {
         isActive = false;
       };
     };
+    const later = (run: () => void) => after(0, run);
+    const scheduler = new Scheduler({ nowMs: now, atNextIteration: later, afterCallbacks: later });
     const toFact = ({ id, note }: Server) => ({ owner: id, hashNote: note });
     const view = {
       identity: { id: server.id },
@@ -128,7 +131,11 @@ export class VerifierCluster {
       server.note = note;
     };
     return {
-      ...{ clock: { monotonicNow: now }, timers: { after }, conditions: server.conditions },
+      ...{
+        clock: { monotonicNow: now },
+        timers: { after, scheduler },
+        conditions: server.conditions,
+      },
       ...{ host: { now, dispatch, view: () => view }, applyLoop: server.log, log: { lastIndex } },
     } as unknown as HostContext;
   }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
+import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { createBullmqScheduler } from '../../../src/host/jobs/bullmq-scheduler.ts';
 import { ScheduleLateness } from '../../../src/host/jobs/schedule-lateness.ts';
 import { createScheduler } from '../../../src/host/jobs/scheduler.ts';
@@ -50,10 +51,11 @@ export class ScheduleLeader {
       },
       timers: {
         after: (delayMs: number, run: () => void) => this.#after(delayMs, run),
-        slice: (maxMs: number) => {
-          const endMs = this.cpuMs + maxMs;
-          return () => this.cpuMs >= endMs;
-        },
+        scheduler: new Scheduler({
+          nowMs: () => this.cpuMs,
+          atNextIteration: run => this.#after(0, run),
+          afterCallbacks: run => this.#after(0, run),
+        }),
       },
     } as never;
     const calendar = {

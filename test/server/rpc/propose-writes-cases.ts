@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
-import { processSlices } from '../../../src/common/platform/slice-queue.ts';
+import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import {
   unappliedMaxRows,
@@ -100,7 +100,7 @@ function createLeader(quorumRoundTripMs = 0, maxCost?: number) {
     if (refused !== undefined) world.replies.set(name, { refused });
   };
   const settle = async (): Promise<void> => {
-    for (let idleTurns = 0; idleTurns < 3; idleTurns = processSlices.isBusy ? 0 : idleTurns + 1)
+    for (let idleTurns = 0; idleTurns < 3; idleTurns = scheduler.isBusy ? 0 : idleTurns + 1)
       await nextTurn();
   };
   const apply = (): Promise<void> => {

@@ -6,7 +6,6 @@ import test from 'ava';
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
-import { encodeStepBytes } from '../../../src/storage/log/record.ts';
 import { parseSegmentName } from '../../../src/storage/log/segment.ts';
 import { WriteAheadLog } from '../../../src/storage/log/write-ahead-log.ts';
 import { until } from '../../fixtures/until.ts';
@@ -54,24 +53,11 @@ test('the write-ahead log batches 50 back-to-back appends into fewer than five f
   t.true(log.syncCount < 5, `${log.syncCount} syncs for 50 appends`);
 });
 
-test('the write-ahead log encodes a large entry over several turns, and recovers it and its neighbours', async t => {
+test('the write-ahead log recovers a large entry and its neighbours', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
-  let readCount = 0;
-  const payload = Buffer.alloc(2 * encodeStepBytes + 3, 'large');
-  const watchedPayload = Object.assign(payload.subarray(), {
-    subarray(start: number, end: number) {
-      readCount += 1;
-      return payload.subarray(start, end);
-    },
-  });
-  log.append([entry(1, 1, 1), { ...entry(2, 1, 1), payload: watchedPayload }, entry(3, 1, 1)], 0);
-  const seenCounts = new Set<number>();
-  for (let turn = 0; turn < 1000 && readCount < 3; turn += 1) {
-    await yieldToEventLoop();
-    seenCounts.add(readCount);
-  }
-  t.true(seenCounts.has(2), 'the last two parts were encoded in one turn');
+  const payload = Buffer.alloc(2 ** 23 + 3, 'large');
+  log.append([entry(1, 1, 1), { ...entry(2, 1, 1), payload }, entry(3, 1, 1)], 0);
   await until('the last entry', () => log.files.at(-1)?.lastIndex === 3);
   await log.close();
   const reopened = await openLog(disk);

@@ -1,5 +1,5 @@
 import { type ByteString, toBuffer } from '../../../common/codec/byte-string.ts';
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { scannedKeysMax } from '../../../machines/kv/change.ts';
 import { needsRangeRead } from '../../../machines/kv/permissions.ts';
 import { type KeyBounds, toKeyRange } from '../../../machines/kv/reserved.ts';
@@ -34,7 +34,7 @@ export class Queue {
   /** Await it before a scan, so that many scans of a long queue cannot delay heartbeats. */
   whenScanIsDue(keys: KeysState): Promise<void> | undefined {
     const isLong = this.#count(keys) > inlineScanMaxKeys;
-    return isLong ? processSlices.waitForTurn('etcd lock scan') : undefined;
+    return isLong ? scheduler.admit('etcd lock scan') : undefined;
   }
 
   /** Throws if the queue, with `addedCount` more keys, is too long to scan. */

@@ -26,8 +26,8 @@ export class RequestQueue<Request extends QueuedRequest> {
   readonly #urgentRequests: Request[] = [];
   #wasLastUrgent = false;
 
-  get isEmpty(): boolean {
-    return this.#requests.length === this.#head && this.#urgentRequests.length === 0;
+  get size(): number {
+    return this.#requests.length - this.#head + this.#urgentRequests.length;
   }
 
   get hasBacklog(): boolean {

@@ -1,11 +1,13 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { budgetsMs } from '../../../common/scheduling/budgets.ts';
+import { FairQueue } from '../../../common/scheduling/fair-queue.ts';
 import { peekDeadlineMs } from '../request/parameters.ts';
-import { nameLine, RequestLines } from './request-lines.ts';
+import { RequestQueue } from './request-queue.ts';
 import { isEssentialRequest } from './spare-capacity.ts';
 
-/** The time budget for starting requests in one event-loop iteration. */
-const timeSliceMs = 2;
+/** Beyond this number, further kinds of requests share one queue. */
+export const queuesMax = 32;
 /** The time budget while rejected connections arrive. Their clients may reconnect without end. */
 const rejectingTimeSliceMs = 0.5;
 /** The fraction of its deadline that a request may spend in a long queue. */
@@ -62,12 +64,12 @@ export function scheduleRequests(
   handle: RequestListener,
   rejectedSockets: Pick<Set<Socket>, 'has'> = new Set(),
 ): RequestListener {
-  const lines = new RequestLines<Entry>();
+  const waiting = new FairQueue(() => new RequestQueue<Entry>());
   const usedSockets = new WeakSet<Socket>();
   let isScheduled = false;
   let newSocket: Socket | undefined;
   const getTimeSliceMs = (): number => {
-    if (newSocket === undefined) return timeSliceMs;
+    if (newSocket === undefined) return budgetsMs.requests;
     return rejectedSockets.has(newSocket) ? rejectingTimeSliceMs : 0;
   };
   const scheduleTimeSlice = (): void => {
@@ -79,8 +81,9 @@ export function scheduleRequests(
     const endsAtMs = nowMs + getTimeSliceMs();
     [isScheduled, newSocket] = [false, undefined];
     do {
-      const next = lines.take(nowMs);
+      const next = waiting.first?.take(nowMs);
       if (next === undefined) return;
+      waiting.charge();
       const { request, start } = next.request;
       request[isShedKey] = next.isShed;
       start();
@@ -98,8 +101,12 @@ export function scheduleRequests(
     const lateAtMs = arrivedAtMs + queueTimeFraction * peekDeadlineMs(request);
     const isNewConnection = !usedSockets.has(request.socket);
     if (isNewConnection) usedSockets.add(request.socket);
-    const line = nameLine(request, isNewConnection);
-    lines.add(line, { request, start, lateAtMs }, () => isEssentialRequest(request));
+    // A burst is mostly of one method and resource, and needs a new connection for each request.
+    const [resource] = /^(?:\/[^/?]{0,32}){0,2}/.exec(request.url ?? '') ?? [];
+    const key = `${isNewConnection} ${request.method} ${resource}`;
+    const { queues } = waiting;
+    const queue = waiting.open(queues.size < queuesMax || queues.has(key) ? key : 'other');
+    queue.add({ request, start, lateAtMs }, queue.hasBacklog && isEssentialRequest(request));
     scheduleTimeSlice();
   };
   return (request, response) =>

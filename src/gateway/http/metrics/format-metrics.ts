@@ -1,5 +1,5 @@
 import { type Metric, Registry } from 'prom-client';
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 
 const samplesPerTurn = 1000;
 
@@ -10,7 +10,7 @@ export async function formatMetrics(registry: Registry): Promise<string> {
     let text = '';
     for (let first = 0; first === 0 || first < metric.values.length; first += samplesPerTurn) {
       const values = metric.values.slice(first, first + samplesPerTurn);
-      if (values.length === samplesPerTurn) await processSlices.waitForTurn('metrics');
+      if (values.length === samplesPerTurn) await scheduler.admit('metrics');
       const part = await formatMetric({ ...metric, values });
       // Each part starts with the lines HELP and TYPE.
       text += first === 0 ? part : part.replace(/^[^\n]*\n[^\n]*/, '');

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { runToEnd, type Steps } from '../../../common/steps.ts';
 import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
@@ -20,7 +20,7 @@ export function computeInSlices<Result>(
   steps: Steps<Result>,
 ): Result | Promise<Result> {
   if (sizeBytes <= cheapWriteMaxBytes) return runToEnd(steps);
-  return processSlices.run(sizeBytes, untilDeadline(ctx, steps));
+  return scheduler.run(sizeBytes, untilDeadline(ctx, steps));
 }
 
 function* untilDeadline<Result>(ctx: Exchange, steps: Steps<Result>): Steps<Result> {

@@ -26,13 +26,7 @@ import {
 } from '../retries/sessions.ts';
 import type { AppliedEntry, AppliedItem, ReplicatedState } from '../state-types.ts';
 import { type Transaction, transact } from '../transaction.ts';
-import {
-  commitDraft,
-  createDraft,
-  isSlowToCommit,
-  prepareCommit,
-  toApplyPoint,
-} from './entry-draft.ts';
+import { commitDraft, createDraft, prepareCommit, toApplyPoint } from './entry-draft.ts';
 import { isStale } from './machine-calls.ts';
 
 /** Applies the transactions of a client's command, each at most once. */
@@ -133,7 +127,7 @@ function* transactAndRecord(
     yield* draft.abortInSteps();
     return { type: 'idempotencyFull' };
   }
-  if (isSlowToCommit(draft)) yield* prepareCommit(draft);
+  yield* prepareCommit(draft);
   commitDraft(state, draft);
   return recordResult(state, plan, result, draft);
 }

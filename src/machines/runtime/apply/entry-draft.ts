@@ -32,11 +32,9 @@ function notifyLeasesEnded(draft: Draft, leases: readonly number[]): void {
   for (const { leasesEnded } of machines) leasesEnded(draft, leases);
 }
 
-export const isSlowToCommit = (draft: Draft): boolean =>
-  (findJobChanges(draft)?.length ?? 0) > rowsPerStep;
-
 /** Does the work of `commitDraft` that grows with the changes. Call that next. */
 export function* prepareCommit(draft: Draft): Steps<void> {
+  if ((findJobChanges(draft)?.length ?? 0) <= rowsPerStep) return;
   while (!followJobChanges(draft, rowsPerStep)) yield;
   yield* draft.prepareCommit();
 }

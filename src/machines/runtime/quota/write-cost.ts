@@ -1,4 +1,4 @@
-import { cheapMaxRows } from '../../../common/cost-scheduler.ts';
+import { cheapMaxRows } from '../../../common/scheduling/cost-limiter.ts';
 import type { Transaction } from '../transaction.ts';
 import { isRemedyTransaction } from './remedies.ts';
 

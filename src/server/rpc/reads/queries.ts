@@ -1,7 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../../common/memory/outbox.ts';
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { mapInSteps } from '../../../common/steps.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { readLimits } from '../../../host/queries.ts';
@@ -56,9 +56,7 @@ export const createQueriesHandler =
           // While the batch was queued, the stream may have closed or the deadline may have passed.
           if (responses.isOpen && performance.now() < receivedAtMs + request.leftMs) start(request);
         });
-        responses.holdRequests(
-          processSlices.run(batch.length, steps).catch(context.onRequestError),
-        );
+        responses.holdRequests(scheduler.run(batch.length, steps).catch(context.onRequestError));
       },
       reject: ({ queries: batch }, refusal) => {
         const nowMs = performance.now();
@@ -176,7 +174,7 @@ class ResponseBatcher {
     };
     setImmediate(() => {
       const isLong = this.#hasLargeResponse || this.#pendingResponses.length > inlineQueriesMax;
-      if (isLong) void processSlices.waitForTurn('Queries').then(send);
+      if (isLong) void scheduler.admit('Queries').then(send);
       else send();
     });
   }

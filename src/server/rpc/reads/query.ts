@@ -1,7 +1,5 @@
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
-import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
-import { processSlices } from '../../../common/platform/slice-queue.ts';
-import type { Steps } from '../../../common/steps.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { decodeQuery, encodeQueryResult, formatQuery } from '../../../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
 import type { QueryReply } from '../../../transport/generated/gossipraft/QueryReply.ts';
@@ -53,24 +51,16 @@ export const query =
         openHolder: () => new CallBuffers(call, 'Query').open('result', caller, request.name),
         onReply: ({ encode }, holder) => {
           if (holder === undefined) return reply(encode());
-          void processSlices.run(holder.bytes, sendInSteps(encode, holder, reply));
+          void scheduler.admit(holder.bytes).then(() => {
+// The end of the call closes its holder.
+if (holder.isClosed) return;
+holder.close();
+reply(encode());
+});
         },
       },
       remainingMs,
     );
-
-function* sendInSteps(
-  encode: () => QueryReply,
-  holder: BufferHolder,
-  reply: (reply: QueryReply) => void,
-): Steps<void> {
-  // The end of the call closes its holder.
-  if (holder.isClosed) return;
-  const message = encode();
-  yield;
-  holder.close();
-  reply(message);
-}
 
 /**
  * Runs a query within the client's remaining time. The encoding of its result may take megabytes,
@@ -166,7 +156,7 @@ function describeServerView({ host, nodeId }: ServerContext, appliedIndex: numbe
 /** Resolves to the time that it has waited. */
 async function waitToParse({ fields }: QueryRequest): Promise<number> {
   const startedAtMs = performance.now();
-  await processSlices.waitForTurn(fields.length);
+  await scheduler.admit(fields.length);
   return performance.now() - startedAtMs;
 }
 

@@ -1,4 +1,4 @@
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 
 /** A message whose handling takes longer than this makes the next one wait for a turn. */
 export const inlineMaxMs = 3;
@@ -13,7 +13,7 @@ export function waitToRead(
   findObstacle?: () => Promise<void> | undefined,
 ): void {
   stream.pause();
-  void processSlices.waitForTurn(method).then(() => {
+  void scheduler.admit(method).then(() => {
     const obstacle = findObstacle?.();
     if (obstacle === undefined) stream.resume();
     else void obstacle.then(() => waitToRead(stream, method, findObstacle));

@@ -1,7 +1,7 @@
 import { BufferGate } from '../../../common/memory/buffer-gate.ts';
 import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../../common/memory/outbox.ts';
-import { watchScheduler } from '../../../common/platform/watch-scheduler.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { defaultWatchLimits, type Watcher } from '../../../host/core/machine-watch.ts';
 import type { WatchReply } from '../../../transport/generated/gossipraft/WatchReply.ts';
 import { CountedWriter, type MessageStream } from '../../../transport/grpc/counted-writer.ts';
@@ -25,6 +25,8 @@ type PacerOptions<Change> = {
 };
 
 const messageOverheadBytes = 64;
+/** The watches that want to read a large revision. Only the first may, or each would hold a part. */
+const largeReads = new Set<() => void>();
 
 /**
  * Runs the source of one Watch call within the budgets for memory and time. A page that cannot be
@@ -38,8 +40,6 @@ export class WatchPacer<Change> {
   #source: Source;
   /** The cursor of the last message. */
   #cursor: number | undefined;
-  /** Whether the watch has the turn for a large read, or waits for it. */
-  #needsTurn = false;
   #hasPartialPage = false;
   #isStarting = true;
   #isStopped = false;
@@ -58,7 +58,7 @@ export class WatchPacer<Change> {
   }
 
   /** Sends pending changes. Call it when the state advances. */
-  readonly advance = (): void => watchScheduler.run(this.#run);
+  readonly advance = (): void => scheduler.wake(this.#run);
 
   stop(): void {
     this.#isStopped = true;
@@ -81,7 +81,7 @@ export class WatchPacer<Change> {
       this.#endTurn();
       return;
     }
-    if (this.#needsTurn && !watchScheduler.startLargeRead(this.#run)) return;
+    if (largeReads.has(this.#run) && !this.#takeTurn()) return;
     const source = this.#source;
     this.#hasPartialPage = false;
     try {
@@ -113,7 +113,7 @@ export class WatchPacer<Change> {
       },
       continueLater: () => {
         this.#hasPartialPage = true;
-        if (this.#takeTurn()) watchScheduler.defer(this.#run);
+        if (this.#takeTurn()) scheduler.defer(this.#run);
         else this.#dropPage();
       },
     };
@@ -123,9 +123,9 @@ export class WatchPacer<Change> {
 
   #mayRead(): boolean {
     if (this.#isBlocked || this.#isStopped) return false;
-    if (!watchScheduler.isOver)
+    if (!scheduler.isOver)
       return this.#options.isFarBehind?.(this.#cursor ?? 0) !== true || this.#takeTurn();
-    watchScheduler.defer(this.#run);
+    scheduler.defer(this.#run);
     return false;
   }
 
@@ -149,12 +149,13 @@ export class WatchPacer<Change> {
   }
 
   #takeTurn(): boolean {
-    this.#needsTurn = true;
-    return watchScheduler.startLargeRead(this.#run);
+    const [first] = largeReads.add(this.#run);
+    return first === this.#run;
   }
 
   #endTurn(): void {
-    if (this.#needsTurn) watchScheduler.endLargeRead(this.#run);
-    this.#needsTurn = false;
+    const [first, next] = largeReads;
+    largeReads.delete(this.#run);
+    if (first === this.#run && next !== undefined) scheduler.defer(next);
   }
 }

@@ -1,4 +1,4 @@
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import type { NodeId } from '../../../common/types.ts';
 import { authorizeSession } from '../../../machines/runtime/access/authorize.ts';
 import { encodeResult, type Result } from '../../../machines/runtime/result.ts';
@@ -33,7 +33,7 @@ export const ackEntries =
     const ackStream = new AckStream(call, {
       intervalMs: host.view().timings.heartbeatIntervalMs,
       isBusy: () =>
-        host.view().isCommitting || applyLoop.isPaused || writes.hasWaiters || processSlices.isBusy,
+        host.view().isCommitting || applyLoop.isPaused || writes.hasWaiters || scheduler.isBusy,
     });
     const unsubscribe = requests.subscribe(sessionId, {
       acknowledged: ({ sequence, position, result }) => {

@@ -1,4 +1,4 @@
-import { processSlices } from '../../../common/platform/slice-queue.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import type { Steps } from '../../../common/steps.ts';
 import { type ExpensiveWrite, sumRows } from '../../../host/core/write-scheduler.ts';
 import { admitWrites, proposeWrites } from '../../../host/write-path.ts';
@@ -88,7 +88,7 @@ async function waitAndPropose(
   const rows = sumRows(expensive);
   // The client resends the writes of a closed stream.
   if (stream.isClosed()) return writes.finishAt(undefined, rows);
-  const decodedCommands = await processSlices.run(measureBytes(message), decodeAgain(commands));
+  const decodedCommands = await scheduler.run(measureBytes(message), decodeAgain(commands));
   const refusal = checkWrites(context, message, decodedCommands);
   if (refusal === undefined) return propose(context, message, decodedCommands, rows, stream);
   writes.finishAt(undefined, rows);

@@ -1,7 +1,7 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
-import { processSlices } from '../../../common/platform/slice-queue.ts';
 import { systemTimers } from '../../../common/platform/system-timers.ts';
 import { OverloadDetector } from '../../../common/resource-usage.ts';
+import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { runUntil } from '../../../common/steps.ts';
 import type { TransactCommand } from '../../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../../transport/generated/gossipraft/PutEntriesReply.ts';
@@ -141,7 +141,7 @@ function handlePutRequest(context: ServerContext, request: PutRequest, stream: P
   }
   // Later messages wait, which keeps the session's order and bounds the undecoded bytes.
   stream.pause();
-  processSlices
+  scheduler
     .run(
       commands.reduce((sum, { length }) => sum + length, 0),
       steps,

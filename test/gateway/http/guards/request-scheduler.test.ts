@@ -2,9 +2,11 @@ import { createServer } from 'node:http';
 import test from 'ava';
 import { createApp } from '../../../../src/gateway/app.ts';
 import { ConcurrencyLimiter } from '../../../../src/gateway/http/guards/concurrency-limiter.ts';
-import { linesMax } from '../../../../src/gateway/http/guards/request-lines.ts';
 import { backlogMin } from '../../../../src/gateway/http/guards/request-queue.ts';
-import { scheduleRequests } from '../../../../src/gateway/http/guards/request-scheduler.ts';
+import {
+  queuesMax,
+  scheduleRequests,
+} from '../../../../src/gateway/http/guards/request-scheduler.ts';
 import { injectRequest } from '../../../fixtures/inject-request.ts';
 import { until } from '../../../fixtures/until.ts';
 import { InMemoryGateway } from '../../in-memory-gateway.ts';
@@ -68,5 +70,5 @@ test('requests for many different paths get a limited number of lines', async t 
     ...burst(index => `/${index}`),
     ['/v1/kv/b', {}] as const,
   ];
-  t.is(await countStartsBeforeLast(requests), linesMax + 1);
+  t.is(await countStartsBeforeLast(requests), queuesMax + 1);
 });

@@ -1,16 +1,16 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import test from 'ava';
-import { processSlices, SliceQueue } from '../../../src/common/platform/slice-queue.ts';
-import type { Steps } from '../../../src/common/steps.ts';
+import { Scheduler, scheduler } from '../../../src/common/scheduling/scheduler.ts';
+import { runToEnd, type Steps } from '../../../src/common/steps.ts';
 
 /** A queue on virtual time, in which a step takes 1 ms. `turns` lists the steps of each turn. */
 function createQueue() {
   const turns: string[][] = [[]];
   const callbacks: (() => void)[] = [];
   const ticks: (() => void)[] = [];
-  const queue = new SliceQueue({
+  const queue = new Scheduler({
     nowMs: () => turns.flat().length,
-    atNextTurn: run => callbacks.push(run),
+    atNextIteration: run => callbacks.push(run),
     afterCallbacks: run => ticks.push(run),
   });
   function* work(name: string, stepCount: number): Steps<string> {
@@ -72,15 +72,37 @@ test('a step can start another computation, which runs after it', async t => {
   t.is(await inner, 'b');
 });
 
+test('tasks run at once until they have used 5 ms, and a waiting task is not added again', t => {
+  const { queue, work, drain } = createQueue();
+  const tasks = [...'abcdefgh'].map(name => () => void runToEnd(work(name, 2)));
+  for (const task of [...tasks, ...tasks.slice(3)]) queue.wake(task);
+  t.deepEqual(drain(), ['aabbcc', 'ddeeff', 'gghh']);
+});
+
+test('quick tasks, slow tasks and a computation each get a third of the time', t => {
+  const { queue, work, drain } = createQueue();
+  const quickTasks = Array.from({ length: 200 }, () => () => void runToEnd(work('q', 1)));
+  for (const task of quickTasks) queue.wake(task);
+  drain();
+  for (let count = 0; count < 300; count += 1) queue.defer(() => runToEnd(work('s', 5)));
+  for (const task of quickTasks) queue.wake(task);
+  void queue.run('computation', work('c', 200));
+  const order = [...drain().join('').slice(200, 500)];
+  for (const name of 'qsc') {
+    const timeMs = order.filter(other => other === name).length;
+    t.true(Math.abs(timeMs - 100) <= 5, `${name} got ${timeMs} ms`);
+  }
+});
+
 test.serial(
-  'the work that follows a wait for a turn counts towards the slice, and lines take turns',
+  'the work that follows an admission counts towards the budget and its queue',
   async t => {
     let nowMs = 0;
     performance.now = () => nowMs;
     t.teardown(() => void Reflect.deleteProperty(performance, 'now'));
     const order: string[] = [];
     const call = async (line: string): Promise<void> => {
-      await processSlices.waitForTurn(line);
+      await scheduler.admit(line);
       await Promise.resolve();
       nowMs += 2;
       order.push(line);
@@ -94,6 +116,6 @@ test.serial(
     }
     // The first wait also covers the turn in which the calls arrived.
     t.deepEqual([counts[0], Math.max(...counts.slice(1))], [6, 3]);
-    t.is(order.indexOf('b'), 2);
+    t.is(order.indexOf('b'), 1);
   },
 );

@@ -1,7 +1,7 @@
 import { setImmediate as flushPromises } from 'node:timers/promises';
 import test from 'ava';
-import { CostScheduler, cheapMaxRows } from '../../src/common/cost-scheduler.ts';
-import { readLimits } from '../../src/host/queries.ts';
+import { CostLimiter, cheapMaxRows } from '../../../src/common/scheduling/cost-limiter.ts';
+import { readLimits } from '../../../src/host/queries.ts';
 
 const rowsPerTurn = readLimits.getBudgetRows();
 
@@ -17,7 +17,7 @@ function createScheduler() {
   };
   const yieldToEventLoop = () => new Promise<void>(resolve => yields.push(resolve));
   const clock = { monotonicNow: () => world.nowMs };
-  const scheduler = new CostScheduler({ clock, timers: { after, yieldToEventLoop } }, readLimits);
+  const scheduler = new CostLimiter({ clock, timers: { after, yieldToEventLoop } }, readLimits);
   const read = async (caller: string, rows: number, name = caller): Promise<void> => {
     const request = { kind: 'keys.range', caller, rows, waitMaxMs: 5000 };
     if (scheduler.tryStart(rows) || (await scheduler.wait(request))) {
@@ -96,13 +96,13 @@ test('a waiting read is reported with its caller, and refused at its deadline', 
   const { world, scheduler, send, runTurns, pass } = createScheduler();
   send(3, 'user report', 100_000);
   send(5, 'user shop', 100);
-  t.is(scheduler.findBacklog(), undefined);
+  t.deepEqual(scheduler.listConditions('n0', 'reads', ''), []);
   await pass(2000);
-  t.deepEqual(scheduler.findBacklog(), { count: 7, source: 'keys.range from user report' });
+  t.is(scheduler.listConditions('n0', 'reads', '')[0]?.cause, 'n0 is delaying 7 expensive reads, mainly keys.range from user report');
   await pass(3000);
   await runTurns(2);
   t.deepEqual([world.refused.length, world.turns.flat().length], [7, 1]);
-  t.is(scheduler.findBacklog(), undefined);
+  t.deepEqual(scheduler.listConditions('n0', 'reads', ''), []);
   t.true(scheduler.tryStart(1000));
 });
 

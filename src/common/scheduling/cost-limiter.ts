@@ -1,11 +1,11 @@
-import { FairQueue } from './collections/fair-queue.ts';
+import { type ConditionReport } from '../conditions/condition.ts';
+import { FairQueue } from './fair-queue.ts';
+import { toQueueKey } from './scheduler.ts';
 
 /** A request that costs at most this many rows never waits. */
 export const cheapMaxRows = 32;
 /** A queue that has not been empty for this long is reported. */
 export const reportedWaitMs = 2000;
-/** Requests of one caller form separate flows if their costs differ by about this factor. */
-const costClassFactor = 8;
 
 export type ScheduledRequest = {
   /** The name of the query or the operation. */
@@ -16,7 +16,7 @@ export type ScheduledRequest = {
   readonly waitMaxMs: number;
 };
 
-export type SchedulerEnvironment = {
+type Environment = {
   readonly clock: { monotonicNow(): number };
   readonly timers: {
     after(delayMs: number, run: () => void): () => void;
@@ -24,11 +24,11 @@ export type SchedulerEnvironment = {
   };
 };
 
-export type SchedulerLimits = {
+export type CostLimits = {
   /** No request starts while the running ones cost this much. One that comes alone always starts. */
   getBudgetRows(): number;
-  /** Whether a finished request still counts until the next turn of the event loop. */
-  readonly isPerTurn: boolean;
+  /** Whether a finished request still counts until the next iteration of the event loop. */
+  readonly isPerIteration: boolean;
   readonly waitingMax: number;
 };
 
@@ -39,18 +39,17 @@ type Waiter = ScheduledRequest & { end(hasStarted: boolean): void };
  * heartbeats and cheap requests. Callers take turns. So do the kinds and the sizes of one caller's
  * requests, because all clients of an unsecured gateway appear as one.
  */
-export class CostScheduler {
-  readonly #environment: SchedulerEnvironment;
-  readonly #limits: SchedulerLimits;
-  #queue = new FairQueue<Waiter>();
-  /** The members of `#queue` that have not timed out. */
+export class CostLimiter {
+  readonly #environment: Environment;
+  readonly #limits: CostLimits;
+  readonly #waiting = new FairQueue(() => new Set<Waiter>());
   readonly #waiters = new Set<Waiter>();
   #waitingSinceMs = 0;
   #runningRows = 0;
   #finishedRows = 0;
   #isTurnScheduled = false;
 
-  constructor(environment: SchedulerEnvironment, limits: SchedulerLimits) {
+  constructor(environment: Environment, limits: CostLimits) {
     this.#environment = environment;
     this.#limits = limits;
   }
@@ -71,22 +70,19 @@ export class CostScheduler {
   wait(request: ScheduledRequest): Promise<boolean> {
     if (this.#waiters.size >= this.#limits.waitingMax) return Promise.resolve(false);
     const { clock, timers } = this.#environment;
-    if (!this.hasWaiters) {
-      this.#queue = new FairQueue();
-      this.#waitingSinceMs = clock.monotonicNow();
-    }
+    if (!this.hasWaiters) this.#waitingSinceMs = clock.monotonicNow();
     return new Promise(resolve => {
       const end = (hasStarted: boolean): void => {
         cancelTimer();
         this.#waiters.delete(waiter);
+        queue.delete(waiter);
         resolve(hasStarted);
       };
       const waiter = { end, ...request };
       const { kind, caller, rows, waitMaxMs } = request;
       const cancelTimer = timers.after(waitMaxMs, () => end(false));
-      const costClass = Math.floor(Math.log(rows) / Math.log(costClassFactor));
+      const queue = this.#waiting.open(`${toQueueKey(rows)} ${kind} ${caller}`, rows).add(waiter);
       this.#waiters.add(waiter);
-      this.#queue.add(waiter, `${costClass} ${kind} ${caller}`, rows);
       this.#scheduleTurn();
     });
   }
@@ -94,7 +90,7 @@ export class CostScheduler {
   finish(rows: number): void {
     if (rows <= cheapMaxRows) return;
     this.#runningRows -= rows;
-    if (this.#limits.isPerTurn) this.#finishedRows += rows;
+    if (this.#limits.isPerIteration) this.#finishedRows += rows;
     if (this.hasWaiters) this.#scheduleTurn();
   }
 
@@ -103,20 +99,18 @@ export class CostScheduler {
     for (const waiter of [...this.#waiters]) waiter.end(false);
   }
 
-  /**
-   * While requests keep waiting, returns their number, and the kind and caller with the most work,
-   * as in `keys.range from user report`.
-   */
-  findBacklog(): { readonly count: number; readonly source: string } | undefined {
+  /** While requests keep waiting, reports the kind and the caller with the most work. */
+  listConditions(server: string, noun: string, remedy: string): ConditionReport[] {
     const durationMs = this.#environment.clock.monotonicNow() - this.#waitingSinceMs;
-    if (!this.hasWaiters || durationMs < reportedWaitMs) return undefined;
+    if (!this.hasWaiters || durationMs < reportedWaitMs) return [];
     const rowsBySource = new Map<string, number>();
     for (const { kind, caller, rows } of this.#waiters) {
       const source = `${kind} from ${caller}`;
       rowsBySource.set(source, (rowsBySource.get(source) ?? 0) + rows);
     }
     const [[source = ''] = []] = [...rowsBySource].sort(([, a], [, b]) => b - a);
-    return { count: this.#waiters.size, source };
+    const cause = `${server} is delaying ${this.#waiters.size} expensive ${noun}, mainly ${source}`;
+    return [{ code: 'overloaded', cause, remedy }];
   }
 
   get #hasRoom(): boolean {
@@ -133,11 +127,11 @@ export class CostScheduler {
     this.#isTurnScheduled = false;
     this.#finishedRows = 0;
     while (this.#hasRoom) {
-      const waiter = this.#queue.take();
+      const [waiter, next] = this.#waiting.first ?? [];
       if (waiter === undefined) return;
-      if (!this.#waiters.has(waiter)) continue;
       this.#runningRows += waiter.rows;
       waiter.end(true);
+      this.#waiting.charge(next?.rows);
     }
   }
 }

@@ -1,0 +1,43 @@
+import type { Http2Server, Http2Stream } from 'node:http2';
+import type { Server, ServerInterceptingCall } from '@grpc/grpc-js';
+
+/*
+ * The private members of the pinned grpc-js that we use, because it does not expose its streams and
+ * buffers. With a version that lacks them, calls still work, without the limits that need them.
+ */
+
+export type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendMessage'> & {
+  readonly stream: Http2Stream;
+  readonly decoder: {
+    readonly readMessageSize: number;
+    readonly readMessageRemaining: number;
+    /** Each message gets a new array. */
+    readonly readPartialMessage: readonly Buffer[];
+  };
+  /** Decodes a complete message. The stream stays paused until that is done. */
+  decompressAndMaybePush(entry: { readonly compressedMessage: Buffer }): Promise<void>;
+};
+
+type ServerInternals = {
+  readonly commonServerOptions: object;
+  createHttp2Server(...parameters: unknown[]): Http2Server;
+};
+
+/** Unwraps the call of a handler or an interceptor. Returns undefined if it has no socket. */
+export function findBaseCall(call: object): BaseCall | undefined {
+  const found = call as Partial<BaseCall> & { call?: object; nextCall?: object };
+  const inner = found.call ?? found.nextCall;
+  if (inner !== undefined) return findBaseCall(inner);
+  const { readMessageSize, readMessageRemaining, readPartialMessage } = found.decoder ?? {};
+  const hasDecoder = ![readMessageSize, readMessageRemaining, readPartialMessage].includes(
+    undefined,
+  );
+  return hasDecoder && found.stream && found.decompressAndMaybePush
+    ? (call as BaseCall)
+    : undefined;
+}
+
+export function findServerInternals(server: Server): ServerInternals | undefined {
+  const found = server as unknown as Partial<ServerInternals>;
+  return found.commonServerOptions && found.createHttp2Server && (found as ServerInternals);
+}
