@@ -16,6 +16,3 @@ export const toSchedulerBody = ({ id, queue, name, timing, nextAtMs, job }: Sche
   next_at: formatDate(nextAtMs),
   next_job: job ?? null,
 });
-
-/** An item of `GET /v1/bullmq/schedulers`. */
-export type SchedulerBody = ReturnType<typeof toSchedulerBody>;

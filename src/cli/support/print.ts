@@ -20,8 +20,6 @@ export const printRaw = (text: string): void => {
 export const formatRow = (...columns: readonly string[]): string =>
   columns.map(escapeControls).join('\t').trimEnd();
 
-export const printRow = (...columns: readonly string[]): void => print(formatRow(...columns));
-
 /**
  * Removes the white space from valid JSON text without parsing its numbers. Any remaining control
  * character is in a string, where its escape is valid.

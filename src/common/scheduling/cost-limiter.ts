@@ -1,4 +1,4 @@
-import { type ConditionReport } from '../conditions/condition.ts';
+import type { ConditionReport } from '../conditions/condition.ts';
 import { FairQueue } from './fair-queue.ts';
 import { toQueueKey } from './scheduler.ts';
 

@@ -7,7 +7,6 @@ import type { Timers } from './environment.ts';
 export const batchChunkBytes = 64 * 1024;
 /** How many large batches have their chunks remembered. The list of one takes a few kilobytes. */
 const indexedBatchesMax = 64;
-const sliceMaxMs = 5;
 const [arrayStart, arrayEnd] = [Buffer.from('['), Buffer.from(']')];
 
 /** Consecutive entries of a batch. `offset` is the position of the first within the batch. */
@@ -62,13 +61,6 @@ function getChunkIndex(server: object, timers: Timers, batch: ArchivedBatch): Ch
 }
 
 async function buildChunkIndex(timers: Timers, { data, count }: ArchivedBatch): ChunkIndex {
-  const steps = findArrayChunks(data, batchChunkBytes);
-  let isSliceOver = timers.slice(sliceMaxMs);
-  for (;;) {
-    const step = steps.next();
-    if (step.done) return step.value?.elementCount === count ? step.value.chunks : undefined;
-    if (!isSliceOver()) continue;
-    await timers.yieldToEventLoop();
-    isSliceOver = timers.slice(sliceMaxMs);
-  }
+  const index = await timers.scheduler.run(data.length, findArrayChunks(data, batchChunkBytes));
+  return index?.elementCount === count ? index.chunks : undefined;
 }

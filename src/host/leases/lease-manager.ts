@@ -1,7 +1,7 @@
-import { getState } from '../../machines/contract/draft.ts';
 import { DeadlineHeap } from '../../common/collections/deadline-heap.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import {
   type Lease,
   type LeasesState,

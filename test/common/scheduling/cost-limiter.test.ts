@@ -98,7 +98,10 @@ test('a waiting read is reported with its caller, and refused at its deadline', 
   send(5, 'user shop', 100);
   t.deepEqual(scheduler.listConditions('n0', 'reads', ''), []);
   await pass(2000);
-  t.is(scheduler.listConditions('n0', 'reads', '')[0]?.cause, 'n0 is delaying 7 expensive reads, mainly keys.range from user report');
+  t.is(
+    scheduler.listConditions('n0', 'reads', '')[0]?.cause,
+    'n0 is delaying 7 expensive reads, mainly keys.range from user report',
+  );
   await pass(3000);
   await runTurns(2);
   t.deepEqual([world.refused.length, world.turns.flat().length], [7, 1]);

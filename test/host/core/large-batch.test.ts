@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
-import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
+import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { batchChunkBytes, readLargeBatch } from '../../../src/host/core/journal-batch-reader.ts';
 import { readPage } from '../../../src/host/core/journal-page.ts';
 
@@ -17,6 +17,15 @@ const createEntries = (count: number): string[] =>
 function createServer(text: string, expiredBefore = 0) {
   const batch = createBatch(text);
   const counts = { steps: 0 };
+  let nowMs = 0;
+  const scheduler = new Scheduler({
+    nowMs: () => (nowMs += 10),
+    atNextIteration: run => {
+      counts.steps += 1;
+      setImmediate(run);
+    },
+    afterCallbacks: setImmediate,
+  });
   const timers = {
     after: () => () => undefined,
     scheduler,

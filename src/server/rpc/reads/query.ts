@@ -52,11 +52,11 @@ export const query =
         onReply: ({ encode }, holder) => {
           if (holder === undefined) return reply(encode());
           void scheduler.admit(holder.bytes).then(() => {
-// The end of the call closes its holder.
-if (holder.isClosed) return;
-holder.close();
-reply(encode());
-});
+            // The end of the call closes its holder.
+            if (holder.isClosed) return;
+            holder.close();
+            reply(encode());
+          });
         },
       },
       remainingMs,
