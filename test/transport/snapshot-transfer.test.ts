@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
-import { systemTimers } from '../../src/common/platform/system-timers.ts';
+import { systemTimers } from '../../src/common/scheduling/system-timers.ts';
 import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/state/types.ts';
 import { journalSlot } from '../../src/machines/journal/state.ts';
 import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { systemTimers } from '../../common/platform/system-timers.ts';
+import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import type { LogIndex, Position, Term } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { systemTimers } from '../../common/platform/system-timers.ts';
 import { CostLimiter, cheapMaxRows } from '../../common/scheduling/cost-limiter.ts';
+import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import { mebibyte } from '../../common/types.ts';
 import { encodeRequest, type TransactRequest } from '../../machines/runtime/command.ts';
 import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';

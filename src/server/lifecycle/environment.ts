@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { cronCalendar } from '../../common/platform/calendar.ts';
-import { systemTimers } from '../../common/platform/system-timers.ts';
+import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Clock } from '../../host/core/environment.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { systemTimers } from '../../common/platform/system-timers.ts';
+import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import type { SnapshotStore } from '../../host/core/environment.ts';

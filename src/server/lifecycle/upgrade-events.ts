@@ -1,5 +1,5 @@
 import { version } from '../../common/platform/package.ts';
-import { systemTimers } from '../../common/platform/system-timers.ts';
+import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import { hasLegacyData, indexLegacyJournal } from '../../host/core/upgrading.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
 import type { EventLog } from '../../logging/event-log.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { systemTimers } from '../../../src/common/platform/system-timers.ts';
+import { systemTimers } from '../../../src/common/scheduling/system-timers.ts';
 import type { LogIndex } from '../../../src/common/types.ts';
 import { ApplyLoop } from '../../../src/host/core/apply-loop.ts';
 import { getKeysState } from '../../../src/machines/etcd/state.ts';

@@ -1,7 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import { decode } from '../../../common/codec/codec.ts';
-import { systemTimers } from '../../../common/platform/system-timers.ts';
+import { systemTimers } from '../../../common/scheduling/system-timers.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { waitForEntry } from '../../../host/core/whole-state.ts';
 import { needs } from '../../../machines/contract/permission.ts';

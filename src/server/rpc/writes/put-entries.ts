@@ -1,7 +1,7 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
-import { systemTimers } from '../../../common/platform/system-timers.ts';
 import { OverloadDetector } from '../../../common/resource-usage.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
+import { systemTimers } from '../../../common/scheduling/system-timers.ts';
 import { runUntil } from '../../../common/steps.ts';
 import type { TransactCommand } from '../../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../../transport/generated/gossipraft/PutEntriesReply.ts';

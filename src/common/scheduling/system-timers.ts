@@ -1,6 +1,6 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { scheduler } from '../scheduling/scheduler.ts';
 import { timerMaxMs } from '../types.ts';
+import { scheduler } from './scheduler.ts';
 
 /** The timers of Node.js, in the form that code with an injected environment expects. */
 export const systemTimers = {
