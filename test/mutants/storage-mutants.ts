@@ -168,7 +168,19 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'the log watermark keeps a newest segment that a compaction has removed',
-    inFile('storage/log/log-watermark.ts', 'watermark.newestFirstIndex < firstIndex ?', 'false ?'),
+    inFile('storage/log/log-watermark.ts', 'withoutCompacted(logFloor)', 'logFloor'),
+  ),
+  mutant(
+    'watermark: the late record of a rollover names a compacted segment',
+    inFile('storage/log/log-watermark.ts', 'withoutCompacted({ firstIndex,', '({ firstIndex,'),
+  ),
+  mutant(
+    'watermark: a truncation names a compacted segment',
+    inFile('storage/log/log-watermark.ts', 'withoutCompacted(watermark);', 'watermark;'),
+  ),
+  mutant(
+    'watermark: a compacted segment that an earlier build named counts as lost',
+    inFile('storage/log/log-watermark.ts', ' && withoutCompacted(this.#store.logFloor)', ''),
   ),
   mutant(
     'reading a closed log reports corruption',

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { countCrashPoints, tryCrashPoint } from './crash-points.ts';
 import { checkMetadataCrashes, checkMetadataFlips } from './metadata/metadata-crashes.ts';
+import { checkReorderedCrashes } from './reordered-crashes.ts';
 
 test('the write-ahead log recovers to a valid state after a crash at any write, fsync or rename', async t => {
   const points = await countCrashPoints();
@@ -18,4 +19,10 @@ test('completed writes to metadata.json survive a power loss and leave its other
 
 test('loading a metadata.json with a flipped bit fails with recovery instructions', t => {
   t.deepEqual(checkMetadataFlips(), []);
+});
+
+test('the log survives a power loss at any step while background calls finish in any order', async t => {
+  t.timeout(300_000);
+  for (let seed = 1; seed <= 60; seed += 1)
+    await t.notThrowsAsync(checkReorderedCrashes(seed), `replay: checkReorderedCrashes(${seed})`);
 });

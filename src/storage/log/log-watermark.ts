@@ -25,13 +25,14 @@ export class WatermarkTracker {
 
   /** The persisted range that the log must contain. Undefined in data from older releases. */
   get stored(): LogWatermark | undefined {
-    return this.#store.logFloor;
+    // Earlier builds could store the name of a compacted segment.
+    return this.#store.logFloor && withoutCompacted(this.#store.logFloor);
   }
 
   /** Persists the range that the log must contain. All entries in it must already be durable. */
   set(watermark: LogWatermark): void {
-    if (!isDeepStrictEqual(this.#store.logFloor, watermark))
-      this.#store.update({ logFloor: watermark });
+    const logFloor = withoutCompacted(watermark);
+    if (!isDeepStrictEqual(this.#store.logFloor, logFloor)) this.#store.update({ logFloor });
   }
 
   /**
@@ -50,7 +51,7 @@ export class WatermarkTracker {
       // A compaction may have raised the watermark further.
       const firstIndex = Math.max(watermark?.firstIndex ?? 0, oldestFirstIndex);
       const durableIndex = Math.max(watermark?.durableIndex ?? 0, newestFirstIndex - 1);
-      return { logFloor: { firstIndex, newestFirstIndex, durableIndex } };
+      return { logFloor: withoutCompacted({ firstIndex, newestFirstIndex, durableIndex }) };
     });
   }
 
@@ -65,11 +66,10 @@ export class WatermarkTracker {
       if (watermark === undefined) return {};
       const logFloor = {
         firstIndex: Math.max(watermark.firstIndex, firstIndex),
-        // The record of a later segment may have failed, and this one is about to be deleted.
-        newestFirstIndex: watermark.newestFirstIndex < firstIndex ? 0 : watermark.newestFirstIndex,
+        newestFirstIndex: watermark.newestFirstIndex,
         durableIndex: Math.max(watermark.durableIndex, Math.min(durableIndex, getDurableIndex())),
       };
-      return { logFloor };
+      return { logFloor: withoutCompacted(logFloor) };
     });
   }
 
@@ -93,3 +93,12 @@ export class WatermarkTracker {
     this.set({ firstIndex: baseIndex + 1, newestFirstIndex: 0, durableIndex: baseIndex });
   }
 }
+
+/**
+ * A compaction may delete any segment before `firstIndex`, so the watermark must not require one.
+ * Such a segment can be the newest known one after a truncation, or if a later record has failed.
+ */
+const withoutCompacted = (watermark: LogWatermark): LogWatermark =>
+  watermark.newestFirstIndex < watermark.firstIndex
+    ? { ...watermark, newestFirstIndex: 0 }
+    : watermark;

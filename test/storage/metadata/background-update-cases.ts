@@ -103,10 +103,47 @@ export const backgroundUpdateCases: readonly Case[] = [
   {
     title: 'a compaction stops requiring the newest known segment if it deletes that one',
     run: async () => {
-      const watermark = new WatermarkTracker(openMetadata(new SimulatedDisk()));
+      const metadata = openMetadata(new SimulatedDisk());
+      const watermark = new WatermarkTracker(metadata);
       watermark.set(logFloor);
       await watermark.advance(() => 20, 10);
-      assert.deepEqual(watermark.stored, { firstIndex: 10, newestFirstIndex: 0, durableIndex: 20 });
+      assert.deepEqual(metadata.logFloor, {
+        firstIndex: 10,
+        newestFirstIndex: 0,
+        durableIndex: 20,
+      });
+    },
+  },
+  {
+    title: 'neither a queued rollover nor a truncation names a segment that is being compacted',
+    run: async () => {
+      const metadata = openMetadata(new SimulatedDisk());
+      const watermark = new WatermarkTracker(metadata);
+      watermark.set(logFloor);
+      const segments = [{ firstIndex: 1 }];
+      await Promise.all([
+        watermark.advance(() => 9, 10),
+        watermark.afterRollover(segments, () => true),
+      ]);
+      assert.equal(metadata.logFloor?.newestFirstIndex, 0);
+      segments.push({ firstIndex: 10 });
+      await watermark.afterRollover(segments, () => true);
+      assert.equal(metadata.logFloor?.newestFirstIndex, 10);
+      watermark.beforeTruncate(10, segments);
+      assert.equal(metadata.logFloor?.newestFirstIndex, 0);
+    },
+  },
+  {
+    title: 'an intact log opens although its stored watermark names a compacted segment',
+    run: async () => {
+      const disk = new SimulatedDisk();
+      const { log } = await openLog(disk);
+      await fillSegments(log);
+      const firstIndex = (await log.compact(10 as LogIndex)) ?? 0;
+      await log.close();
+      openMetadata(disk).update({ logFloor: { ...logFloor, firstIndex } });
+      const snapshot = { position: entry(10, 1), isFetched: false };
+      assert.equal((await openLog(disk, undefined, undefined, snapshot)).shortfall, undefined);
     },
   },
   {
