@@ -31,3 +31,35 @@ test.serial('the memory quota refuses puts with etcd’s error until keys are de
   await client.call('KV/DeleteRange', { key: '\0', range_end: '\0' });
   t.is(await putNext(), 'ok');
 });
+
+test.serial(
+  'a follower that catches up cancels no current watch, and shows no past after a restart',
+  async t => {
+    const members = await EtcdServers.start(scope, { count: 3, timing: 'default' });
+    const { cluster } = members;
+    const { leader, follower } = await members.roles();
+    const name = cluster.ids[follower] as string;
+    const writer = members.connect(leader, {});
+    const create = { create_request: { key: 'config' } };
+    const watch = members.connect(follower, {}).open('Watch/Watch');
+    await watch.next(create);
+    let revision = '';
+    for (let round = 1; round <= 20; round += 1) {
+      cluster.signal(name, 'SIGSTOP');
+      await writer.put('config');
+      ({ revision } = (await writer.put('other', 'x'.repeat(200_000))).header);
+      await writer.call('KV/Compact', { revision });
+      cluster.signal(name, 'SIGCONT');
+      t.is((await watch.next()).events?.length, 1);
+    }
+    await members.connect(follower, {}).get('config');
+    await cluster.kill(name);
+    cluster.startServer(name);
+    const header = await until(
+      'a watch',
+      async () => (await members.connect(follower, {}).open('Watch/Watch').next(create)).header,
+      60_000,
+    );
+    t.is(header.revision, revision);
+  },
+);

@@ -1,20 +1,89 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { encodeUtf8, endOfKey } from '../../src/common/codec/byte-string.ts';
+import { featureLevels } from '../../src/common/feature-levels.ts';
 import { shareRuns } from '../../src/common/platform/share-runs.ts';
 import { mebibyte } from '../../src/common/types.ts';
+import { EtcdMember } from '../../src/etcd/core/member.ts';
 import { encodeWithinBudget } from '../../src/etcd/core/response-meter.ts';
 import { FrameReader, frameMessage } from '../../src/etcd/port/grpc-frames.ts';
 import { Probes } from '../../src/etcd/port/probes.ts';
 import { methodsByGrpcPath } from '../../src/etcd/services/methods.ts';
+import { WatchHub } from '../../src/etcd/services/watch-hub.ts';
 import { etcdSchema } from '../../src/etcd/wire/schema.ts';
 import { TestBudget } from '../common/memory/test-budget.ts';
 import type { Case } from '../fixtures/cases.ts';
+import { putKey } from '../fixtures/commands.ts';
+import { LogHarness } from '../machines/runtime/log-harness.ts';
 
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 3; turn += 1) await yieldToEventLoop();
 }
 
+function createLog(): LogHarness {
+  const log = new LogHarness();
+  log.run({ type: 'raiseLevel', level: featureLevels.etcdApi });
+  log.open();
+  return log;
+}
+
+/** Replays a log of 10 entries and more, and returns the index at which the member becomes ready. */
+async function findReadyIndex(publishedIndex: number | undefined, isRecovering: boolean) {
+  const log = createLog();
+  log.do({ op: 'etcd.publish', member: 'n0', address: 'a:1' });
+  const host = { view: () => ({ role: 'follower', lastIndex: 10 }) };
+  const context = { nodeId: 'n0', applyLoop: log, host, isRecovering: () => isRecovering };
+  const write = () => new Promise(resolve => publishedIndex && resolve({ index: publishedIndex }));
+  const member = new EtcdMember(context as never, { write } as never);
+  void member.publish('a:1');
+  await settle();
+  while (!member.isReady && log.state.appliedIndex < 100) log.do(putKey('a', '1'));
+  return log.state.appliedIndex;
+}
+
 export const unitCases: readonly Case[] = [
+  {
+    title: 'a restarted member serves once it has applied its whole log or its new publication',
+    run: async () => {
+      assert.equal(await findReadyIndex(undefined, false), 10, 'without a leader');
+      assert.equal(await findReadyIndex(8, false), 8, 'after a truncation');
+      assert.equal(await findReadyIndex(20, true), 20, 'after a loss of entries');
+    },
+  },
+  {
+    title: 'writes and their compaction in one time slice cost a current watcher no event',
+    run: async () => {
+      const log = createLog();
+      const hub = new WatchHub(() => log.state.states, { awaitCommits: () => () => undefined });
+      const eventCounts: Record<string, number> = {};
+      for (const start of ['quiet', 'busy'].map(encodeUtf8)) {
+        const filter = {
+          start,
+          end: endOfKey(start),
+          puts: true,
+          deletes: true,
+          withPrevious: false,
+        };
+        const read = (cursor: number): void => {
+          const page = hub.openPage(filter, cursor);
+          page.readPart();
+          eventCounts[start] = page.changes.length;
+        };
+        const wake = (cursor: number) =>
+          hub.schedule({ flush: () => read(cursor), fail: () => undefined });
+        hub.subscribe({ filter, wake });
+      }
+      const compact = { op: 'etcd.compact', revision: 2 } as const;
+      for (const operation of [putKey('busy', '1'), putKey('busy', '2'), compact]) {
+        log.do(operation);
+        hub.onEntry();
+      }
+      hub.sync();
+      for (let turn = 0; turn < 10; turn += 1) await settle();
+      assert.deepEqual(eventCounts, { busy: 2 });
+      assert.equal(hub.findStates(0), undefined);
+    },
+  },
   {
     title: '/readyz fails on a learner, but not on a permanent non-voter',
     run: async () => {

@@ -169,4 +169,16 @@ export const etcdMutants: readonly Mutant[] = [
     'etcd: a follower serves linearizable reads without a barrier',
     inFile('etcd/services/kv.ts', '!isSerializable || rangeOptions.length === 0', 'false'),
   ),
+  etcdMutant(
+    'etcd catch-up: a restarted member serves while it replays its log',
+    inFile('etcd/core/member.ts', 'appliedIndex >= this.#readyIndex', 'appliedIndex >= 0'),
+  ),
+  etcdMutant(
+    'etcd catch-up: a member trusts a log that has lost entries',
+    inFile('etcd/core/member.ts', ' || context.isRecovering()', ''),
+  ),
+  etcdMutant(
+    'etcd catch-up: a compaction cancels a watcher that is up to date',
+    inFile('etcd/services/watch-hub.ts', 'this.#scan(before);', ''),
+  ),
 ];

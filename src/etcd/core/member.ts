@@ -38,6 +38,8 @@ export class EtcdMember {
   #lastWait: { readonly index: number; readonly applied: Promise<boolean> } | undefined;
   #ids: { readonly cluster: Int64; readonly member: Int64 } | undefined;
   #address: string | undefined;
+  /** A log index that covers every state which an earlier run of this member can have shown. */
+  #readyIndex: number;
   #isReady = false;
   #isClosed = false;
 
@@ -45,6 +47,10 @@ export class EtcdMember {
     this.context = context;
     this.leader = leader;
     this.#readBarrier = new ReadBarrier(context);
+    // A server applies only durable entries, so an intact log needs no leader to give that index.
+    const { role, lastIndex } = context.host.view();
+    const mayLackEntries = role === 'fresh' || context.isRecovering();
+    this.#readyIndex = mayLackEntries ? Number.POSITIVE_INFINITY : lastIndex;
     context.applyLoop.state.observer = (call, outcome) => {
       if (this.#outcomes.has(call)) this.#outcomes.set(call, outcome as TxnOutcome);
     };
@@ -62,10 +68,11 @@ export class EtcdMember {
     return this.context.host.view().leader !== undefined;
   }
 
-  /** Whether this member has applied the publication of its address, and so revision 1. */
+  /** Whether this member has replayed its log, and applied its address and so revision 1. */
   get isReady(): boolean {
     this.#isReady ||=
       this.#address !== undefined &&
+      this.context.applyLoop.state.appliedIndex >= this.#readyIndex &&
       getEtcdState(this.states).endpoints.get(this.context.nodeId)?.address === this.#address;
     return this.#isReady;
   }
@@ -77,7 +84,10 @@ export class EtcdMember {
     // The log may still hold a later address from an earlier run, so publish in every run.
     while (!this.#isClosed) {
       const response = await this.leader.write(operation, undefined).catch(() => undefined);
-      if (response !== undefined) return;
+      if (response !== undefined) {
+        this.#readyIndex = Math.min(this.#readyIndex, response.index);
+        return;
+      }
       await wait(publishRetryMs, undefined, { ref: false });
     }
   }

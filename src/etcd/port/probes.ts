@@ -27,7 +27,8 @@ function readLocally(member: EtcdMember): void {
 
 /** Unlike `readLocally`, it fails while the port cannot serve calls yet. */
 function readSerializably(member: EtcdMember): void {
-  if (!member.isReady) throw new Error('this member has not published its etcd address yet');
+  if (!member.isReady)
+    throw new Error('this member has not replayed its log and published its etcd address yet');
   readLocally(member);
 }
 

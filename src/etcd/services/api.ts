@@ -42,6 +42,7 @@ export class EtcdApi {
     this.#hub = new WatchHub(() => member.states, requests);
     this.#services = { member, hub: this.#hub, queues: new WaitQueues(member, this.#hub) };
     this.#unsubscribers = [
+      requests.onEntry(() => this.#hub.onEntry()),
       requests.onAdvance(() => this.#hub.sync()),
       repair.onDiverged(() => this.#endStreams(this.#findDivergedError('noLeader'))),
     ];

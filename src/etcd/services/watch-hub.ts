@@ -21,6 +21,8 @@ const watchResponse = messageType('WatchResponse');
 const deleteEventType = 1;
 /** A response ends with the revision at which it reaches this size. */
 const pageMaxBytes = mebibyte / 2;
+/** Watchers that are up to date outlive this many compactions between two flushes. */
+const uncompactedStatesMax = 8;
 export const noQueryContext = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
 
 export type Subscription = {
@@ -54,12 +56,16 @@ export class WatchHub {
   readonly #pages = new Map<string, EventPage>();
   /** The page that is being collected over several turns. */
   #largePage: EventPage | undefined;
+  #lastStates: States;
+  /** The states before recent compactions, kept until the woken watchers have had their turn. */
+  #uncompactedStates: readonly States[] = [];
   #size = 0;
   #revision = 0;
 
   constructor(getStates: () => States, requests: Pick<PendingRequests, 'awaitCommits'>) {
     this.#requests = requests;
     this.#getStates = getStates;
+    this.#lastStates = getStates();
   }
 
   get size(): number {
@@ -68,7 +74,31 @@ export class WatchHub {
 
   /** Wakes the subscriptions that new changes concern, and returns the newest revision. */
   sync(): number {
-    const keys = getKeysState(this.#getStates());
+    this.#lastStates = this.#getStates();
+    return this.#scan(this.#lastStates);
+  }
+
+  /** Call it after each log entry, so that a compaction cancels no watcher that was up to date. */
+  onEntry(): void {
+    const before = this.#lastStates;
+    this.#lastStates = this.#getStates();
+    if (this.#size === 0 || getOldest(before) === getOldest(this.#lastStates)) return;
+    this.#scan(before);
+    if (this.#senders.size > 0)
+      this.#uncompactedStates = [...this.#uncompactedStates, before].slice(-uncompactedStatesMax);
+  }
+
+  /** Returns a state that has the changes right after `cursor`, or undefined if they are gone. */
+  findStates(cursor: number): States | undefined {
+    const current = this.#getStates();
+    if (getOldest(current) <= cursor) return current;
+    return this.#uncompactedStates.findLast(
+      states => getOldest(states) <= cursor && cursor < newestRevision(getKeysState(states)),
+    );
+  }
+
+  #scan(states: States): number {
+    const keys = getKeysState(states);
     const previous = this.#revision;
     this.#revision = newestRevision(keys);
     if (this.#revision === previous || this.#size === 0) return this.#revision;
@@ -113,7 +143,7 @@ export class WatchHub {
     const cacheKey = `${cursor} ${puts} ${deletes} ${withPrevious} ${start.length} ${start}${end}`;
     let page = this.#pages.get(cacheKey);
     if (page === undefined) {
-      const states = this.#getStates();
+      const states = this.findStates(cursor) ?? this.#getStates();
       const { aliases } = getLeasesState(states);
       const from = { cursor, maxBytes: pageMaxBytes };
       const parts = changesInParts(states, 'keys', from, filter, noQueryContext);
@@ -158,12 +188,15 @@ export class WatchHub {
         sender.fail(error);
       }
     }
+    if (this.#senders.size === 0) this.#uncompactedStates = [];
     // The watchers that began the large page may have gone, and others wait for it to end.
     if (this.#senders.size === 0 || this.#largePage?.readPart() !== undefined)
       this.#largePage = undefined;
     for (const [key, page] of this.#pages) if (page !== this.#largePage) this.#pages.delete(key);
   };
 }
+
+const getOldest = (states: States): number => oldestRevision(getKeysState(states));
 
 function encodeEvent({ key, revision, item, previous }: WatchChange<'keys'>, aliases: AliasTable) {
   const event = {

@@ -125,7 +125,8 @@ class WatchStream implements Sender {
     const stopMonitoring = this.#caller.monitor(rule, error => this.#deny(watcher, error));
     this.#watchers.set(toMapKey(watcher.id), watcher);
     this.#send(watcher.id, revision, { created: true });
-    if (watcher.cursor < revision) this.#wake(watcher, watcher.cursor);
+    if (watcher.cursor < this.#oldestRevision) this.#cancelAsCompacted(watcher);
+    else if (watcher.cursor < revision) this.#wake(watcher, watcher.cursor);
   }
 
   cancel(id: Int64, fields: object): void {
@@ -214,6 +215,14 @@ class WatchStream implements Sender {
     this.#hub.schedule(this);
   }
 
+  get #oldestRevision(): number {
+    return oldestRevision(getKeysState(this.#member.states));
+  }
+
+  #cancelAsCompacted({ id }: Watcher): void {
+    this.cancel(id, { compact_revision: this.#oldestRevision + 1 });
+  }
+
   #deny(watcher: Watcher, error: EtcdError): void {
     if (error.status !== 'permissionDenied') this.#responses.end(error);
     else this.cancel(watcher.id, { cancel_reason: error.message });
@@ -223,10 +232,9 @@ class WatchStream implements Sender {
   #sendEvents(watcher: Watcher, revision: number): boolean {
     if (watcher.cursor >= revision) return false;
     const denial = this.#caller.check(watcher.rule);
-    const oldest = oldestRevision(getKeysState(this.#member.states));
     if (denial !== undefined) this.#deny(watcher, denial);
-    else if (watcher.cursor < oldest && watcher.page === undefined)
-      this.cancel(watcher.id, { compact_revision: oldest + 1 });
+    else if (watcher.page === undefined && this.#hub.findStates(watcher.cursor) === undefined)
+      this.#cancelAsCompacted(watcher);
     else return this.#readPage(watcher) < revision;
     return false;
   }

@@ -46,6 +46,7 @@ export class PendingRequests {
   #commitWaiterCount = 0;
   readonly #requestsById = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
+  readonly #entryListeners = new Set<() => void>();
   readonly #proposingListeners = new Set<() => void>();
   readonly #electedListeners = new Set<() => void>();
   readonly #deposedListeners = new Set<(leader: NodeId | undefined) => void>();
@@ -202,6 +203,7 @@ export class PendingRequests {
   }
 
   applied({ index, term }: Entry, items: readonly AppliedItem[]): void {
+    for (const run of this.#entryListeners) run();
     const entryWaiter = this.#entryWaiters.get(index);
     this.#entryWaiters.delete(index);
     entryWaiter?.callback(entryWaiter.term === term);
@@ -218,6 +220,12 @@ export class PendingRequests {
   onAdvance(run: () => void): () => void {
     this.#advanceListeners.add(run);
     return () => this.#advanceListeners.delete(run);
+  }
+
+  /** Like `onAdvance`, but calls `run` after every single entry. */
+  onEntry(run: () => void): () => void {
+    this.#entryListeners.add(run);
+    return () => this.#entryListeners.delete(run);
   }
 
   /** Calls `run` before each proposal. Returns an unsubscribe function. */
