@@ -49,7 +49,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
  * Picks the basic options for a seed. Keep the random calls in this order, or recorded seeds would
  * no longer reproduce the same runs.
  */
-function chooseBaseOptions(seed: number, extraRandom: Random): SimulationOptions {
+export function chooseBaseOptions(seed: number, extraRandom: Random): SimulationOptions {
   const random = new Random(mixSeed(seed, 1));
   const electionTimeoutMs = random.pick([150, 300, 1000] as const);
   const delayMs = random.pick([0.1, 1, 5, electionTimeoutMs / 12] as const);

@@ -94,6 +94,20 @@ test.serial('a restored cluster never reuses revisions, fencing tokens or sessio
   // A restored lock is held until its TTL expires, and its fencing token stays valid.
   const lockHeaders = { 'x-lock': 'door', 'x-fencing-token': String(first) };
   t.is((await newCluster.send('PUT', '/v1/kv/guarded', 'x', lockHeaders)).status, 201);
+
+  // The same backup again, restored on each host separately.
+  const newSession = await openSession(newCluster);
+  for (const old of [cluster, newCluster]) await old.kill(...old.ids);
+  const third = await TestCluster.create(t);
+  for (const id of third.ids) {
+    t.is((await cli(third, 'restore', file, '--server', id)).code, 0);
+    third.startServer(id);
+  }
+  third.startGateway();
+  await third.waitForHealth('GREEN');
+  t.true((await lock(third, 'gate')) > token);
+  t.true((await openSession(third)) > newSession);
+  t.is(await putResultType(third, newSession), 'sessionExpired');
 });
 
 async function lock(cluster: TestCluster, name: string): Promise<number> {

@@ -6,6 +6,7 @@ import type { Checker } from './checker.ts';
 export const suites = {
   access: () => import('./checkers/access.ts'),
   core: () => import('./checkers/core.ts'),
+  restore: () => import('./checkers/restore.ts'),
   tls: () => import('./checkers/tls.ts'),
   tree: () => import('./checkers/tree.ts'),
   discovery: () => import('./checkers/discovery.ts'),
@@ -43,6 +44,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   discovery: 'discovery',
   legacy: 'machines',
   limits: 'limits',
+  restore: 'restore',
   tls: 'tls',
   tree: 'tree',
   textFiles: 'gateway',

@@ -32,6 +32,7 @@ export type Mutant = {
     | 'discovery'
     | 'legacy'
     | 'limits'
+    | 'restore'
     | 'tls'
     | 'tree'
     | 'gateway';

@@ -34,6 +34,7 @@ import { optimizationMutants } from './optimization-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
 import { repairMutants } from './repair-mutants.ts';
+import { restoreMutants } from './restore-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
@@ -54,6 +55,7 @@ export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...credentialMutants,
   ...backupMutants,
+  ...restoreMutants,
   ...runtimeMutants,
   ...retryMutants,
   ...eraseMutants,

@@ -70,8 +70,9 @@ export class InvariantChecker {
   readonly #leaderByTerm = new Map<number, NodeId>();
   readonly #votes = new Map<string, NodeId>();
   readonly #firstAppends = new Map<string, FirstAppend>();
-  /** The committed log, never compacted. Element 0 is the entry at index 1. */
+  /** The committed log, never compacted. Element 0 is the entry after `#baseIndex`. */
   readonly #committedLog: Entry[] = [];
+  #baseIndex = 0;
   #lastCommitted: Position = noPosition;
   readonly #lastSampleByServer = new Map<
     NodeId,
@@ -110,6 +111,11 @@ export class InvariantChecker {
 
   get lastAckedSeq(): number {
     return this.#lastAckedSeq;
+  }
+
+  /** Checks a restored cluster. The reference models cannot load a backup, so they are left out. */
+  startAfter(baseIndex: number): void {
+    this.#baseIndex = baseIndex;
   }
 
   /** Registers the servers whose disks the majority checks inspect. */
@@ -207,7 +213,7 @@ export class InvariantChecker {
     this.#removedDirectories.set(directoryId, config.id);
     let index = Math.min(log.lastIndex, this.committedCount);
     for (; index > log.base.index; index -= 1) {
-      const entry = this.#committedLog[index - 1];
+      const entry = this.#committedLog[index - 1 - this.#baseIndex];
       if (entry === undefined || !hasPosition(log, entry)) continue;
       this.#assertDurableOn(getVoters(config), entry, `I13: after the removal of ${id},`);
       return;
@@ -216,7 +222,8 @@ export class InvariantChecker {
 
   #checkCommit(server: ObservedServer, replica: Replica): void {
     const checkedCommit = this.#checkedCommitByServer.get(server.id);
-    let index = checkedCommit?.startCount === server.startCount ? checkedCommit.index : 0;
+    let index =
+      checkedCommit?.startCount === server.startCount ? checkedCommit.index : this.#baseIndex;
     while (index < replica.commit.index) {
       index += 1;
       // Entries covered by a snapshot were checked when another server committed them.
@@ -226,13 +233,13 @@ export class InvariantChecker {
         entry !== undefined,
         `${server.id} committed entry ${index}, which is not in its log`,
       );
-      const committedEntry = this.#committedLog[index - 1];
+      const committedEntry = this.#committedLog[index - 1 - this.#baseIndex];
       if (committedEntry === undefined) {
         this.#committedLog.push(entry);
         this.#votersByIndex[index] = getVoters(replica.config);
         this.#assertOnMajority(entry, 'committed:');
         const { atMs } = this.#firstAppends.get(`${entry.term} ${entry.index}`) ?? { atMs: 0 };
-        this.stateChecker.applyCommitted(entry, atMs, this.#now());
+        if (this.#baseIndex === 0) this.stateChecker.applyCommitted(entry, atMs, this.#now());
       }
       const isSame = committedEntry === undefined || isSameEntry(committedEntry, entry);
       assertInvariant(isSame, `I6: two different entries are committed at ${index}`);
@@ -278,6 +285,7 @@ export class InvariantChecker {
 
   /** Checks that applying an entry gave the same results as in the reference models (I6). */
   checkApply(id: NodeId, index: number, items: readonly AppliedItem[]): void {
+    if (this.#baseIndex > 0) return;
     const expected = this.stateChecker.outcomesAt(index);
     const actual = serializeResults(items);
     assertInvariant(expected !== undefined, `${id} applies entry ${index}, which is not committed`);

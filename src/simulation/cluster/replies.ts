@@ -6,7 +6,7 @@ import type { ReadOptions } from '../../host/queries.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { ObservedRead } from '../checkers/state-checker.ts';
 
-/** The outcome of a proposed command. A new session's ID is the index of its log entry. */
+/** The outcome of a proposed command. */
 export type ProposalOutcome =
   | { readonly type: 'acknowledged'; readonly ack: Acknowledgement }
   | { readonly type: 'opened'; readonly session: number }

@@ -12,6 +12,7 @@ import { QueryRefused } from '../../machines/contract/machine.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
 import { executeQuery } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter } from '../../machines/runtime/registry.ts';
+import { toSessionId } from '../../machines/runtime/retries/session-ids.ts';
 import type { HistoricalRead, ObservedRead } from '../checkers/state-checker.ts';
 import { createKeyQuery } from '../core/key-query.ts';
 import type { Random } from '../core/random.ts';
@@ -70,15 +71,17 @@ export class ServerEndpoint {
     this.#randoms = randoms;
   }
 
-  /** Opens a client session. Its ID is the index of the entry that opens it. */
+  /** Opens a client session. */
   openSession(payload: Uint8Array, respond: (respond: ProposalOutcome) => void): void {
-    this.#runIfAlive(({ host: { requests }, replica }) => {
+    this.#runIfAlive(({ host: { requests, applyLoop }, replica }) => {
       const respondRefused = (): void => respond({ type: 'refused', leader: replica.leader });
       requests.propose([payload], proposalResult => {
         if (proposalResult.type !== 'appended') return respondRefused();
-        const session = proposalResult.position.index;
+        const { index } = proposalResult.position;
         return requests.appliedAt(proposalResult.position, isApplied =>
-          isApplied ? respond({ type: 'opened', session }) : respondRefused(),
+          isApplied
+            ? respond({ type: 'opened', session: toSessionId(applyLoop.state, index) })
+            : respondRefused(),
         );
       });
     });

@@ -16,7 +16,8 @@ import type { NetworkNode } from '../core/network.ts';
 import { getInitialLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { createLottery, ticketCount } from '../models/custom/lottery-machine.ts';
-import { SimulatedDisk } from './disk.ts';
+import type { SimulatedArchive } from './archive.ts';
+import { SimulatedDisk, type SimulatedSnapshot } from './disk.ts';
 import { DiskHealth } from './disk-rollback.ts';
 import type { Environment, PeerData } from './environment.ts';
 import { PlantedDivergence } from './planted-divergence.ts';
@@ -254,6 +255,13 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     this.#disk.wipe();
     this.diskHealth.markWiped();
     this.#env.trace?.(`${this.id} is wiped`);
+  }
+
+  /** Fills the empty data directory as `restore` does. */
+  restore(snapshot: SimulatedSnapshot, archive: SimulatedArchive): void {
+    this.#disk.storeSnapshot(snapshot);
+    this.#disk.archive.copyFrom(archive, snapshot.position.index);
+    this.#disk.persistVote(snapshot.position.term, undefined);
   }
 
   hasCopy(restartsAgo: number): boolean {

@@ -1,0 +1,110 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import type { LogIndex, NodeId } from '../../common/types.ts';
+import { dayMs } from '../../common/units.ts';
+import { getJournal, readBatches } from '../../host/core/journal-reader.ts';
+import {
+  captureBackup,
+  captureState,
+  StateBuilder,
+} from '../../machines/runtime/encoding/snapshot-records.ts';
+import { chooseBaseIndex, createRestoredState } from '../../machines/runtime/restored-state.ts';
+import { InvariantChecker } from '../checkers/invariant-checker.ts';
+import { SimulatedArchive } from '../cluster/archive.ts';
+import type { SimulatedSnapshot } from '../cluster/disk.ts';
+import type { Environment } from '../cluster/environment.ts';
+import { SimulatedServer } from '../cluster/server.ts';
+import type { Coverage } from '../core/coverage.ts';
+import { EventQueue } from '../core/event-queue.ts';
+import { assertInvariant } from '../core/failure.ts';
+import { Network } from '../core/network.ts';
+import type { SimulationOptions } from '../core/options.ts';
+
+export type Backup = SimulatedSnapshot & { readonly journal: SimulatedArchive };
+
+/** A restore needs clocks that differ by less than the time between two clusters. They differ by up to six days. */
+const generationGapMs = 7 * dayMs;
+
+/** One of a series of clusters, each of which replaces the one before. */
+export class Generation {
+  readonly number: number;
+  readonly env: Environment;
+  readonly servers: readonly SimulatedServer[];
+  #nowMs = 0;
+  #hasPendingPromises = false;
+  #violation: string | undefined;
+
+  constructor(number: number, options: SimulationOptions, coverage: Coverage) {
+    this.number = number;
+    const queue = new EventQueue();
+    const now = (): number => this.#nowMs;
+    const find = (id: NodeId) => this.servers.find(server => server.id === id);
+    this.env = {
+      options,
+      queue,
+      network: new Network(options, queue, message => find(message.envelope.to)?.receive(message)),
+      checker: new InvariantChecker(now, options.clockDrift, options.machines),
+      coverage,
+      directoryPrefix: '',
+      now,
+      getPeerData: id => find(id)?.peerData,
+      misroute: () => undefined,
+      powerLost: () => undefined,
+      flushPromises: () => {
+        this.#hasPendingPromises = true;
+      },
+      fail: violation => {
+        this.#violation ??= violation;
+      },
+      trace: undefined,
+    };
+    const ids = Array.from({ length: options.serverCount }, (_, index) => `n${index}` as NodeId);
+    this.servers = ids.map((_, index) => new SimulatedServer(index, ids, this.env));
+    this.env.checker.setServers(this.servers);
+    for (const server of this.servers) server.setWallClock(number * generationGapMs);
+  }
+
+  /** Restores the backup on each server separately. Call it before they start. */
+  restore({ position, records, journal }: Backup): void {
+    for (const server of this.servers) {
+      const builder = new StateBuilder();
+      for (const record of records) builder.add(record);
+      const state = builder.finish();
+      const index = chooseBaseIndex(state, position.index) as LogIndex;
+      const restored = [...captureState(createRestoredState(state, index))];
+      server.restore({ position: { term: position.term, index }, records: restored }, journal);
+      this.env.checker.startAfter(index);
+    }
+  }
+
+  /** Backs up a server, which may lag as the survivor of a `recover` can. A fault can prevent it. */
+  backUp({ process }: SimulatedServer, onDone: (backup: Backup) => void): void {
+    if (process === undefined) return;
+    const { applyLoop, host, log, timers } = process.host;
+    const { state } = applyLoop;
+    if (state.isMidEntry || state.appliedIndex === 0) return;
+    const position = host.view().positionAt(state.appliedIndex as LogIndex);
+    const records = [...captureBackup(state)];
+    const sources = { state, log, archive: process.archive, timers };
+    const journal = new SimulatedArchive();
+    this.env.flushPromises();
+    journal.add(readBatches(sources, 1, getJournal(state).lastSeq), position.index).then(
+      () => onDone({ position, records, journal }),
+      () => this.env.coverage.increment('backup interrupted'),
+    );
+  }
+
+  async runFor(durationMs: number, isDone = (): boolean => false): Promise<void> {
+    const endMs = this.#nowMs + durationMs;
+    while (this.#nowMs < endMs && !isDone()) {
+      const event = this.env.queue.pop();
+      if (event === undefined) return;
+      this.#nowMs = Math.max(this.#nowMs, event.atMs);
+      event.run();
+      if (this.#hasPendingPromises) {
+        this.#hasPendingPromises = false;
+        await yieldToEventLoop();
+      }
+      assertInvariant(this.#violation === undefined, this.#violation ?? '');
+    }
+  }
+}

@@ -1,0 +1,47 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const mutant = withFocus('restore');
+const jump = 'machines/runtime/apply/restore-jump.ts';
+const histories = 'machines/journal/histories.ts';
+
+/** Mutants of the counters and journal histories of a restored cluster. */
+export const restoreMutants: readonly Mutant[] = [
+  mutant(
+    'restore: the jump depends only on the backup',
+    inFile(jump, 'wallMs * numbersPerMs', '0'),
+  ),
+  mutant(
+    'restore: a clock that is behind lowers the counters',
+    inFile(jump, 'clockFloor > highest && ', ''),
+  ),
+  mutant('restore: session IDs are log indexes', inFile(jump, 'floor - entry.index', '0')),
+  mutant('restore: tokens do not jump', inFile(jump, 'state.token = floor;', '')),
+  mutant(
+    'restore: counters jump under a held level',
+    inFile(jump, 'level < featureLevels.restoreJump', 'level < 0'),
+  ),
+  mutant(
+    'restore: the base index pushes counters ahead of the clock',
+    inFile(
+      'machines/runtime/restored-state.ts',
+      'state.level >= featureLevels.restoreJump',
+      'false',
+    ),
+  ),
+  mutant(
+    'restore: a new BullMQ queue counts from 1',
+    inFile('machines/bullmq/placement.ts', 'state.idFloor', '0'),
+  ),
+  mutant(
+    'restore: two restores of one backup share a history',
+    inFile(histories, 'floor.toString(36)', 'String(journal.histories.length + 1)'),
+  ),
+  mutant(
+    'restore: a history ends at the latest restore',
+    inFile(histories, 'histories[index + 1]', 'histories.slice(index + 1).at(-1)'),
+  ),
+  mutant(
+    'restore: another command can precede the raise of the level',
+    inFile('host/core/restore-finisher.ts', 'requests.onProposing(propose), ', ''),
+  ),
+];

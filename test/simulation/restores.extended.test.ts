@@ -1,0 +1,25 @@
+import test from 'ava';
+import { Coverage } from '../../src/simulation/core/coverage.ts';
+import { runRestores } from '../../src/simulation/restore/run-restores.ts';
+
+const requiredCoverage = [
+  'reader of an unknown history',
+  'reader past the shared history',
+  'reader within the shared history',
+  'crashed between effects',
+  'snapshotInstalled',
+];
+
+test('clients that outlive restores in any order are never misled, despite faults', async t => {
+  t.timeout(300_000);
+  const coverage = new Coverage();
+  for (let seed = 1; seed <= 100; seed += 1)
+    await t.notThrowsAsync(
+      async () => coverage.add(await runRestores(seed)),
+      `replay: runRestores(${seed})`,
+    );
+  t.deepEqual(
+    requiredCoverage.filter(name => coverage.count(name) === 0),
+    [],
+  );
+});
