@@ -331,7 +331,7 @@ function assembleComponents(
     callers: new Set(),
     openChanges: [],
     describeMachineCode: options.describeMachineCode,
-    ...createDiskStatus(storage, scrubber),
+    ...createDiskStatus(storage, scrubber, snapshots.fetcher),
     snapshotOnRequest: createSnapshotOnRequest(options, { host, textMirror, database, eventLog }),
     probe: createServerProbe(options, host.host),
   };

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
 import { systemTimers } from '../../src/common/scheduling/system-timers.ts';
+import { mebibyte } from '../../src/common/types.ts';
 import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/state/types.ts';
 import { journalSlot } from '../../src/machines/journal/state.ts';
 import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';
@@ -14,6 +15,7 @@ import {
   createReplicatedState,
   type ReplicatedState,
 } from '../../src/machines/runtime/replicated-state.ts';
+import { DownloadProgress } from '../../src/server/snapshot/download-progress.ts';
 import { SnapshotFetcher } from '../../src/server/snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from '../../src/server/snapshot/snapshot-source.ts';
 import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
@@ -125,6 +127,8 @@ test('an interrupted snapshot download resumes after the bytes already received 
     archive: targetArchive,
     addressOf: id => ({ id, host: 'localhost', port }),
     log: text => messages.push(text),
+    beforeInstall: (): void =>
+      void t.regex(fetcher.describeProgress() ?? '', /^[1-9][\d.]* (of [\d.]+ )?MiB/),
   });
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
   const partialBytes = statSync(join(target, 'snapshot.part')).size;
@@ -132,6 +136,7 @@ test('an interrupted snapshot download resumes after the bytes already received 
 
   const fetched = await fetcher.fetch('n1' as NodeId);
   t.deepEqual(fetched?.position, position);
+  t.is(fetcher.describeProgress(), undefined);
   t.true(messages.some(text => text === `resuming the snapshot download at byte ${partialBytes}`));
   const keys = fetched?.state.states[keysSlot.name] as KeysState | undefined;
   t.is(keys?.keys.size, 20_000);
@@ -291,4 +296,15 @@ test('readTransferRequest rejects a snapshot request whose offset or sequence nu
     }
   }
   t.throws(() => readTransferRequest({ ...request, position: { term: 1, index: -1 } }));
+});
+
+test('DownloadProgress estimates the time left from the bytes of this attempt, once a second', t => {
+  const progress = new DownloadProgress(100 * mebibyte, 200 * mebibyte, 5000);
+  progress.add(10 * mebibyte, 5500);
+  t.is(progress.describe(), '100.0 of 200.0 MiB');
+  progress.add(10 * mebibyte, 7000);
+  t.is(progress.describe(), '120.0 of 200.0 MiB, about 8.0 s left');
+  progress.add(90 * mebibyte, 9000);
+  t.is(progress.describe(), '210.0 MiB');
+  t.is(new DownloadProgress(mebibyte, undefined, 0).describe(), '1.0 MiB');
 });

@@ -118,7 +118,7 @@ export function mergeViews(
     members,
     changes: [
       ...(config === undefined ? describeBootstrap(members) : []),
-      ...describeChanges(members, leader?.conditions ?? []),
+      ...describeChanges(members, leader?.conditions ?? [], descriptions),
       ...listPendingChanges(descriptions),
     ],
     clusterId: config?.clusterId,
@@ -165,6 +165,7 @@ function describeBootstrap(members: readonly MemberView[]): string[] {
 const describeChanges = (
   members: readonly MemberView[],
   conditions: readonly ActiveCondition[],
+  descriptions: readonly ServerDescription[],
 ): string[] =>
   members.flatMap(member => {
     const refusal = conditions.find(
@@ -173,6 +174,11 @@ const describeChanges = (
     if (refusal !== undefined) return [refusal.cause];
     if (isRetiring(member)) return [describeRetirement(member, members)];
     if (member.standing === 'awaited') return [describePendingJoin(member, members)];
+    const { download } = descriptions.find(({ server }) => server === member.id) ?? {};
+    // A non-voter is never a learner.
+    const isJoining = member.standing === 'learner' || member.fact?.durable.index === 0;
+    if (isJoining && download !== undefined)
+      return [`${member.id} is catching up: it has downloaded ${download}`];
     return member.standing === 'learner' ? [describeCatchUp(member, members)] : [];
   });
 

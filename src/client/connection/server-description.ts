@@ -64,6 +64,8 @@ export type ServerDescription = {
   readonly telemetry?: Telemetry | undefined;
   /** Why the server rejects reads and writes until an upgrade completes. */
   readonly upgradeOutage?: string | undefined;
+  /** The bytes received and the time left, while the server downloads a snapshot. */
+  readonly download?: string | undefined;
   /** Results of the server's probes. Set only with `wantsDiagnostics`. */
   readonly diagnostics?: Diagnostics | undefined;
 };
@@ -98,6 +100,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   conditions: description.conditions.map(readCondition),
   telemetry: description.telemetry ?? undefined,
   upgradeOutage: description.upgradeOutage,
+  download: description.download,
   diagnostics: description.diagnostics ?? undefined,
   staleJobTokens: description.staleJobTokens,
 });

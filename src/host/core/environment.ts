@@ -73,8 +73,13 @@ export type Archive = {
   /** The archive covers the log up to this index. */
   readonly throughIndex: number;
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void>;
-  /** The range and the newest timestamp of each readable file, in sequence order. */
-  readonly files: readonly { firstSeq: number; lastSeq: number; wallMs: number }[];
+  /** The range, newest timestamp and size of each readable file, in sequence order. */
+  readonly files: readonly {
+    firstSeq: number;
+    lastSeq: number;
+    wallMs: number;
+    sizeBytes: number;
+  }[];
   /** Entries before this one must not be served or restored, although files may still hold them. */
   readonly expiredBefore: number;
   /** Whether a file holds an entry before `seq`. */

@@ -49,6 +49,8 @@ export type ServerContext = CreatedHost & {
   readonly isRecovering: () => boolean;
   /** Returns the names of corrupt files, and name patterns for missing journal files. */
   readonly damagedFiles: () => readonly string[];
+  /** Describes the progress of a snapshot download, if one is running. */
+  readonly describeDownload: () => string | undefined;
   readonly describeMachineCode: () => MachineCode[];
   readonly diskStatus: () => DiskStatus;
   /** Takes a snapshot, optionally erases, and resolves with the names of deleted directories. */

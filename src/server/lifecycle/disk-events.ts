@@ -1,3 +1,4 @@
+import { type SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
@@ -34,9 +35,10 @@ export function logRecovery(
 }
 
 /** Returns the storage health accessors of the server context. */
-export const createDiskStatus = ({ metadata, space }: ServerStorage, scrubber: Scrubber) => ({
+export const createDiskStatus = ({ metadata, space }: ServerStorage, scrubber: Scrubber, fetcher: SnapshotFetcher) => ({
   isRecovering: () => metadata.isRecovering,
   damagedFiles: () => scrubber.damagedFiles,
+  describeDownload: () => fetcher.describeProgress(),
   diskStatus: () => space.status,
 });
 

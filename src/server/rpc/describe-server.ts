@@ -94,10 +94,12 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
   const disk = context.diskStatus();
   const { leader, facts } = host.view().describe(host.now());
   const upgradeOutage = describeUpgrade(context);
+  const download = context.describeDownload();
   return {
     ...describeBriefly(context),
     ...(leader === undefined ? {} : { leader }),
     ...(upgradeOutage === undefined ? {} : { upgradeOutage }),
+    ...(download === undefined ? {} : { download }),
     facts: facts.map(writeGossipEntry),
     connectedPeers: [...transport.connectedPeers()],
     startedAtWallMs,

@@ -19,10 +19,13 @@ import { ChunkAssembler } from '../../transport/wire/chunks.ts';
 import { writeEnvelope } from '../../transport/wire/gossip.ts';
 import { readTransferHeader, readTransferredBatch } from '../../transport/wire/snapshot.ts';
 import { requirePresent } from '../../transport/wire/validate.ts';
+import { DownloadProgress } from './download-progress.ts';
 import { readState } from './load-state.ts';
 
 /** A download fails if the source sends nothing for this long. */
 const idleTimeoutMs = 10_000;
+/** About what an archive file adds to each batch. The source estimates the total from its files. */
+const batchOverheadBytes = 48;
 const partialFileName = 'snapshot.part';
 
 export type SnapshotFetcherOptions = {
@@ -54,6 +57,7 @@ export class SnapshotFetcher {
   readonly #options: SnapshotFetcherOptions;
   #discardTimer: NodeJS.Timeout | undefined;
   #partialSnapshot: PartialSnapshot | undefined;
+  #progress: DownloadProgress | undefined;
   #snapshotCall: ClientReadableStream<Reply> | undefined;
   #journalCall: ClientReadableStream<Reply> | undefined;
 
@@ -70,6 +74,11 @@ export class SnapshotFetcher {
       this.#options.log(`could not fetch a snapshot from ${source}: ${message}`);
       return undefined;
     });
+  }
+
+  /** Describes the bytes received and the time left, or returns undefined between downloads. */
+  describeProgress(): string | undefined {
+    return this.#progress?.describe();
   }
 
   /** Cancels the downloads in flight. */
@@ -105,6 +114,7 @@ export class SnapshotFetcher {
     try {
       return await this.#withClient(source, client => this.#receive(source, client, minIndex));
     } finally {
+      this.#progress = undefined;
       // Delete the partial file after a while. The download may never be resumed, for example if
       // this server catches up from another peer's log.
       if (this.#partialSnapshot !== undefined)
@@ -154,12 +164,21 @@ export class SnapshotFetcher {
     });
     this.#snapshotCall = call;
     const fetchedSnapshot = await withReplies(call, replies =>
-      this.#persist(replies, envelope.clusterId, minIndex),
+      this.#persist(this.#measure(replies), envelope.clusterId, minIndex),
     );
     this.#options.log(
       `fetched the snapshot at index ${fetchedSnapshot.position.index} from ${source}`,
     );
     return fetchedSnapshot;
+  }
+
+  async *#measure(replies: AsyncGenerator<Reply>): AsyncGenerator<Reply> {
+    for await (const reply of replies) {
+      const { data, batch } = reply;
+      const bytes = batch ? batch.data.length + batchOverheadBytes : (data?.length ?? 0);
+      this.#progress?.add(bytes, performance.now());
+      yield reply;
+    }
   }
 
   /** Receives, verifies and persists the snapshot and the journal entries. */
@@ -212,7 +231,9 @@ export class SnapshotFetcher {
   ): Promise<{ position: Position; first: Reply }> {
     const wireHeader = requirePresent((await nextReply(replies)).header, 'header');
     const header = readTransferHeader(wireHeader, this.#partialSnapshot?.sizeBytes ?? 0);
-    const { position } = header;
+    const { position, journalBytes } = header;
+    const totalBytes = journalBytes === undefined ? undefined : header.sizeBytes + journalBytes;
+    this.#progress = new DownloadProgress(header.offset, totalBytes, performance.now());
     if (header.offset === 0) nodeFileSystem.remove(path);
     else this.#options.log(`resuming the snapshot download at byte ${header.offset}`);
     const isComplete = header.offset > 0 && header.offset === header.sizeBytes;

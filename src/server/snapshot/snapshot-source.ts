@@ -96,11 +96,22 @@ export class SnapshotSource {
       .finally(() => clearInterval(timer));
   }
 
+  /** The archive ends at about the newest snapshot. A file that is sent in part counts in proportion. */
+  #estimateJournalBytes(afterSeq: number): number {
+    const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#journalSources));
+    let bytes = 0;
+    for (const { firstSeq, lastSeq, sizeBytes } of this.#journalSources.archive.files) {
+      const sentCount = lastSeq + 1 - Math.max(firstSeq, fromSeq);
+      if (sentCount > 0) bytes += (sizeBytes * sentCount) / (lastSeq + 1 - firstSeq);
+    }
+    return Math.round(bytes);
+  }
+
   /** Streams the file. The open handle stays valid even if a newer snapshot replaces the file. */
   async #sendFile(
     call: Call,
     path: string,
-    { known: resumePosition, offset: resumeOffset }: TransferRequest,
+    { known: resumePosition, offset: resumeOffset, afterSeq }: TransferRequest,
   ): Promise<Position> {
     const { position } = await readSnapshotHeader(nodeFileSystem, path);
     const isSameSnapshot = resumePosition !== undefined && isSamePosition(resumePosition, position);
@@ -108,7 +119,8 @@ export class SnapshotSource {
     try {
       const sizeBytes = await file.sizeBytes();
       let offset = isSameSnapshot && resumeOffset <= sizeBytes ? resumeOffset : 0;
-      await writeWithBackpressure(call, { header: { position, sizeBytes, offset } });
+      const journalBytes = this.#estimateJournalBytes(afterSeq);
+      await writeWithBackpressure(call, { header: { position, sizeBytes, offset, journalBytes } });
       const buffer = Buffer.alloc(chunkBytes);
       while (offset < sizeBytes && !call.cancelled) {
         const bytesRead = await file.read(buffer, offset);

@@ -45,6 +45,8 @@ type TransferHeader = {
   readonly sizeBytes: number;
   /** The byte offset at which the transfer starts. The receiver already has the earlier bytes. */
   readonly offset: number;
+  /** The estimated size of the journal entries that follow. Older sources omit it. */
+  readonly journalBytes?: number;
 };
 
 /** Validates a snapshot header. `resumeOffset` is the resume offset that the receiver requested. */
@@ -57,7 +59,13 @@ export function readTransferHeader(header: WireHeader, resumeOffset: number): Tr
       `offset is ${offset}, expected 0 or ${resumeOffset} and at most ${sizeBytes}`,
     );
   }
-  return { position, sizeBytes, offset };
+  if (header.journalBytes === undefined) return { position, sizeBytes, offset };
+  return {
+    position,
+    sizeBytes,
+    offset,
+    journalBytes: requireCount(header.journalBytes, 'journal_bytes'),
+  };
 }
 
 /**
