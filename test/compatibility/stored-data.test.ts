@@ -49,7 +49,8 @@ function undoRestoreJump(exchanges: Exchange[]): Exchange[] {
 }
 
 /** A new instance's name is derived from a counter, so after the jump it depends on the time. */
-const renamedInstance = /^POST \/v1\/deployments\S* \.body\.instances\.0\.instance: .* got "\w+-\w+-\d"$/;
+const renamedInstance =
+  /^POST \/v1\/deployments\S* \.body\.instances\.0\.instance: .* got "\w+-\w+-\d"$/;
 
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   await startFrom(cluster, release, source);

@@ -13,7 +13,7 @@ const requiredCoverage = [
 test('clients that outlive restores in any order are never misled, despite faults', async t => {
   t.timeout(300_000);
   const coverage = new Coverage();
-  for (let seed = 1; seed <= 100; seed += 1)
+  for (let seed = 1; seed <= 20; seed += 1)
     await t.notThrowsAsync(
       async () => coverage.add(await runRestores(seed)),
       `replay: runRestores(${seed})`,

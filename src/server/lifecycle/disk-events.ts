@@ -1,8 +1,8 @@
-import { type SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import type { Scrubber } from '../snapshot/scrubber.ts';
+import type { SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
 import { formatDiskError } from './disk-error-message.ts';
 
 /** Logs the result of storage recovery at startup: the snapshot used and any corruption found. */
@@ -35,7 +35,11 @@ export function logRecovery(
 }
 
 /** Returns the storage health accessors of the server context. */
-export const createDiskStatus = ({ metadata, space }: ServerStorage, scrubber: Scrubber, fetcher: SnapshotFetcher) => ({
+export const createDiskStatus = (
+  { metadata, space }: ServerStorage,
+  scrubber: Scrubber,
+  fetcher: SnapshotFetcher,
+) => ({
   isRecovering: () => metadata.isRecovering,
   damagedFiles: () => scrubber.damagedFiles,
   describeDownload: () => fetcher.describeProgress(),

@@ -1,6 +1,7 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { getJournal } from '../../host/core/journal-reader.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import { currentHistory, findHistoryEnd } from '../../machines/journal/histories.ts';
+import { journalSlot } from '../../machines/journal/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Result } from '../../machines/runtime/result.ts';
@@ -72,10 +73,10 @@ export class SurvivingClient {
   /** Reads the whole journal, which must agree with the copy exactly as far as its history says. */
   read({ env }: Generation, { endpoint, process }: SimulatedServer): void {
     if (process === undefined) return;
-    const journal = getJournal(process.host.applyLoop.state);
+    const journal = getState(process.host.applyLoop.state.states, journalSlot);
     const history = currentHistory(journal);
-    endpoint.readJournal(1, journal.lastSeq, page => {
-      const entries = page.map(({ data }) => Buffer.from(data).toString());
+    endpoint.readJournal({ from: 1, limit: journal.lastSeq, isDescending: false }, page => {
+      const entries = page.entries.map(({ data }) => Buffer.from(data).toString());
       const copy = this.#copy ?? { history, entries };
       this.#copy = { history, entries };
       const end = findHistoryEnd(journal, copy.history);

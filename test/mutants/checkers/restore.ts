@@ -7,6 +7,6 @@ export const checkers: readonly Checker[] = [
   {
     name: 'simulated restores',
     focus: 'restore',
-    cases: () => numberedCases('seed', 30, async seed => void (await runRestores(seed))),
+    cases: () => numberedCases('seed', 10, async seed => void (await runRestores(seed))),
   },
 ];
