@@ -116,18 +116,33 @@ async function* openTail(
   query: QueryParameters,
   signal: AbortSignal,
 ): AsyncGenerator<TailBatch, void> {
-  let hasStarted = false;
+  let history: string | undefined;
   try {
     for await (const batch of transport.tailEntries(query, signal)) {
-      hasStarted = true;
+      history ??= batch.history;
       yield batch;
     }
   } catch (error) {
     // The next connection finds out whether the restore concerns this reader's position.
-    if (hasStarted && error instanceof ClusterError && error.code === 'restored') return;
+    if (history !== undefined && (await isRestore(error, transport, { ...query, history }, signal)))
+      return;
     if (query['history'] === undefined || !lacksHistories(error)) throw error;
     yield* transport.tailEntries({ ...query, history: undefined }, signal);
   }
+}
+
+/** A restored cluster has a new ID, so it first refuses a tail as any other cluster would. */
+async function isRestore(
+  error: unknown,
+  transport: Transport,
+  { stream, prefix, history }: QueryParameters,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!(error instanceof ClusterError)) return false;
+  if (error.code !== 'refused') return error.code === 'restored';
+  for await (const start of transport.tailEntries({ stream, prefix }, signal))
+    return start.history !== history;
+  return false;
 }
 
 /** During an upgrade, a tail can move to a gateway up to 0.6.0. */
