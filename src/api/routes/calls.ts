@@ -50,6 +50,7 @@ export const callsGroup = {
         deadlineMs: "Like `X-Deadline-Ms`. Defaults to the request's.",
         idempotencyKey: 'Like `Idempotency-Key`.',
       },
+      responseHeaders: ['X-Raft-Gateway'],
       responses: () => ({
         200: {
           events: {

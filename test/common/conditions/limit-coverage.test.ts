@@ -7,6 +7,7 @@ import { conditionRegistry } from '../../../src/common/conditions/registry.ts';
 const exemptLimits: Readonly<Record<string, readonly string[]>> = {
   'bounds one request or definition, which fails alone with an error that names the limit': [
     'limits.bodyMaxBytes',
+    'limits.transactionMaxCost',
     'tooLarge',
     'tooMuch',
     'headersTooLarge',
@@ -19,6 +20,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Keys sorted, or compared and deleted in one transaction',
     'Lock name, holder, content type',
     'Journal object nesting',
+    'Stream name',
     'Jobs per batch',
     'Job payload, result or progress',
     'Job error',
@@ -92,6 +94,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
   'describes an order; requests that are shed are reported as `overloaded`': ['HTTP requests'],
   'makes the command wait; refused requests are reported as `overloaded`': ['`GET /v1/backup`'],
   'is reached only by an admin, whose membership change is refused': ['Members'],
+  'refuses only a new name, with an error that names the limit': ['Consumers'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };
 

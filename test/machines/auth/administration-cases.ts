@@ -91,7 +91,7 @@ export const administrationCases: readonly Case[] = [
         'keys:work',
         'keys:read:',
         'keys:read:\0',
-        'journal:read:a',
+        'services:read:a',
       ];
       for (const source of [...invalid, `keys:read:${'é'.repeat(129)}`])
         assert.equal(typeof parseGrant(source), 'string', source);
