@@ -98,6 +98,9 @@ export const administrationCases: readonly Case[] = [
       assert.equal(grants('keys:read:a:b')[0]?.prefix, 'a:b');
       const grant = { resource: 'keys', action: 'admin', prefix: '' } as const;
       log.expect('invalidGrant', admin, { op: 'auth.putRole', name: 'r', grants: [grant] });
+      // Below level 15, servers of older releases reject it too.
+      const streamGrants = grants('journal:read:a');
+      log.expect('invalidGrant', admin, { op: 'auth.putRole', name: 'r', grants: streamGrants });
       log.expect('invalidName', admin, { op: 'auth.putRole', name: 'a/b', grants: [] });
       log.expect('invalidName', admin, { op: 'auth.addUser', name: '..', roles: [] });
     },

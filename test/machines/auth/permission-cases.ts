@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type ByteString, encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { builtInRoles, supportsPrefix } from '../../../src/machines/auth/grant.ts';
 import type { Principal } from '../../../src/machines/auth/principal.ts';
 import { actionsByResource } from '../../../src/machines/contract/permission.ts';
@@ -39,6 +40,7 @@ const callers: Record<string, Principal | undefined> = {
 
 function createLog(): SecuredLog {
   const log = new SecuredLog();
+  log.run({ type: 'raiseLevel', level: featureLevels.journalStreams });
   for (const name of [...builtInRoles.keys()].filter(role => role !== 'admin')) {
     log.expect('done', admin, { op: 'auth.addUser', name, roles: [name] }, createToken(name, name));
   }
