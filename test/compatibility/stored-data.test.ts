@@ -25,6 +25,23 @@ const corrections: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** From level 15 on, the end of a step takes a token too, so newly issued ones are higher. */
+const laterTokens: typeof corrections = {
+  '0.6.0': [
+    'POST /v1/jobs/claim .body.jobs.0.token: expected 474, got 475',
+    'POST /v1/jobs/claim .body.jobs.1.token: expected 475, got 476',
+    'POST /v1/steps .body.steps.2.order: expected 476, got 477',
+    'POST /v1/jobs/claim .body.jobs.0.token: expected 480, got 482',
+    'POST /v1/jobs/claim .body.jobs.1.token: expected 481, got 483',
+    'POST /v1/steps .body.steps.2.order: expected 482, got 484',
+    'POST /v1/jobs/claim .body.jobs.0.token: expected 490, got 492',
+    'POST /v1/jobs/claim .body.jobs.1.token: expected 491, got 493',
+    'POST /v1/jobs/claim .body.jobs.2.token: expected 492, got 494',
+    'POST /v1/steps .body.steps.1.order: expected 494, got 501',
+    'POST /v1/steps .body.steps.3.order: expected 496, got 502',
+  ],
+};
+
 /** A restore now also raises the base of generated etcd lease IDs. */
 const restoreCorrections: typeof corrections = {
   '0.5.0': [
@@ -32,6 +49,18 @@ const restoreCorrections: typeof corrections = {
   ],
   '0.6.0': [
     'POST /v3/kv/range .body.kvs.0.lease: expected "4506158216915244", got "4506699138998316"',
+    // These have the same cause as `laterTokens`.
+    'POST /v1/jobs/claim .body.jobs.0.token: expected 2000000000130, got 2000000000131',
+    'POST /v1/jobs/claim .body.jobs.1.token: expected 2000000000131, got 2000000000132',
+    'POST /v1/steps .body.steps.2.order: expected 2000000000132, got 2000000000133',
+    'POST /v1/jobs/claim .body.jobs.0.token: expected 2000000000136, got 2000000000138',
+    'POST /v1/jobs/claim .body.jobs.1.token: expected 2000000000137, got 2000000000139',
+    'POST /v1/steps .body.steps.2.order: expected 2000000000138, got 2000000000140',
+    'POST /v1/jobs/claim .body.jobs.0.token: expected 2000000000146, got 2000000000148',
+    'POST /v1/jobs/claim .body.jobs.1.token: expected 2000000000147, got 2000000000149',
+    'POST /v1/jobs/claim .body.jobs.2.token: expected 2000000000148, got 2000000000150',
+    'POST /v1/steps .body.steps.1.order: expected 2000000000150, got 2000000000157',
+    'POST /v1/steps .body.steps.3.order: expected 2000000000152, got 2000000000158',
   ],
 };
 
@@ -71,7 +100,7 @@ for (const release of listRecordedReleases()) {
       const cluster = await createCluster(t, release);
       t.deepEqual(
         await compareResponses(cluster, release, 'data-directory'),
-        corrections[release.version] ?? [],
+        [corrections, laterTokens].flatMap(table => table[release.version] ?? []),
       );
 
       const metrics = new Set(await listMetrics(cluster));
