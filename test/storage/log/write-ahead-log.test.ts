@@ -180,33 +180,37 @@ test('log corruption causes no data loss if the snapshot covers the corrupt entr
   );
 });
 
-test('a write-ahead log that loses entries newer than the snapshot to corruption reopens at the snapshot index and reports the loss', async t => {
-  const disk = await filledDisk(40);
-  const snapshot = '/data/snapshot-0000000000000030.snap';
-  await disk.openLogFile(snapshot);
-  const files = disk.paths().filter(path => path.endsWith('.wal'));
-  const segment = files.findLast(path => getFirstIndex(path) < 29) ?? '';
-  disk.overwrite(segment, disk.content(segment).fill(0, 200, 300));
-  const { recovered, shortfall, log } = await openLog(
-    disk,
-    undefined,
-    1e6,
-    snapshotAt(1, 30, false),
-  );
-  await log.close();
-  t.regex(shortfall?.why ?? '', /invalid record at byte \d+, in entry \d+/);
-  t.deepEqual(recovered.base, snapshotAt(1, 30, false).position);
-  t.is(recovered.lastIndex, 30 as LogIndex);
-  t.false(disk.paths().includes(snapshot), 'the snapshot is renamed as fetched');
-  const { recovered: reopened, shortfall: none } = await openLog(
-    disk,
-    undefined,
-    1e6,
-    snapshotAt(1, 30, true),
-  );
-  t.is(reopened.lastIndex, 30 as LogIndex);
-  t.is(none, undefined);
-});
+// A pause caused by another test would add a marker record, and move the segments' boundaries.
+test.serial(
+  'a write-ahead log that loses entries newer than the snapshot to corruption reopens at the snapshot index and reports the loss',
+  async t => {
+    const disk = await filledDisk(40);
+    const snapshot = '/data/snapshot-0000000000000030.snap';
+    await disk.openLogFile(snapshot);
+    const files = disk.paths().filter(path => path.endsWith('.wal'));
+    const segment = files.findLast(path => getFirstIndex(path) < 29) ?? '';
+    disk.overwrite(segment, disk.content(segment).fill(0, 200, 300));
+    const { recovered, shortfall, log } = await openLog(
+      disk,
+      undefined,
+      1e6,
+      snapshotAt(1, 30, false),
+    );
+    await log.close();
+    t.regex(shortfall?.why ?? '', /invalid record at byte \d+, in entry \d+/);
+    t.deepEqual(recovered.base, snapshotAt(1, 30, false).position);
+    t.is(recovered.lastIndex, 30 as LogIndex);
+    t.false(disk.paths().includes(snapshot), 'the snapshot is renamed as fetched');
+    const { recovered: reopened, shortfall: none } = await openLog(
+      disk,
+      undefined,
+      1e6,
+      snapshotAt(1, 30, true),
+    );
+    t.is(reopened.lastIndex, 30 as LogIndex);
+    t.is(none, undefined);
+  },
+);
 
 test('the write-ahead log reports an I/O error once and reports no later entries as persisted', async t => {
   const disk = new SimulatedDisk();
