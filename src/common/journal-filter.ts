@@ -1,6 +1,7 @@
 /* The rules for selecting journal entries, which storage, servers and clients share. */
 
 export const streamNameMaxBytes = 256;
+export const pageMaxEntries = 10_000;
 export const streamNameRule = `1 to ${streamNameMaxBytes} bytes of text without control characters`;
 
 export const isStreamName = (name: string): boolean =>

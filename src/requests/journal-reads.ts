@@ -18,10 +18,10 @@ export async function readEntryPage(
   query: PageQuery,
   timeoutMs: number,
 ): Promise<string> {
-  const { server, order, since: sinceMs, until: untilMs, ...rest } = query;
+  const { server, order, grouped: isGrouped, since: sinceMs, until: untilMs, ...rest } = query;
   const isDescending = order === 'descend';
   const { from = isDescending ? Number.MAX_SAFE_INTEGER : 1 } = query;
-  const range = { ...rest, from, sinceMs, untilMs, isDescending };
+  const range = { ...rest, from, sinceMs, untilMs, isDescending, isGrouped };
   return server === undefined
     ? serializePage(await client.readEntries(range, timeoutMs), false)
     : serializePage(await client.readEntriesAt(server, range, timeoutMs), true);

@@ -31,7 +31,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a journal page with a gap is accepted',
-    inFile(page, 'seq !== firstEntry.seq + index', 'seq < firstEntry.seq + index'),
+    inFile(page, 'seq !== nextSeq', 'seq < nextSeq'),
   ),
   gatewayMutant(
     'a journal page that starts too late is accepted',

@@ -89,6 +89,7 @@ export const queryRows: QueryRows = {
     ...longPage,
     prefix: 's/',
     isDescending: true,
+    isGrouped: false,
   }),
   'journal.streams': load('streams', { prefix: '', start: '', ...page }),
   'journal.consumers': load('streams', {}, constant),

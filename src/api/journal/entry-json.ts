@@ -12,11 +12,14 @@ export function serializeEntry({
   term,
   wallMs,
   stream,
+  count,
   data,
 }: JournalPage['entries'][number]): string {
   const timeMember = wallMs === undefined ? '' : formatTime(wallMs);
   const streamMember = stream === undefined ? '' : `,"stream":${JSON.stringify(stream)}`;
-  return `{"seq":${seq},"term":${term}${timeMember}${streamMember},"data":${decodeUtf8Bytes(data)}}`;
+  const json = decodeUtf8Bytes(data);
+  const content = count === undefined ? `"data":${json}` : `"count":${count},"data":[${json}]`;
+  return `{"seq":${seq},"term":${term}${timeMember}${streamMember},${content}}`;
 }
 
 /** In JSON, a line break can only be whitespace between tokens. */

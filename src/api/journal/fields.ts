@@ -1,3 +1,5 @@
+import { pageMaxEntries } from '../../common/journal-filter.ts';
+import { booleanParam } from '../core/fields.ts';
 import { z } from 'zod';
 import {
   consumerNameRule,
@@ -10,7 +12,6 @@ import { integerParam, pageLimitParam } from '../core/fields.ts';
 
 /* The journal's parameters and fields, which routes, transactions and the gRPC transport share. */
 
-const pageMaxEntries = 10_000;
 const defaultPageEntries = 100;
 
 const text = z.string({ error: 'expected a string' });
@@ -87,6 +88,7 @@ export const pageQuery = z
     until: timeParam.optional(),
     order: z.enum(['ascend', 'descend']).default('ascend'),
     limit: integerParam({ min: 1, max: pageMaxEntries }).default(defaultPageEntries),
+    grouped: booleanParam().default(false),
     server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
   })
   .superRefine(checkStreamFilter)

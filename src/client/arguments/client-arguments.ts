@@ -36,6 +36,7 @@ const journalRangeSchema = optionsSchema({
   sinceMs: z.int().optional(),
   untilMs: z.int().optional(),
   isDescending: z.boolean().optional(),
+  isGrouped: z.boolean().optional(),
   history: codecSchema(historyCodec).optional(),
 });
 const memberChangeSchema = z.discriminatedUnion('type', [

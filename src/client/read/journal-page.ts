@@ -9,6 +9,8 @@ export type JournalPage = {
     /** The time of the append. Undefined from a server up to 0.6.0. */
     readonly wallMs?: number | undefined;
     readonly stream?: string | undefined;
+    /** Set only if the read was grouped: `data` holds this many entries, separated by commas. */
+    readonly count?: number | undefined;
   }[];
   /** Sequence number of the newest entry in the journal. */
   readonly lastSeq: number;
@@ -35,6 +37,10 @@ export function findGap(
   const hasValidStart =
     firstEntry.seq === from || (firstEntry.seq > from && firstEntry.seq <= firstKept);
   if (!hasValidStart) return expectedSeq;
-  const gapIndex = entries.findIndex(({ seq }, index) => seq !== firstEntry.seq + index);
-  return gapIndex < 0 ? undefined : firstEntry.seq + gapIndex;
+  let nextSeq = firstEntry.seq;
+  for (const { seq, count = 1 } of entries) {
+    if (seq !== nextSeq) return nextSeq;
+    nextSeq += count;
+  }
+  return undefined;
 }

@@ -9,6 +9,8 @@ export type JournalRange = JournalFilter & {
   readonly limit: number;
   /** Reads backwards from `from`, which may lie beyond the end. Defaults to false. */
   readonly isDescending?: boolean | undefined;
+  /** Lets the entries of a batch come as one item with a `count`. Defaults to false. */
+  readonly isGrouped?: boolean | undefined;
   /** The `history` of the page that gave `from`. The read rejects if a restore has taken it back. */
   readonly history?: string | undefined;
 };
@@ -30,7 +32,8 @@ export async function selectEntries(
   timeoutMs: number,
 ): Promise<JournalPage> {
   const { from, limit, stream, prefix, sinceMs, untilMs, isDescending = false, history } = range;
-  const query = { from, limit, stream, prefix, sinceMs, untilMs, isDescending, history };
+  const { isGrouped = false } = range;
+  const query = { from, limit, stream, prefix, sinceMs, untilMs, isDescending, history, isGrouped };
   const isConsecutive = !isDescending && !isFiltered(range);
   const page = await sender.query('journal.select', query, options, timeoutMs).then(
     ({ answer: { restored, ...answer }, view }) => {

@@ -3,10 +3,12 @@ import { readStoredBatch, splitValidBatch } from '../../common/codec/stored-json
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { Timers } from './environment.ts';
 
-/** A read splits and validates a batch in chunks of about this size, and only those that it needs. */
+/** A read splits and validates a batch in chunks of up to about this size, and only those that it needs. */
 export const batchChunkBytes = 64 * 1024;
+/** A smaller batch has smaller chunks, so that a read of one entry splits little else. */
+const chunksPerBatchMin = 16;
 /** How many large batches have their chunks remembered. The list of one takes a few kilobytes. */
-const indexedBatchesMax = 64;
+const indexedBatchesMax = 512;
 const [arrayStart, arrayEnd] = [Buffer.from('['), Buffer.from(']')];
 
 /** Consecutive entries of a batch. `offset` is the position of the first within the batch. */
@@ -61,6 +63,7 @@ function getChunkIndex(server: object, timers: Timers, batch: ArchivedBatch): Ch
 }
 
 async function buildChunkIndex(timers: Timers, { data, count }: ArchivedBatch): ChunkIndex {
-  const index = await timers.scheduler.run(data.length, findArrayChunks(data, batchChunkBytes));
+  const chunkBytes = Math.min(batchChunkBytes, Math.ceil(data.length / chunksPerBatchMin));
+  const index = await timers.scheduler.run(data.length, findArrayChunks(data, chunkBytes));
   return index?.elementCount === count ? index.chunks : undefined;
 }

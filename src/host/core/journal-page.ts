@@ -1,3 +1,5 @@
+import { scanJson } from '../../common/codec/scan-json.ts';
+import { trimJson } from '../../common/codec/split-json-array.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import {
   type BatchSelection,
@@ -26,6 +28,8 @@ export type PageRequest = JournalFilter & {
   /** The end of the journal when the read began. */
   readonly throughSeq: number;
   readonly isDescending?: boolean;
+  /** In ascending order, returns the entries of a batch as one item, which costs much less. */
+  readonly isGrouped?: boolean;
 };
 
 export type EntryPage = {
@@ -45,7 +49,7 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
     firstSeq: isDescending ? firstKept : Math.max(from, firstKept),
     lastSeq: isDescending ? Math.min(from, throughSeq) : throughSeq,
   });
-  const page = new PageBuilder(selection, limit);
+  const page = new PageBuilder(selection, limit, request.isGrouped === true && !isDescending);
   const batches =
     isDescending || isFiltered(request)
       ? selectBatches(sources, selection)
@@ -64,12 +68,15 @@ class PageBuilder {
   readonly #selection: BatchSelection;
   readonly #limit: number;
   readonly #step: 1 | -1;
+  readonly #isGrouped: boolean;
+  #count = 0;
   #bytes = 0;
   /** The range of entries that the page can still take. */
   #lowSeq: number;
   #highSeq: number;
 
-  constructor(selection: BatchSelection, limit: number) {
+  constructor(selection: BatchSelection, limit: number, isGrouped: boolean) {
+    this.#isGrouped = isGrouped;
     this.#selection = selection;
     this.#limit = limit;
     this.#step = selection.isDescending ? -1 : 1;
@@ -78,7 +85,7 @@ class PageBuilder {
   }
 
   get isFull(): boolean {
-    return this.entries.length >= this.#limit || this.#bytes >= pageMaxBytes;
+    return this.#count >= this.#limit || this.#bytes >= pageMaxBytes;
   }
 
   get next(): number | undefined {
@@ -89,7 +96,11 @@ class PageBuilder {
   addWhole(batch: ArchivedBatch): void {
     // A view of a small batch would keep the whole block or log entry around it in memory.
     const data = isFiltered(this.#selection) ? Buffer.from(batch.data) : batch.data;
-    this.#add(batch, { offset: 0, payloads: readStoredBatch(data), isWhole: true });
+    const { firstSeq, count } = batch;
+    const fits = firstSeq >= this.#lowSeq && firstSeq + count - 1 <= this.#lastToFit(firstSeq);
+    if (this.#isGrouped && fits && isWellFormed(batch))
+      this.#push(batch, firstSeq, trimJson(data).subarray(1, -1), count);
+    else this.#add(batch, { offset: 0, payloads: readStoredBatch(data), isWhole: true });
   }
 
   async addInParts(
@@ -103,10 +114,8 @@ class PageBuilder {
     }
   }
 
-  #add(
-    { firstSeq, count, term, wallMs, stream }: ArchivedBatch,
-    { offset, payloads, isWhole }: BatchPart,
-  ): void {
+  #add(batch: ArchivedBatch, { offset, payloads, isWhole }: BatchPart): void {
+    const { firstSeq, count } = batch;
     if (isWhole && payloads.length !== count) {
       const reason = `its batch has ${payloads.length} entries, expected ${count}`;
       throw new UnreadableJournalError(firstSeq, reason);
@@ -114,13 +123,42 @@ class PageBuilder {
     const partSeq = firstSeq + offset;
     const low = Math.max(this.#lowSeq, partSeq);
     const high = Math.min(this.#highSeq, partSeq + payloads.length - 1);
-    const step = this.#step;
-    for (let seq = step < 0 ? high : low; seq >= low && seq <= high && !this.isFull; seq += step) {
-      const data = payloads[seq - partSeq] as Uint8Array;
-      this.entries.push({ seq, term, data, wallMs, stream });
-      this.#bytes += data.length;
-      if (step < 0) this.#highSeq = seq - 1;
-      else this.#lowSeq = seq + 1;
+    if (this.#isGrouped && low <= high) {
+      const group = payloads.slice(low - partSeq, this.#lastToFit(low) - partSeq + 1);
+      this.#push(batch, low, joinElements(group), group.length);
+      return;
     }
+    const step = this.#step;
+    for (let seq = step < 0 ? high : low; seq >= low && seq <= high && !this.isFull; seq += step)
+      this.#push(batch, seq, payloads[seq - partSeq] as Uint8Array, undefined);
   }
+
+  #lastToFit(firstSeq: number): number {
+    return Math.min(this.#highSeq, firstSeq + this.#limit - this.#count - 1);
+  }
+
+  #push({ term, wallMs, stream }: ArchivedBatch, seq: number, data: Uint8Array, count: number | undefined): void {
+    this.entries.push({ seq, term, data, wallMs, stream, count });
+    this.#count += count ?? 1;
+    this.#bytes += data.length;
+    if (this.#step < 0) this.#highSeq = seq - 1;
+    else this.#lowSeq = seq + (count ?? 1);
+  }
+}
+
+/** Only releases up to 0.3.0 stored unchecked JSON, and they had no streams. */
+function isWellFormed({ stream, data, count }: ArchivedBatch): boolean {
+  if (stream !== undefined) return true;
+  const scan = scanJson(data);
+  return scan.isValid && scan.isArray && scan.elementCount === count;
+}
+
+function joinElements(elements: readonly Uint8Array[]): Uint8Array {
+  const joined = Buffer.alloc(elements.reduce((sum, { length }) => sum + length + 1, -1), ',');
+  let offset = 0;
+  for (const element of elements) {
+    joined.set(element, offset);
+    offset += element.length + 1;
+  }
+  return joined;
 }

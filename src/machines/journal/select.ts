@@ -8,7 +8,7 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
-import { streamNameMaxBytes } from '../../common/journal-filter.ts';
+import { pageMaxEntries, streamNameMaxBytes } from '../../common/journal-filter.ts';
 import { changeFeed, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { historyCodec, type JournalState } from './state.ts';
@@ -16,7 +16,6 @@ import { needsStreams, streamFilterFields } from './streams.ts';
 
 /* The reads of entries. The server serves them from its files, so the queries have no `execute`. */
 
-const pageMaxEntries = 10_000;
 /** The cost of reading a batch from a file, in rows. It also limits how many are in memory at once. */
 const fileReadRows = 200;
 
@@ -53,10 +52,12 @@ export const selectQuery = query({
     ...filterFields,
     untilMs: optional(integer),
     isDescending: flag,
+    isGrouped: flag,
     history: optional(historyCodec),
   },
   output: {
-    entries: list(fields(labelledEntryFields)),
+    /** With `count`, `data` holds that many entries and the commas between them. */
+    entries: list(fields({ ...labelledEntryFields, count: optional(count({ min: 1 })) })),
     ...boundsFields,
     /** The `from` of the next page, if more entries may match. */
     next: optional(count()),

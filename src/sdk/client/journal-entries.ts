@@ -65,14 +65,26 @@ export const decodeEntry = <Data>({ seq, data, stream, time }: EntryBody): LogEn
     ? Object.defineProperty({ seq, data: data as Data }, 'time', { value: time, writable: true })
     : { seq, stream, time, data: data as Data };
 
+function decodeEntries<Data>(items: readonly EntryBody[]): LogEntry<Data>[] {
+  const entries: LogEntry<Data>[] = [];
+  for (const { seq: firstSeq, count, data: content, stream, time } of items) {
+    let seq = firstSeq;
+    for (const data of count === undefined ? [content] : (content as unknown[]))
+      entries.push(decodeEntry({ seq: seq++, data, stream, time }));
+  }
+  return entries;
+}
+
 export async function readPage<Data>(
   session: ClientSession,
   options: LogReadOptions,
 ): Promise<LogPage<Data>> {
   const { from, limit, stream, prefix, order, history } = options;
   const period = { since: formatTime(options.since), until: formatTime(options.until) };
+  // A gateway that knows histories also knows this parameter.
+  const grouped = history === undefined ? undefined : true;
   const page = await session.read(options, (transport, attempt) =>
-    transport.readEntries({ from, limit, stream, prefix, order, history, ...period }, attempt),
+    transport.readEntries({ from, limit, stream, prefix, order, history, grouped, ...period }, attempt),
   );
   const { entries, last, next, first_kept: oldest } = page;
   if (from !== undefined && from < oldest && entries[0]?.seq !== from) {
@@ -80,7 +92,7 @@ export async function readPage<Data>(
     throw new ClusterError('forgotten', message, { oldest });
   }
   return {
-    entries: entries.map(decodeEntry<Data>),
+    entries: decodeEntries<Data>(entries),
     next: next ?? undefined,
     last,
     history: page.history,

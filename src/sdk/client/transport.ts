@@ -83,6 +83,8 @@ export type KeyEventBody = {
 
 export type EntryBody = {
   readonly seq: number;
+  /** If set, `data` is an array of this many consecutive entries. */
+  readonly count?: number | undefined;
   readonly data: unknown;
   readonly time?: string | undefined;
   readonly stream?: string | undefined;

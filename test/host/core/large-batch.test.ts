@@ -1,3 +1,5 @@
+import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
+import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
@@ -16,7 +18,7 @@ const createEntries = (count: number): string[] =>
 /** A server whose archive holds one batch. Every step ends its time slice, so yields count steps. */
 function createServer(text: string, expiredBefore = 0) {
   const batch = createBatch(text);
-  const counts = { steps: 0 };
+  const counts = { steps: 0, items: 0 };
   let nowMs = 0;
   const scheduler = new Scheduler({
     nowMs: () => (nowMs += 10),
@@ -41,10 +43,15 @@ function createServer(text: string, expiredBefore = 0) {
     },
   };
   const state = { states: { journal: { firstSeq: 1, lastSeq: batch.count } } };
-  const read = async (from: number, limit: number): Promise<string[]> => {
-    const range = { from, limit, throughSeq: batch.count };
+  const read = async (from: number, limit: number, isGrouped = false): Promise<string[]> => {
+    const range = { from, limit, throughSeq: batch.count, isGrouped };
     const { entries } = await readPage({ state, archive, timers } as never, range);
-    return entries.map(({ seq, data }) => `${seq} ${toText(data)}`);
+    counts.items = entries.length;
+    return entries.flatMap(({ seq, data, count }) => {
+      const elements = count === undefined ? [data] : splitJsonArray(Buffer.from(`[${toText(data)}]`, 'latin1'));
+      assert.equal(elements.length, count ?? 1);
+      return elements.map((element, index) => `${seq + index} ${toText(element)}`);
+    });
   };
   const expected = readStoredBatch(batch.data).map((data, index) => `${index + 1} ${toText(data)}`);
   return { batch, counts, timers, read, expected };
@@ -93,10 +100,22 @@ test('a large batch gives the same entries in chunks as whole, even if it is mal
       valid,
     );
     const { read, expected } = createServer(text);
-    t.is(
-      (await read(skipped + 1, 10_000)).join('\n'),
+    for (const isGrouped of [false, true]) t.is(
+      (await read(skipped + 1, 10_000, isGrouped)).join('\n'),
       expected.slice(skipped, skipped + 10_000).join('\n'),
     );
   });
   await fc.assert(property, { seed: 1, numRuns: 25 });
+});
+
+test('a grouped read returns any range of a batch as one item, even if the batch is malformed', async t => {
+  for (const text of [` [ ${createEntries(5).join(' ,')} ] `, '[{},{a},{},{"b":},{}]']) {
+    const { read, expected, counts } = createServer(text);
+    for (let from = 1; from <= 5; from += 1) {
+      for (let limit = 1; limit <= 6; limit += 1) {
+        t.deepEqual(await read(from, limit, true), expected.slice(from - 1, from - 1 + limit));
+        t.is(counts.items, 1);
+      }
+    }
+  }
 });
