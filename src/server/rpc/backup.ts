@@ -1,4 +1,5 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
+import pLimit from 'p-limit';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
 import { scheduler } from '../../common/scheduling/scheduler.ts';
@@ -38,6 +39,8 @@ type Call = ServerWritableStream<BackupRequest, BackupReply>;
 /** The chunks that grpc-js queues before it asks a writer to wait. */
 const queuedChunksMaxBytes = 4 * mebibyte;
 const backupLine = 'Backup';
+/** Otherwise all backups that wait for a long entry would copy the state as soon as it ends. */
+const oneAtATime = pLimit(1);
 
 /**
  * Handles Backup. Without a range, the leader confirms its leadership and streams the state and the
@@ -97,38 +100,42 @@ function validateRange({ fromSeq, throughSeq, appliedIndex }: BackupRange): stri
   }
 }
 
-async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
-  const { applyLoop, host, archive } = context;
+/** Copies the state's mutable tables. The caller must release the hold on the archive. */
+async function capture({ applyLoop, host, archive }: ServerContext, call: Call) {
   const { state } = applyLoop;
-  await context.retention.expire();
   await scheduler.admit(backupLine);
   while (state.isMidEntry) await waitForEntry(applyLoop);
+  if (call.cancelled) throw new Error('the call was cancelled');
   // Read the state and its log position synchronously, so that the backup is consistent. Archived
   // journal entries are protected from deletion until they have been sent.
-  const position = host.view().positionAt(state.appliedIndex as LogIndex);
-  const { lastSeq } = getJournal(state);
-  const firstSeq = firstRetainedSeq({ state, archive });
-  const keyCount = (state.states[keysSlot.name] as KeysState).keys.size;
-  const records = captureBackup(state);
-  const releaseArchiveHold = archive.hold(firstSeq);
+  const header = {
+    position: host.view().positionAt(state.appliedIndex as LogIndex),
+    keys: (state.states[keysSlot.name] as KeysState).keys.size,
+    firstSeq: firstRetainedSeq({ state, archive }),
+    lastSeq: getJournal(state).lastSeq,
+    canRecord: state.level >= featureLevels.usageRecords,
+  };
+  return {
+    header,
+    records: captureBackup(state),
+    releaseArchiveHold: archive.hold(header.firstSeq),
+  };
+}
+
+async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
+  await context.retention.expire();
+  const sender = new BackupItemSender(context, call);
+  // The buffer budget thereby also limits the number of copies.
+  await sender.reserve();
+  const { header, records, releaseArchiveHold } = await oneAtATime(() => capture(context, call));
   try {
     const { clusterId } = context.cluster();
-    await writeWithBackpressure(call, {
-      header: {
-        position,
-        keys: keyCount,
-        firstSeq,
-        lastSeq,
-        canRecord: state.level >= featureLevels.usageRecords,
-        ...(clusterId && { clusterId }),
-      },
-    });
-    const sender = new BackupItemSender(context, call);
+    await writeWithBackpressure(call, { header: { ...header, ...(clusterId && { clusterId }) } });
     for (const record of records) {
       await sender.send({ type: 'record', bytes: record, keys: countKeysInRecord(record) });
     }
     await sender.end();
-    await sendJournal(context, call, { fromSeq: firstSeq, throughSeq: lastSeq });
+    await sendJournal(context, call, { fromSeq: header.firstSeq, throughSeq: header.lastSeq });
   } finally {
     releaseArchiveHold();
   }
@@ -168,10 +175,15 @@ class BackupItemSender {
     this.#holder = new CallBuffers(call, 'Backup').open('response');
   }
 
-  async send(item: BackupItem): Promise<void> {
+  async reserve(): Promise<void> {
     const holder = this.#holder;
     if (holder.bytes === 0 && !holder.tryAdd(queuedChunksMaxBytes))
       await holder.waitFor(queuedChunksMaxBytes);
+  }
+
+  async send(item: BackupItem): Promise<void> {
+    const holder = this.#holder;
+    await this.reserve();
     this.#assertAgrees();
     this.#counter.add(item);
     for (const chunk of splitIntoChunks(item, this.#itemCount)) {

@@ -3,6 +3,7 @@ import { openBackup } from '../../../src/client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
 import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import type { BackupItem } from '../../../src/formats/backup-items.ts';
 import type { ServerContext } from '../../../src/server/core/server-context.ts';
 import { createBackupHandler } from '../../../src/server/rpc/backup.ts';
@@ -12,6 +13,7 @@ import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { createOpenAccess } from '../../fixtures/open-access.ts';
+import { until } from '../../fixtures/until.ts';
 import { JournalFixture } from '../../host/core/journal-fixture.ts';
 
 type Call = Parameters<ClientToServerHandlers['Backup']>[0];
@@ -164,4 +166,23 @@ test('the Backup RPC rejects a journal range with invalid numbers or with a log 
     getRejection({ ...validRange, appliedIndex: 1e9 }),
     'REFUSAL_OVERLOADED: entry 1000000000 is not applied on this server yet',
   );
+});
+
+test.serial('backups that arrive during a long entry wait for it one at a time', async t => {
+  const server = await JournalFixture.create();
+  const waiters: (() => void)[] = [];
+  const state = { ...server.state, isMidEntry: true };
+  const applyLoop = { state, afterEntry: (run: () => void) => waiters.push(run) };
+  const handle = createBackupHandler({ ...createContext('n0', server), applyLoop } as never);
+  const backups = [1, 2, 3].map(
+    () =>
+      new Promise(end =>
+        handle({ request: { range: null }, on: () => undefined, write: () => true, end } as never),
+      ),
+  );
+  await until('the first backup to wait', () => waiters.length > 0 && !scheduler.isBusy);
+  t.is(waiters.length, 1);
+  state.isMidEntry = false;
+  for (const resume of waiters) resume();
+  await Promise.all(backups);
 });
