@@ -1,14 +1,13 @@
-import { pageMaxEntries } from '../../common/journal-filter.ts';
-import { booleanParam } from '../core/fields.ts';
 import { z } from 'zod';
 import {
   consumerNameRule,
   isConsumerName,
   isStreamName,
+  pageMaxEntries,
   type StreamFilter,
   streamNameRule,
 } from '../../common/journal-filter.ts';
-import { integerParam, pageLimitParam } from '../core/fields.ts';
+import { booleanParam, integerParam, pageLimitParam } from '../core/fields.ts';
 
 /* The journal's parameters and fields, which routes, transactions and the gRPC transport share. */
 

@@ -76,7 +76,8 @@ export const journalGroup = {
         from: 'The first sequence number. Defaults to the oldest, or with `descend` the newest.',
         until: 'Only entries before this time.',
         order: '`descend` returns the newest entries first.',
-        grouped: 'In ascending order, return the entries of a batch as one item whose `data` is an array.',
+        grouped:
+          'In ascending order, return the entries of a batch as one item whose `data` is an array.',
         server: "Read this server's own copy, which may be stale.",
       },
       responses: ({ entryPage }) => ({ 200: entryPage }),

@@ -28,7 +28,11 @@ export const acknowledgement = named(
 );
 
 export const entryPage = z.object({
-  entries: z.array(entry).describe('With `grouped`, an item can also have a `count`, and an array of that many objects as its `data`.'),
+  entries: z
+    .array(entry)
+    .describe(
+      'With `grouped`, an item can also have a `count`, and an array of that many objects as its `data`.',
+    ),
   next: integer.nullable().describe('Pass it as `from` to continue. Null at the end.'),
   last: integer.describe('The newest sequence number.'),
   first_kept: integer.describe('The oldest retained sequence number.'),

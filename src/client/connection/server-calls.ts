@@ -185,7 +185,7 @@ const hasWaitedSince = (sentAtMs: number, attemptMs: number): boolean =>
 
 const isFromLeader = (reply: { refused?: Refused | null } | undefined): boolean =>
   reply !== undefined &&
-  reply.refused?.reason !== 'REFUSAL_NOT_LEADER' &&
+  !isWrongServer(reply.refused) &&
   reply.refused?.reason !== 'REFUSAL_UNVERIFIED';
 
 /** Throws if the refusal is permanent. Otherwise returns the refusal to report on a timeout. */
@@ -236,6 +236,8 @@ export const unreachableError = (server: string, cause?: string): ClusterError =
  */
 const isRetryable = ({ reason }: Refused): boolean =>
   reason === 'REFUSAL_NOT_LEADER' ||
+  // After a restore, the directory soon adopts the new cluster ID.
+  reason === 'REFUSAL_WRONG_CLUSTER' ||
   reason === 'REFUSAL_TRANSFERRING' ||
   reason === 'REFUSAL_EMPTYING' ||
   reason === 'REFUSAL_UNVERIFIED' ||

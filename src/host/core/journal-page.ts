@@ -137,7 +137,12 @@ class PageBuilder {
     return Math.min(this.#highSeq, firstSeq + this.#limit - this.#count - 1);
   }
 
-  #push({ term, wallMs, stream }: ArchivedBatch, seq: number, data: Uint8Array, count: number | undefined): void {
+  #push(
+    { term, wallMs, stream }: ArchivedBatch,
+    seq: number,
+    data: Uint8Array,
+    count: number | undefined,
+  ): void {
     this.entries.push({ seq, term, data, wallMs, stream, count });
     this.#count += count ?? 1;
     this.#bytes += data.length;
@@ -154,7 +159,10 @@ function isWellFormed({ stream, data, count }: ArchivedBatch): boolean {
 }
 
 function joinElements(elements: readonly Uint8Array[]): Uint8Array {
-  const joined = Buffer.alloc(elements.reduce((sum, { length }) => sum + length + 1, -1), ',');
+  const joined = Buffer.alloc(
+    elements.reduce((sum, { length }) => sum + length + 1, -1),
+    ',',
+  );
   let offset = 0;
   for (const element of elements) {
     joined.set(element, offset);

@@ -84,7 +84,10 @@ export async function readPage<Data>(
   // A gateway that knows histories also knows this parameter.
   const grouped = history === undefined ? undefined : true;
   const page = await session.read(options, (transport, attempt) =>
-    transport.readEntries({ from, limit, stream, prefix, order, history, grouped, ...period }, attempt),
+    transport.readEntries(
+      { from, limit, stream, prefix, order, history, grouped, ...period },
+      attempt,
+    ),
   );
   const { entries, last, next, first_kept: oldest } = page;
   if (from !== undefined && from < oldest && entries[0]?.seq !== from) {

@@ -1,7 +1,7 @@
-import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
+import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
 import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { batchChunkBytes, readLargeBatch } from '../../../src/host/core/journal-batch-reader.ts';
@@ -48,7 +48,8 @@ function createServer(text: string, expiredBefore = 0) {
     const { entries } = await readPage({ state, archive, timers } as never, range);
     counts.items = entries.length;
     return entries.flatMap(({ seq, data, count }) => {
-      const elements = count === undefined ? [data] : splitJsonArray(Buffer.from(`[${toText(data)}]`, 'latin1'));
+      const elements =
+        count === undefined ? [data] : splitJsonArray(Buffer.from(`[${toText(data)}]`, 'latin1'));
       assert.equal(elements.length, count ?? 1);
       return elements.map((element, index) => `${seq + index} ${toText(element)}`);
     });
@@ -100,10 +101,11 @@ test('a large batch gives the same entries in chunks as whole, even if it is mal
       valid,
     );
     const { read, expected } = createServer(text);
-    for (const isGrouped of [false, true]) t.is(
-      (await read(skipped + 1, 10_000, isGrouped)).join('\n'),
-      expected.slice(skipped, skipped + 10_000).join('\n'),
-    );
+    for (const isGrouped of [false, true])
+      t.is(
+        (await read(skipped + 1, 10_000, isGrouped)).join('\n'),
+        expected.slice(skipped, skipped + 10_000).join('\n'),
+      );
   });
   await fc.assert(property, { seed: 1, numRuns: 25 });
 });
