@@ -19,6 +19,9 @@ type Target = { readonly route: Route; readonly pattern: RegExp };
 
 /** The characters of the calls that start together. */
 const turnMaxLength = 32 * 1024;
+/** Further reads must come alone, where the limit on connections bounds them. */
+const runningReadsMax = 1024;
+const repeatAlone = { status: repeatAloneStatus, json: 'null' };
 
 /**
  * Creates `POST /v1/calls`. Each call passes the limits and the handler of a request of
@@ -31,11 +34,12 @@ export function createCallsRoute(routes: readonly Route[]): Route {
       route,
       pattern: new RegExp(`^${route.key.replaceAll(/\{\w+\}/g, '([^/?]+)')}(?:\\?|$)`),
     }));
+  const runningReads = new Set<Exchange>();
   return gatewayRoute(callsGroup, 'POST /v1/calls', (ctx, context, { body: { calls } }) => {
     const results = new ResultStream(ctx, context, calls.length);
     const start = (call: SharedCall, index: number): void => {
       const { exchange, route } = openCall(ctx, call, targets);
-      runCall(exchange, context, route).then(
+      runCall(exchange, context, route, runningReads).then(
         ({ status, json }) => results.add(index, status, json),
         (error: Error) => {
           context.onError(exchange.state.requestId, error);
@@ -87,15 +91,27 @@ function openCall({ req, res }: Exchange, call: SharedCall, targets: readonly Ta
   return { exchange, route: target?.route };
 }
 
-async function runCall(exchange: Exchange, context: GatewayContext, route: Route | undefined) {
-  await serveRequest(exchange, context, {
-    run: () => (route === undefined ? rejectRoute(exchange) : route.run(exchange, context)),
-    routeName: () => route?.path ?? 'none',
-  });
+async function runCall(
+  exchange: Exchange,
+  context: GatewayContext,
+  route: Route | undefined,
+  reads: Set<Exchange>,
+) {
+  const isRead = route?.isWrite === false;
+  if (isRead && reads.size >= runningReadsMax) return repeatAlone;
+  if (isRead) reads.add(exchange);
+  try {
+    await serveRequest(exchange, context, {
+      run: () => (route === undefined ? rejectRoute(exchange) : route.run(exchange, context)),
+      routeName: () => route?.path ?? 'none',
+    });
+  } finally {
+    reads.delete(exchange);
+  }
   const { status, body } = exchange;
   const json = typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body);
-  return route?.isWrite === false && json.length > sharedReadMaxLength
-    ? { status: repeatAloneStatus, json: 'null' }
+  return isRead && json.length > sharedReadMaxLength
+    ? repeatAlone
     : { status, json: json.toString() };
 }
 

@@ -12,20 +12,28 @@ import { range } from './streams.ts';
 
 type Setup = {
   readonly client: Client;
+  readonly url: string;
   /** The paths of the requests after the one with which the gateway has offered to share. */
   readonly paths: readonly string[];
 };
 /** Returns true if it has answered the request in place of the gateway. */
 type Proxy = (...exchange: Parameters<RequestListener>) => unknown;
 
-/** Runs a client against a real gateway, which never answers a write of the key `slow`. */
+/** Runs a client against a real gateway, which never answers a write or read of the key `slow`. */
 async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy): Promise<void> {
+  const end = new AbortController();
+  const ended = once(end.signal, 'abort');
   const gateway = new InMemoryGateway(context => {
     const { transact } = context.client;
     context.client.transact = (transaction, options) =>
       JSON.stringify(transaction).includes('"slow"')
         ? new Promise(() => undefined)
         : transact(transaction, options);
+    const { query } = context.client;
+    context.client.query = (name, fields, ...options) =>
+      JSON.stringify(fields).includes('"slow"')
+        ? ended.then(() => query(name, fields, ...options))
+        : query(name, fields, ...options);
     return createApp(context);
   });
   const paths: string[] = [];
@@ -34,15 +42,15 @@ async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy):
     if (!proxy?.(request, response)) gateway.listener(request, response);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const client = createClient({
-    endpoints: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`],
-  });
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const client = createClient({ endpoints: [url] });
   try {
     await client.kv.get('a');
     paths.length = 0;
-    await run({ client, paths });
+    await run({ client, paths, url });
     assert.deepEqual(gateway.errors, []);
   } finally {
+    end.abort();
     await client.close();
     server.close().closeAllConnections();
   }
@@ -65,6 +73,25 @@ export const sharedCallCases: readonly Case[] = [
         );
         await failure;
         assert.deepEqual(paths, ['/v1/txn', '/v1/calls', '/v1/calls']);
+      }),
+  },
+  {
+    title:
+      'while 1,024 shared reads are running, further reads travel alone and writes still share',
+    run: () =>
+      withGateway(async ({ client, paths, url }) => {
+        const slowReads = range(32).map(() => ({ method: 'GET', path: '/v1/kv?prefix=slow' }));
+        // The last call fails at once, and so starts the response.
+        const body = JSON.stringify({ calls: [...slowReads, { method: 'GET', path: '/none' }] });
+        const request = { method: 'POST', body, headers: { 'content-type': 'application/json' } };
+        await Promise.all(range(32).map(() => fetch(`${url}/v1/calls`, request)));
+        await incrementTwoKeys(client);
+        const keys = await Promise.all([client.kv.get('a'), client.kv.get('b')]);
+        assert.deepEqual(
+          keys.map(key => key?.value),
+          ['1', '2'],
+        );
+        assert.deepEqual(paths.slice(32), ['/v1/calls', '/v1/calls', '/v1/kv', '/v1/kv']);
       }),
   },
   {
