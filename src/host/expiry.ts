@@ -1,5 +1,6 @@
+import { getState } from '../machines/contract/draft.ts';
 import { jobs } from '../machines/jobs/machine.ts';
-import { type JobsState, jobsSlot } from '../machines/jobs/state.ts';
+import { jobsSlot } from '../machines/jobs/state.ts';
 import { type KeysState, keysSlot } from '../machines/kv/state.ts';
 import { encodeCommand } from '../machines/runtime/command.ts';
 import { quotaShareBytes } from '../machines/runtime/quota/memory-usage.ts';
@@ -98,8 +99,8 @@ export class ExpiryTicker {
   #pendingLimitUpdates(): readonly Operation[] {
     const { level, states } = this.#context.applyLoop.state;
     const { history, jobsMaxBytes } = this.#settings;
-    const { limits } = states[keysSlot.name] as KeysState;
-    const { bytesMax } = states[jobsSlot.name] as JobsState;
+    const { limits } = getState(states, keysSlot);
+    const { bytesMax } = getState(states, jobsSlot);
     const historyMatches =
       limits.setsMax === history.setsMax &&
       limits.bytesMax === history.bytesMax &&

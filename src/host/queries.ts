@@ -1,13 +1,14 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
 import { CostLimiter, type CostLimits } from '../common/scheduling/cost-limiter.ts';
 import { isSteps } from '../common/steps.ts';
+import { getState } from '../machines/contract/draft.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
 import { customState, isActive } from '../machines/custom/state.ts';
 import { isJustRestored } from '../machines/runtime/apply/restore-jump.ts';
 import { executeQuery, queryCost, startQuery } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
-import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
+import { servicesSlot } from '../machines/services/state.ts';
 import { describeCaller, type RequestCaller } from './core/describe-caller.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
@@ -318,7 +319,7 @@ export class QueryExecutor {
     standing: status,
   }: QueryFields<'services.duties'>): QueryResult<'services.duties'> {
     const { applyLoop, host } = this.#context;
-    const state = applyLoop.state.states[servicesSlot.name] as ServicesState;
+    const state = getState(applyLoop.state.states, servicesSlot);
     const isLocalNode = host.view().identity.id === node;
     if (isLocalNode) this.#context.nodeLease.reportStatus(status);
     return {

@@ -2,12 +2,10 @@ import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { encodeRequest, encodeTransact } from '../../src/machines/runtime/command.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
-import {
-  InvalidTransactions,
-  readTransactions,
-} from '../../src/server/rpc/writes/validate-commands.ts';
+import { InvalidTransactions } from '../../src/server/rpc/writes/validate-commands.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { append, putKey, txn } from '../fixtures/commands.ts';
+import { readTransactions } from '../fixtures/read-transactions.ts';
 import { createProcessUnit } from '../fixtures/service-cluster.ts';
 
 const template = { queue: 'q', type: 't', group: '', payload: encodeUtf8('"ü"') };

@@ -8,6 +8,7 @@ import {
   bytesToRows,
   getWriteKind,
   isExpensiveWrite,
+  writeBacklogMessage,
 } from '../../machines/runtime/quota/write-cost.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import { closedError } from '../connection/no-leader-error.ts';
@@ -120,7 +121,6 @@ export class WriteLanes {
 
   #createNoTurnError(): ClusterError {
     if (this.main.leader === undefined) return this.#finder.noLeaderError;
-    const message = 'too many expensive writes are waiting; send smaller writes, or fewer at once';
-    return new ClusterError('overloaded', message);
+    return new ClusterError('overloaded', writeBacklogMessage);
   }
 }

@@ -1,5 +1,6 @@
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, sliceBatch } from '../../formats/journal-batch.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import { isAppend } from '../../machines/journal/appends.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
 import { type JournalState, journalSlot } from '../../machines/journal/state.ts';
@@ -53,10 +54,10 @@ export const getJournal = ({
   legacy,
   states,
 }: ReplicatedState): Pick<JournalState, 'lastSeq' | 'places'> =>
-  legacy?.journal ?? (states[journalSlot.name] as JournalState);
+  legacy?.journal ?? getState(states, journalSlot);
 
 export const getJournalState = ({ states }: ReplicatedState): JournalState =>
-  states[journalSlot.name] as JournalState;
+  getState(states, journalSlot);
 
 /** Returns the sequence number before which the cluster has trimmed the journal. */
 export const firstUntrimmedSeq = (state: ReplicatedState): number =>

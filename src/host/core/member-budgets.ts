@@ -1,6 +1,7 @@
 import { quotaWarningFraction } from '../../common/conditions/quota-report.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
-import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { keysSlot } from '../../machines/kv/state.ts';
 import {
   historyReserveBytes,
   type MeteredState,
@@ -17,7 +18,7 @@ export type MemberBudget = {
 
 /** The size of the state. Unlike the quota's usage, it counts the history's size, not its limit. */
 export function heldBytes(state: MeteredState): number {
-  const { history } = state.states[keysSlot.name] as KeysState;
+  const { history } = getState(state.states, keysSlot);
   return usedBytes(state) - historyReserveBytes(state) + history.bytes;
 }
 
@@ -31,7 +32,7 @@ export const joinBudgetBytes = (state: MeteredState): number =>
 /** Whether lowering the quota to `quotaBytes` discards nothing and leaves room for writes. */
 export function isHarmlessQuota(state: MeteredState, quotaBytes: number): boolean {
   const lowered = { ...state, quotaBytes };
-  const { history } = state.states[keysSlot.name] as KeysState;
+  const { history } = getState(state.states, keysSlot);
   return (
     usedBytes(lowered) < quotaWarningFraction * quotaBytes &&
     history.bytes <= quotaShareBytes(lowered, 'history') &&

@@ -4,7 +4,7 @@ import { formatBytes } from '../../common/format-bytes.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { getClaimCapacity } from '../../machines/jobs/configure.ts';
 import { getClaimAllowance } from '../../machines/jobs/quota-rules.ts';
-import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { jobsSlot } from '../../machines/jobs/state.ts';
 import { measureQuota } from '../../machines/runtime/quota/quota-check.ts';
 import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
@@ -45,7 +45,7 @@ export class ClaimCapacity {
   count(queue: string): number {
     if (this.isPausedForDiskSpace()) return 0;
     const { applyLoop, host, timers } = this.#context;
-    const state = applyLoop.state.states[jobsSlot.name] as JobsState;
+    const state = getState(applyLoop.state.states, jobsSlot);
     const nowMs = logTimeNow(this.#context);
     const { count, opensAtMs } = getClaimCapacity(state, queue, nowMs, host.wallNow());
     if (count === 0 && opensAtMs !== undefined) {

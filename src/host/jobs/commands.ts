@@ -1,4 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import type { Permission } from '../../machines/contract/permission.ts';
 import { getQueueSettings } from '../../machines/jobs/configure.ts';
 import { getGroupRules } from '../../machines/jobs/groups.ts';
@@ -43,7 +44,7 @@ export function estimateNewlyClaimable(
   commands: readonly Command[],
   { states }: ReplicatedState,
 ): ReadonlyMap<string, number> {
-  const jobsState = states[jobsSlot.name] as JobsState;
+  const jobsState = getState(states, jobsSlot);
   const counts = new Map<string, number>();
   const items = commands.flatMap(command => (command.type === 'transact' ? command.items : []));
   for (const operation of items.flatMap(({ transaction }) => transaction.success)) {

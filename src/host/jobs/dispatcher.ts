@@ -1,4 +1,5 @@
 import type { NodeId, RequestResult } from '../../consensus/state/types.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
@@ -222,7 +223,7 @@ export class JobDispatcher {
   }
 
   get #jobsState(): JobsState {
-    return this.#context.applyLoop.state.states[jobsSlot.name] as JobsState;
+    return getState(this.#context.applyLoop.state.states, jobsSlot);
   }
 
   /** True if this server is the leader and has applied all claims of previous leaders. */

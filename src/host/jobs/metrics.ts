@@ -2,6 +2,7 @@ import { type DurationHistogram, HistogramRecorder } from '../../common/collecti
 import { jobDurationBoundsMs } from '../../common/types.ts';
 import { secondsPerMinute } from '../../common/units.ts';
 import type { Entry } from '../../consensus/state/types.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import type { JobEvent } from '../../machines/jobs/events/events.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
@@ -159,7 +160,7 @@ export class JobMeter {
   }
 
   get #jobsState(): JobsState {
-    return this.#state.states[jobsSlot.name] as JobsState;
+    return getState(this.#state.states, jobsSlot);
   }
 
   get #currentSecond(): number {

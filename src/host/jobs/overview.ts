@@ -4,7 +4,7 @@ import { bullmqSlot } from '../../machines/bullmq/state.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import { countJobsByWorker } from '../../machines/jobs/queries.ts';
-import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { jobsSlot } from '../../machines/jobs/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
@@ -51,7 +51,7 @@ export function listWorkers(
   { applyLoop, dispatcher }: OverviewSources,
   page: QueryFields<'jobs.workerPage'>,
 ): QueryResult<'jobs.workerPage'> {
-  const { table } = applyLoop.state.states[jobsSlot.name] as JobsState;
+  const { table } = getState(applyLoop.state.states, jobsSlot);
   const jobCounts = countJobsByWorker(table, Number.POSITIVE_INFINITY);
   const bullRequests = getState(applyLoop.state.states, bullmqSlot)
     .queues.values()

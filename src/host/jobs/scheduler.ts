@@ -1,10 +1,7 @@
 import type { Calendar } from '../../common/platform/calendar.ts';
 import type { Steps } from '../../common/steps.ts';
-import {
-  occurrencesPerFireMax,
-  type SchedulesState,
-  schedulesSlot,
-} from '../../machines/schedules/machine.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { occurrencesPerFireMax, schedulesSlot } from '../../machines/schedules/machine.ts';
 import { findOccurrences, nextOccurrence } from '../../machines/schedules/occurrences.ts';
 import type { ScheduleRecord } from '../../machines/schedules/schedule.ts';
 import type { HostContext } from '../core/host-context.ts';
@@ -30,7 +27,7 @@ export function createScheduler(
 ): DueProposer<ScheduleRecord> {
   const { host, applyLoop } = context;
   return new DueProposer(context, {
-    getRows: () => (applyLoop.state.states[schedulesSlot.name] as SchedulesState).schedules,
+    getRows: () => getState(applyLoop.state.states, schedulesSlot).schedules,
     now: () => host.wallNow(),
     findDueMs: ({ timing, throughMs }) =>
       nextOccurrence(timing, throughMs, calendar) ?? Number.POSITIVE_INFINITY,

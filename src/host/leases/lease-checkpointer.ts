@@ -1,4 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import {
   keepAliveMarginMs,
   type LeasesState,
@@ -116,7 +117,7 @@ export class LeaseCheckpointer {
   }
 
   get #leasesState(): LeasesState {
-    return this.#context.applyLoop.state.states[leasesSlot.name] as LeasesState;
+    return getState(this.#context.applyLoop.state.states, leasesSlot);
   }
 
   get #isEnabled(): boolean {

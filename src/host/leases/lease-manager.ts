@@ -220,7 +220,7 @@ export class LeaseManager {
       this.#leaderTerm = term;
       this.#startTakeover();
     }
-    const { granted: grantedLeases } = states[leasesSlot.name] as LeasesState;
+    const { granted: grantedLeases } = getState(states, leasesSlot);
     if (grantedLeases !== this.#grantedLeases) this.#trackChanges(grantedLeases);
   }
 
@@ -238,7 +238,7 @@ export class LeaseManager {
 
   #startTakeover(): void {
     const { host, applyLoop } = this.#context;
-    const state = applyLoop.state.states[leasesSlot.name] as LeasesState;
+    const state = getState(applyLoop.state.states, leasesSlot);
     this.#grantedLeases = state.granted;
     this.#takeover = {
       state,

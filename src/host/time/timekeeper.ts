@@ -1,8 +1,9 @@
 import { featureLevels } from '../../common/feature-levels.ts';
-import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { jobsSlot } from '../../machines/jobs/state.ts';
 import type { ClockStep } from '../../machines/runtime/apply/log-clock.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
+import { servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
 import { recoveredAtMs, renewalGraceMs, type Stall, StallMonitor } from './stall-monitor.ts';
@@ -156,11 +157,11 @@ export class Timekeeper {
   /** Yields the log times at which job leases and node leases end unless they are renewed. */
   *#listLeaseDeadlines(): Generator<number> {
     const { states } = this.#context.applyLoop.state;
-    const { nodes, instances, policy } = states[servicesSlot.name] as ServicesState;
+    const { nodes, instances, policy } = getState(states, servicesSlot);
     for (const [, { isLost, renewedAtMs }] of instances.size > 0 ? nodes.entries() : []) {
       if (!isLost) yield Math.max(renewedAtMs + policy.graceMs, policy.settlesAtMs);
     }
-    const { table } = states[jobsSlot.name] as JobsState;
+    const { table } = getState(states, jobsSlot);
     for (const [, numbers] of table.claims()) {
       for (const number of numbers) {
         const claim = table.get(number)?.run.claim;

@@ -1,5 +1,6 @@
 import { type ByteString, decodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import type { States } from '../contract/draft.ts';
+import { getState } from '../contract/draft.ts';
 import type { Action, Permission } from '../contract/permission.ts';
 import { countLeaseKeys, listKeysOfLeases } from '../kv/lease-index.ts';
 import {
@@ -9,7 +10,7 @@ import {
   parseWaiterLockName,
   toKeyRange,
 } from '../kv/reserved.ts';
-import { type KeysState, keysSlot } from '../kv/state.ts';
+import { keysSlot } from '../kv/state.ts';
 import { leaseKey } from '../leases/lease-table.ts';
 import { type Caller, describePrincipal } from './caller.ts';
 import { supportsPrefix } from './grant.ts';
@@ -140,7 +141,7 @@ function findMissingOwnership(states: States, caller: Caller, permission: Permis
   if (ownership !== undefined && ownership.owner === caller.owner) return undefined;
   if (ownership !== undefined && action === 'write') return `ownership of lease ${lease}`;
   if (rights.allows('keys', action, '') && rights.allows('locks', action, '')) return undefined;
-  const { attached } = states[keysSlot.name] as KeysState;
+  const { attached } = getState(states, keysSlot);
   const isCovered =
     countLeaseKeys(attached, lease) <= leaseScanMaxKeys &&
     listKeysOfLeases(attached, [lease]).every(key => coversAttachedKey(rights, action, key));

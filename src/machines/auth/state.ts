@@ -11,6 +11,7 @@ import {
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { dayMs } from '../../common/units.ts';
 import type { Draft, Slot, States } from '../contract/draft.ts';
+import { getState } from '../contract/draft.ts';
 import { builtInRoles, type Grant, grantCodec } from './grant.ts';
 import { identityNameCodec, tokenIdCodec } from './principal.ts';
 
@@ -168,7 +169,7 @@ export const authSlot: Slot<AuthState, 'auth'> = {
   }),
 };
 
-export const getAuthState = (states: States): AuthState => states[authSlot.name] as AuthState;
+export const getAuthState = (states: States): AuthState => getState(states, authSlot);
 
 /** The `cost` of a change of rights, which checks the users and their tokens. */
 export function estimateRightsChange(_: unknown, states: States): number {

@@ -11,6 +11,7 @@ import {
 } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { States } from '../contract/draft.ts';
+import { getState } from '../contract/draft.ts';
 import { type QueryContext, type QueryRule, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import {
@@ -94,7 +95,7 @@ const queueQuery = <Input extends FieldCodecs, Output extends FieldCodecs>(
     output,
     permission: ({ queue }) => needs.queue('read', queue as string),
     cost: (state: BullmqState, fields, states) =>
-      cost({ state, jobs: states[jobsSlot.name] as JobsState }, fields as never),
+      cost({ state, jobs: getState(states, jobsSlot) }, fields as never),
     execute: (state: BullmqState, fields, { nowMs }: QueryContext, states) =>
       execute({ state, jobs: states?.[jobsSlot.name] as JobsState, nowMs }, fields as never),
   });

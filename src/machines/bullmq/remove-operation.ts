@@ -10,14 +10,14 @@ import { bullJobRefFields } from '../jobs/bull/bull-fields.ts';
 import { type ChildStatus, listChildren } from '../jobs/bull/bull-links.ts';
 import { isTerminal, type JobRecord } from '../jobs/job.ts';
 import { needsQueues } from '../jobs/permissions.ts';
-import { type JobsState, jobsSlot } from '../jobs/state.ts';
+import { jobsSlot } from '../jobs/state.ts';
 import { emitRemoval } from './events.ts';
 import { isLocked } from './fetch.ts';
 import { followedOperation, followJobChanges } from './follow.ts';
 import { codes, findJob, getJob } from './job-view.ts';
 import { dropJob, hasDependents } from './removal.ts';
 import { findOwningScheduler } from './scheduler-jobs.ts';
-import { type BullmqState, bullmqSlot, type JobRef } from './state.ts';
+import { bullmqSlot, type JobRef } from './state.ts';
 
 /** All other writes wait while a flow is removed. */
 export const removedJobsMax = 50_000;
@@ -32,13 +32,13 @@ function* listDescendants(
   status?: ChildStatus,
   isIncluded: (job: JobRecord) => boolean = () => true,
 ): Steps<JobRecord[]> {
-  const { table } = states[jobsSlot.name] as JobsState;
+  const { table } = getState(states, jobsSlot);
   // A map also ends the walk if jobs are each other's parents.
   const jobs = new Map([[root.number, root]]);
   const isStepOver = createRowCounter();
   for (const parent of jobs.keys()) {
     if (isStepOver()) yield;
-    for (const link of listChildren(states[bullmqSlot.name] as BullmqState, parent, status)) {
+    for (const link of listChildren(getState(states, bullmqSlot), parent, status)) {
       const child = findJob(table, link);
       if (child !== undefined && isIncluded(child)) jobs.set(child.number, child);
       if (jobs.size > removedJobsMax + 1) return [...jobs.values()].slice(1);

@@ -1,5 +1,5 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { Aborted, type Slot, type States } from '../contract/draft.ts';
+import { Aborted, getState, type Slot, type States } from '../contract/draft.ts';
 import type { MachineState } from './run.ts';
 
 /** The hash of a machine's state at a log index. Replicas compare it to detect divergence. */
@@ -41,7 +41,7 @@ export const customSlot: Slot<CustomState, 'custom'> = {
   create: () => ({ records: PersistentMap.empty(), versions: [], bytes: 0, staged: [] }),
 };
 
-export const customState = (states: States): CustomState => states[customSlot.name] as CustomState;
+export const customState = (states: States): CustomState => getState(states, customSlot);
 
 export const isActive = (record: MachineRecord | undefined): record is ActiveMachine =>
   record?.state !== undefined;

@@ -1,6 +1,6 @@
 import { count } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { Aborted, type Draft, type States } from '../contract/draft.ts';
+import { Aborted, type Draft, getState, type States } from '../contract/draft.ts';
 import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
@@ -34,8 +34,7 @@ import { ensureLeaseBase } from './lease-base.ts';
 /** Maximum number of ended aliases that one grant or compaction drops. */
 const prunedAliasesMax = 10_000;
 
-export const getLeasesState = (states: States): LeasesState =>
-  states[leasesSlot.name] as LeasesState;
+export const getLeasesState = (states: States): LeasesState => getState(states, leasesSlot);
 
 /** Returns the number of the live lease that etcd clients know by `id`. */
 export function resolveLease(states: States, id: EtcdLeaseId): number | undefined {

@@ -1,5 +1,6 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Slot, States } from '../contract/draft.ts';
+import { getState } from '../contract/draft.ts';
 import { type KeysState, keysSlot, oldestRevision } from '../kv/state.ts';
 
 /** The `host:port` at which a member serves the etcd API. */
@@ -19,8 +20,8 @@ export const etcdSlot: Slot<EtcdState, 'etcd'> = {
   create: () => ({ compacted: undefined, endpoints: PersistentMap.empty(), leaseBase: undefined }),
 };
 
-export const getEtcdState = (states: States): EtcdState => states[etcdSlot.name] as EtcdState;
-export const getKeysState = (states: States): KeysState => states[keysSlot.name] as KeysState;
+export const getEtcdState = (states: States): EtcdState => getState(states, etcdSlot);
+export const getKeysState = (states: States): KeysState => getState(states, keysSlot);
 
 /** The oldest revision that an etcd client can read. */
 export const oldestReadableRevision = (states: States): number =>

@@ -1,8 +1,9 @@
 import type { States } from '../contract/draft.ts';
+import { getState } from '../contract/draft.ts';
 import { type Action, needs, type Permission } from '../contract/permission.ts';
-import { type JobsState, jobsSlot } from './state.ts';
+import { jobsSlot } from './state.ts';
 
-const getTable = (states: States) => (states[jobsSlot.name] as JobsState).table;
+const getTable = (states: States) => getState(states, jobsSlot).table;
 
 /** Requires a grant on each of the queues. An empty list requires a grant on at least one queue. */
 export function needsQueues(

@@ -3,6 +3,7 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot, States } from '../contract/draft.ts';
+import { getState } from '../contract/draft.ts';
 import {
   machine,
   noLeases,
@@ -45,10 +46,7 @@ export const occurrencesPerFireMax = 100;
  * least one queue.
  */
 const needsSchedule = (action: Action<'queues'>, id: string, states: States): Permission =>
-  needs.hiddenQueue(
-    action,
-    (states[schedulesSlot.name] as SchedulesState).schedules.get(id)?.queue,
-  );
+  needs.hiddenQueue(action, getState(states, schedulesSlot).schedules.get(id)?.queue);
 
 const putSchedule = operation({
   code: 1,

@@ -5,6 +5,7 @@ import type { View } from '../../consensus/index.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { StateRepair } from '../../host/integrity/state-repair.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import { estimateJobBytes, getJobId, type JobRecord, jobStates } from '../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import {
@@ -171,7 +172,7 @@ export class SqliteMirror {
   }
 
   get #jobsState(): JobsState {
-    return this.#sources.applyLoop.state.states[jobsSlot.name] as JobsState;
+    return getState(this.#sources.applyLoop.state.states, jobsSlot);
   }
 
   #takeRebuildBatch(from: number): Pick<SqliteBatch, 'jobs' | 'removed'> {

@@ -1,6 +1,7 @@
 import { decodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { workloadsSchema } from '../../config/workloads-settings.ts';
 import type { States } from '../../machines/contract/draft.ts';
+import { getState } from '../../machines/contract/draft.ts';
 import type { TransactCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { type Plan, type ServicesState, servicesSlot } from '../../machines/services/state.ts';
@@ -44,7 +45,7 @@ export function refuseDisallowed(
 function checkBranch(states: States, operations: readonly Operation[]): Violation {
   let violation: Violation;
   for (const operation of operations) {
-    const units = listStartedUnits(states[servicesSlot.name] as ServicesState, operation);
+    const units = listStartedUnits(getState(states, servicesSlot), operation);
     if (units !== undefined) violation ??= findDisallowed(states, units);
   }
   return violation;
@@ -87,7 +88,7 @@ const selectUnits = (plan: Plan | undefined, service: string | undefined): Unit[
  * that admits a unit is enough, and nothing is refused while a list is unknown.
  */
 export function findDisallowed(states: States, units: readonly Unit[]): Violation {
-  const allowLists = listAllowLists(states[servicesSlot.name] as ServicesState);
+  const allowLists = listAllowLists(getState(states, servicesSlot));
   const refusals = units.flatMap(({ driver, content, publishes }) => {
     const spec = unitSpecSchema.safeParse(tryParseJson(decodeUtf8(content))).data;
     if (spec === undefined) return [];

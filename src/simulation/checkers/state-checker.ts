@@ -2,10 +2,11 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { EntryPage, PageRequest } from '../../host/core/journal-page.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
-import { type BullmqState, bullmqSlot } from '../../machines/bullmq/state.ts';
+import { bullmqSlot } from '../../machines/bullmq/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { States } from '../../machines/contract/draft.ts';
-import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { jobsSlot } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
 import {
@@ -210,8 +211,8 @@ export class StateChecker {
       state !== undefined,
       `${serverName} has applied entry ${index}, which was never committed`,
     );
-    const jobs = states[jobsSlot.name] as JobsState;
-    const bullmq = states[bullmqSlot.name] as BullmqState;
+    const jobs = getState(states, jobsSlot);
+    const bullmq = getState(states, bullmqSlot);
     const mismatch =
       findJobTableMismatch(jobs, state) ??
       findBullmqMismatch(bullmq, state) ??

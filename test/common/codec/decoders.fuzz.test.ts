@@ -12,7 +12,6 @@ import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/comm
 import { formatLegacyCommand } from '../../../src/machines/runtime/legacy/old-text.ts';
 import { stateLimits } from '../../../src/machines/runtime/replicated-state.ts';
 import { decodeResult, encodeResult } from '../../../src/machines/runtime/result.ts';
-import { readTransactions } from '../../../src/server/rpc/writes/validate-commands.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { decodeRecord, encodeEntry, recordBytes } from '../../../src/storage/log/record.ts';
 import { readFact, writeFact } from '../../../src/transport/wire/fact.ts';
@@ -20,6 +19,7 @@ import { MalformedMessage } from '../../../src/transport/wire/validate.ts';
 import { fact } from '../../consensus/fixtures.ts';
 import { addJobOperation, putKey } from '../../fixtures/commands.ts';
 import { loadOldLogs } from '../../fixtures/old-logs.ts';
+import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { generateCommand, generateResult } from '../../machines/runtime/generators.ts';
 import {
   acquire,

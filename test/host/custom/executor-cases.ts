@@ -6,9 +6,9 @@ import { attributeCommand } from '../../../src/machines/runtime/access/attributi
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { addEffects } from '../../../src/machines/runtime/encoding/effects-envelope.ts';
 import type { Condition, Operation } from '../../../src/machines/runtime/registry.ts';
-import { readTransactions } from '../../../src/server/rpc/writes/validate-commands.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { incrementKey, putKey, transactCommand, txn } from '../../fixtures/commands.ts';
+import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { call } from '../../machines/custom/machine-log.ts';
 import { type Account, add, start } from './account-machine.ts';
 import { isolationCases } from './isolation-cases.ts';

@@ -5,9 +5,9 @@ import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { formatCommand } from '../../../src/machines/runtime/encoding/command-text.ts';
-import { readTransactions } from '../../../src/server/rpc/writes/validate-commands.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJobOperation } from '../../fixtures/commands.ts';
+import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { claimRequest, createLeader } from './fake-leader.ts';
 
 const [job] = (addJobOperation('1') as { readonly jobs: readonly NewJob[] }).jobs as [NewJob];

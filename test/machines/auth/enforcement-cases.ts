@@ -13,9 +13,9 @@ import {
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { scopeIdempotency } from '../../../src/machines/runtime/retries/idempotency-scope.ts';
-import { readTransactions } from '../../../src/server/rpc/writes/validate-commands.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { incrementKey, putKey, txn } from '../../fixtures/commands.ts';
+import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { addJob, claimJobs } from '../../fixtures/state-fillers.ts';
 import { acquire, LogHarness } from '../runtime/log-harness.ts';
 import { admin, createToken, outcome, SecuredLog, token } from './secured-log.ts';

@@ -2,16 +2,8 @@ import { mergeConditions, toActiveCondition } from '../../../common/conditions/c
 import { formatReissueRemedy, listExpiryConditions } from '../../../security/expiry.ts';
 import { listHeldCertificates } from '../certificate-inventory.ts';
 import type { MemberView } from '../member-view.ts';
-import {
-  type Check,
-  error,
-  type Finding,
-  formatGroups,
-  groupServers,
-  listOutliers,
-  noDataResult,
-  warning,
-} from './finding.ts';
+import { formatGroups, groupServers, listOutliers } from '../server-groups.ts';
+import { type Check, error, type Finding, noDataResult, warning } from './finding.ts';
 
 /** Checks the security modes, and that certificates are valid and trusted by all servers. */
 export const checkCertificates: Check = view => {

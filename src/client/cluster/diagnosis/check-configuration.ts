@@ -1,14 +1,7 @@
 import type { ClusterView } from '../cluster-view.ts';
+import { formatGroups, groupServers, listOutliers } from '../server-groups.ts';
 import type { ServerEvidence } from './collect-evidence.ts';
-import {
-  type Check,
-  type Finding,
-  formatGroups,
-  groupServers,
-  listOutliers,
-  noDataResult,
-  warning,
-} from './finding.ts';
+import { type Check, type Finding, noDataResult, warning } from './finding.ts';
 
 /** Checks that the servers' settings agree with each other, with their files and the membership. */
 export const checkConfiguration: Check = (view, { servers }) => {

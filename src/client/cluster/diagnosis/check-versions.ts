@@ -1,14 +1,6 @@
 import { sortLabels } from '../machine-code.ts';
-import {
-  type Check,
-  error,
-  type Finding,
-  formatGroups,
-  groupServers,
-  listOutliers,
-  noDataResult,
-  warning,
-} from './finding.ts';
+import { formatGroups, groupServers, listOutliers } from '../server-groups.ts';
+import { type Check, error, type Finding, noDataResult, warning } from './finding.ts';
 
 /** Checks that all servers run the same release and the same custom state machines. */
 export const checkVersions: Check = ({ members, hasUpgradeOutage, reason }) => {

@@ -2,8 +2,6 @@ import type { ConditionCode } from '../../../common/conditions/registry.ts';
 import type { ClusterView } from '../cluster-view.ts';
 import type { Evidence } from './collect-evidence.ts';
 
-export { formatGroups, groupServers, listOutliers } from '../server-groups.ts';
-
 /** A problem and its remedy. */
 export type Finding = {
   /** Stable identifier of the kind of problem, such as `clockSkew`. */

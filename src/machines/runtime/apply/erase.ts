@@ -1,9 +1,10 @@
 import { ByteReader } from '../../../common/codec/byte-reader.ts';
 import { toBuffer } from '../../../common/codec/byte-string.ts';
 import { emptyStream } from '../../bullmq/event-stream.ts';
-import { type BullmqState, bullmqSlot } from '../../bullmq/state.ts';
+import { bullmqSlot } from '../../bullmq/state.ts';
 import type { States } from '../../contract/draft.ts';
-import { compactToRevision, type KeysState, keysSlot, newestRevision } from '../../kv/state.ts';
+import { getState } from '../../contract/draft.ts';
+import { compactToRevision, keysSlot, newestRevision } from '../../kv/state.ts';
 import { transactionResultCodec } from '../result.ts';
 import { type CallRecords, dropCallResults } from '../retries/call-records.ts';
 import type { IdempotencyKeys } from '../retries/idempotency-keys.ts';
@@ -23,8 +24,8 @@ type ErasableState = {
  */
 export function eraseCopies(state: ErasableState): void {
   const { sessions, idempotency, calls, states } = state;
-  const keys = states[keysSlot.name] as KeysState;
-  const bullmq = states[bullmqSlot.name] as BullmqState;
+  const keys = getState(states, keysSlot);
+  const bullmq = getState(states, bullmqSlot);
   state.states = {
     ...states,
     [keysSlot.name]: compactToRevision(keys, newestRevision(keys)),

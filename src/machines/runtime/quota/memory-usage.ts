@@ -1,5 +1,6 @@
 import type { States } from '../../contract/draft.ts';
-import { type KeysState, keysSlot } from '../../kv/state.ts';
+import { getState } from '../../contract/draft.ts';
+import { keysSlot } from '../../kv/state.ts';
 import { machines } from '../registry.ts';
 import type { CallRecords } from '../retries/call-records.ts';
 import type { IdempotencyKeys } from '../retries/idempotency-keys.ts';
@@ -39,7 +40,7 @@ export const quotaShareBytes = (
  * size. Otherwise deleting a key would free nothing, because the value only moves into the history.
  */
 export function historyReserveBytes(state: MeteredState): number {
-  const { limits } = state.states[keysSlot.name] as KeysState;
+  const { limits } = getState(state.states, keysSlot);
   return Math.min(limits.bytesMax, quotaShareBytes(state, 'history'));
 }
 

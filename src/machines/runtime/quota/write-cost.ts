@@ -26,3 +26,6 @@ export function isDivisible({ compare, success, failure }: Transaction): boolean
 /** Names the kind of a write, for its turns and for the operator. */
 export const getWriteKind = ({ success, failure }: Transaction): string =>
   (success[0] ?? failure[0])?.op ?? 'comparisons';
+
+export const writeBacklogMessage =
+  'too many expensive writes are waiting; send smaller writes, or fewer at once';

@@ -1,9 +1,10 @@
 import { toBuffer } from '../../../common/codec/byte-string.ts';
 import { findJob } from '../../../machines/bullmq/job-view.ts';
 import type { States } from '../../../machines/contract/draft.ts';
+import { getState } from '../../../machines/contract/draft.ts';
 import { countChildren, getLinks } from '../../../machines/jobs/bull/bull-links.ts';
 import { getJobId, type JobRecord } from '../../../machines/jobs/job.ts';
-import { type JobsState, jobsSlot } from '../../../machines/jobs/state.ts';
+import { jobsSlot } from '../../../machines/jobs/state.ts';
 import { countSteps } from '../../../machines/jobs/steps/step-store.ts';
 import type { QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../../machines/runtime/replicated-state.ts';
@@ -27,7 +28,7 @@ export function describeJobNotes(
     select: (job: JobRecord) => JobNotes | undefined,
   ): JobNotes[] =>
     jobs.flatMap(listed => {
-      const job = listed && (states[jobsSlot.name] as JobsState).table.get(listed.number);
+      const job = listed && getState(states, jobsSlot).table.get(listed.number);
       const notes = job && select(job);
       return job && notes ? [{ job: job.number, ...notes }] : [];
     });
@@ -39,7 +40,7 @@ export function describeJobNotes(
         selectForWorker(job, states),
       );
     case 'jobs.list': {
-      const selectWaits = createWaitSelector(states[jobsSlot.name] as JobsState);
+      const selectWaits = createWaitSelector(getState(states, jobsSlot));
       return describe(
         (result as QueryResult<'jobs.list'>).jobs,
         job => selectLastFailure(job) ?? selectWaits(job),
@@ -54,12 +55,12 @@ const selectTrace = ({ notes }: JobRecord): JobNotes | undefined =>
   notes?.trace === undefined ? undefined : { trace: notes.trace };
 
 function selectForWorker(job: JobRecord, states: States): JobNotes | undefined {
-  const count = countSteps(states[jobsSlot.name] as JobsState, job.number);
+  const count = countSteps(getState(states, jobsSlot), job.number);
   return count === 0 ? selectTrace(job) : { ...selectTrace(job), steps: { count } };
 }
 
 function selectAll(job: JobRecord, states: States): JobNotes | undefined {
-  const steps = summarizeSteps(states[jobsSlot.name] as JobsState, job);
+  const steps = summarizeSteps(getState(states, jobsSlot), job);
   if ((job.notes ?? job.bull ?? steps) === undefined) return undefined;
   const { errors = [] } = job.notes ?? {};
   return {
@@ -73,7 +74,7 @@ function selectAll(job: JobRecord, states: States): JobNotes | undefined {
 function selectBullmq({ number, bull }: JobRecord, states: States): JobNotes | undefined {
   if (bull === undefined) return undefined;
   const { id, parent: ref, scheduler } = bull.spec;
-  const parent = ref && findJob((states[jobsSlot.name] as JobsState).table, ref);
+  const parent = ref && findJob(getState(states, jobsSlot).table, ref);
   return {
     bullmq: {
       id,

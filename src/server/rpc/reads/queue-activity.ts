@@ -1,6 +1,7 @@
+import { getState } from '../../../machines/contract/draft.ts';
 import { jobStates } from '../../../machines/jobs/job.ts';
 import { oldestReadyAtMs } from '../../../machines/jobs/queries.ts';
-import { type JobsState, jobsSlot } from '../../../machines/jobs/state.ts';
+import { jobsSlot } from '../../../machines/jobs/state.ts';
 import type { QueueActivity } from '../../../transport/generated/gossipraft/QueueActivity.ts';
 import type { ServerContext } from '../../core/server-context.ts';
 
@@ -20,7 +21,7 @@ export function describeQueues({ meter, dispatcher, applyLoop, clock }: QueueAct
   readonly queues: QueueActivity[];
   readonly omittedQueues: number;
 } {
-  const { table, configured: queueConfigs } = applyLoop.state.states[jobsSlot.name] as JobsState;
+  const { table, configured: queueConfigs } = getState(applyLoop.state.states, jobsSlot);
   const activityByQueue = new Map(meter.activity().map(activity => [activity.queue, activity]));
   const storedQueues = table
     .queues()

@@ -3,6 +3,7 @@ import type { Steps } from '../../../common/steps.ts';
 import { type ExpensiveWrite, sumRows } from '../../../host/core/write-scheduler.ts';
 import { admitWrites, proposeWrites } from '../../../host/write-path.ts';
 import { decodeCommandInSteps, type TransactCommand } from '../../../machines/runtime/command.ts';
+import { writeBacklogMessage } from '../../../machines/runtime/quota/write-cost.ts';
 import type { PutEntriesReply } from '../../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
 import type { ServerContext } from '../../core/server-context.ts';
@@ -104,10 +105,7 @@ function* decodeAgain(payloads: readonly Uint8Array[]): Steps<TransactCommand[]>
 
 /** Without `writes`, the client sends the whole message again after a pause. */
 const createNoTurnRefusal = (writes: readonly ExpensiveWrite[]): Refused => ({
-  ...createRefusal(
-    'REFUSAL_OVERLOADED',
-    'too many expensive writes are waiting; send smaller writes, or fewer at once',
-  ),
+  ...createRefusal('REFUSAL_OVERLOADED', writeBacklogMessage),
   transactions: writes.map(({ index }) => index),
 });
 

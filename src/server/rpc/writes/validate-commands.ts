@@ -1,6 +1,6 @@
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import { truncateUtf8 } from '../../../common/codec/byte-string.ts';
-import { runToEnd, type Steps } from '../../../common/steps.ts';
+import type { Steps } from '../../../common/steps.ts';
 import { isAttributed } from '../../../machines/runtime/access/attribution.ts';
 import {
   type Command,
@@ -35,9 +35,6 @@ export class InvalidTransactions extends MalformedMessage {
  * Decodes and validates a client's commands. A committed entry cannot be taken back, so invalid
  * commands must never reach the log. Throws a MalformedMessage.
  */
-export const readTransactions = (commands: readonly Uint8Array[]): readonly TransactCommand[] =>
-  runToEnd(readTransactionsInSteps(commands));
-
 export function* readTransactionsInSteps(
   commands: readonly Uint8Array[],
 ): Steps<readonly TransactCommand[]> {
