@@ -12,13 +12,14 @@ export function serializeEntry({
   term,
   wallMs,
   stream,
-  count,
+  groupSize,
   data,
 }: JournalPage['entries'][number]): string {
   const timeMember = wallMs === undefined ? '' : formatTime(wallMs);
   const streamMember = stream === undefined ? '' : `,"stream":${JSON.stringify(stream)}`;
   const json = decodeUtf8Bytes(data);
-  const content = count === undefined ? `"data":${json}` : `"count":${count},"data":[${json}]`;
+  const content =
+    groupSize === undefined ? `"data":${json}` : `"count":${groupSize},"data":[${json}]`;
   return `{"seq":${seq},"term":${term}${timeMember}${streamMember},${content}}`;
 }
 

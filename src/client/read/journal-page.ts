@@ -10,7 +10,7 @@ export type JournalPage = {
     readonly wallMs?: number | undefined;
     readonly stream?: string | undefined;
     /** Set only if the read was grouped: `data` holds this many entries, separated by commas. */
-    readonly count?: number | undefined;
+    readonly groupSize?: number | undefined;
   }[];
   /** Sequence number of the newest entry in the journal. */
   readonly lastSeq: number;
@@ -38,9 +38,9 @@ export function findGap(
     firstEntry.seq === from || (firstEntry.seq > from && firstEntry.seq <= firstKept);
   if (!hasValidStart) return expectedSeq;
   let nextSeq = firstEntry.seq;
-  for (const { seq, count = 1 } of entries) {
+  for (const { seq, groupSize = 1 } of entries) {
     if (seq !== nextSeq) return nextSeq;
-    nextSeq += count;
+    nextSeq += groupSize;
   }
   return undefined;
 }

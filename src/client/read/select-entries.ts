@@ -9,7 +9,7 @@ export type JournalRange = JournalFilter & {
   readonly limit: number;
   /** Reads backwards from `from`, which may lie beyond the end. Defaults to false. */
   readonly isDescending?: boolean | undefined;
-  /** Lets the entries of a batch come as one item with a `count`. Defaults to false. */
+  /** Lets the entries of a batch come as one item with a `groupSize`. Defaults to false. */
   readonly isGrouped?: boolean | undefined;
   /** The `history` of the page that gave `from`. The read rejects if a restore has taken it back. */
   readonly history?: string | undefined;

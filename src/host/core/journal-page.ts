@@ -141,13 +141,13 @@ class PageBuilder {
     { term, wallMs, stream }: ArchivedBatch,
     seq: number,
     data: Uint8Array,
-    count: number | undefined,
+    groupSize: number | undefined,
   ): void {
-    this.entries.push({ seq, term, data, wallMs, stream, count });
-    this.#count += count ?? 1;
+    this.entries.push({ seq, term, data, wallMs, stream, groupSize });
+    this.#count += groupSize ?? 1;
     this.#bytes += data.length;
     if (this.#step < 0) this.#highSeq = seq - 1;
-    else this.#lowSeq = seq + (count ?? 1);
+    else this.#lowSeq = seq + (groupSize ?? 1);
   }
 }
 

@@ -19,7 +19,7 @@ export type JournalEntry = {
   readonly wallMs: number;
   readonly stream: string | undefined;
   /** If set, `data` holds this many consecutive entries, with the commas between them. */
-  readonly count: number | undefined;
+  readonly groupSize: number | undefined;
 };
 
 /** The stores that hold journal entries: the log for recent ones, the archive for older ones. */

@@ -56,8 +56,8 @@ export const selectQuery = query({
     history: optional(historyCodec),
   },
   output: {
-    /** With `count`, `data` holds that many entries and the commas between them. */
-    entries: list(fields({ ...labelledEntryFields, count: optional(count({ min: 1 })) })),
+    /** With `groupSize`, `data` holds that many entries and the commas between them. */
+    entries: list(fields({ ...labelledEntryFields, groupSize: optional(count({ min: 1 })) })),
     ...boundsFields,
     /** The `from` of the next page, if more entries may match. */
     next: optional(count()),

@@ -44,7 +44,7 @@ function createFakeServer({
         term: 1,
         wallMs: 1,
         stream: undefined,
-        count: undefined,
+        groupSize: undefined,
         data: Buffer.from(`{"n":${seq}}`),
       }));
       const fields = encodeQueryResult('journal.select', {

@@ -60,7 +60,8 @@ test('the accounts example keeps exact balances through kills, a resize and a re
   t.like(await cli.run('snapshot', '--erase'), { code: 0 });
   await cluster.resize(['n0', 'n1', 'n2', 'n3']);
   cluster.writeConfigFiles('client');
-  t.like(await cli.run('leader', 'transfer', 'n3'), { code: 0 });
+  const transfer = await cli.run('leader', 'transfer', 'n3');
+  t.is(transfer.code, 0, transfer.text);
   await checkBalances();
 
   const file = join(cluster.folder, 'accounts.backup');

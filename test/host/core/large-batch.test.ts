@@ -47,7 +47,7 @@ function createServer(text: string, expiredBefore = 0) {
     const range = { from, limit, throughSeq: batch.count, isGrouped };
     const { entries } = await readPage({ state, archive, timers } as never, range);
     counts.items = entries.length;
-    return entries.flatMap(({ seq, data, count }) => {
+    return entries.flatMap(({ seq, data, groupSize: count }) => {
       const elements =
         count === undefined ? [data] : splitJsonArray(Buffer.from(`[${toText(data)}]`, 'latin1'));
       assert.equal(elements.length, count ?? 1);
