@@ -3,7 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { pages, readPage } from './pages.ts';
+import { readSources } from '../architecture/sources.ts';
+import { captureAll, pages, readPage } from './pages.ts';
 
 /** `path` is the example's file in the compiled project. */
 type Example = { readonly path: string; readonly text: string };
@@ -46,6 +47,22 @@ const programs = readdirSync('docs/examples')
   .map(name => `docs/examples/${name}`)
   .map(path => ({ path, text: readPage(path) }));
 
+/** The names that an `@example` of the SDK may use without declaring them. */
+const commentScope = `
+import { createClient } from 'gossip-raft/client';
+import { FlowProducer, Queue, Worker } from 'gossip-raft/jobs';
+const client = createClient({ endpoints: [] });
+const queue = new Queue(client, 'mail');
+const id = 'j-1';
+`;
+
+const comments = readSources('src/sdk').flatMap(({ path, text }) =>
+  captureAll(text, /@example(.*?)\*\//gs).map((code, index) => ({
+    path: join(path, `${index + 1}.mjs`),
+    text: `${commentScope}{${code.replaceAll(/^ *\*/gm, '')}}`,
+  })),
+);
+
 /** Compiles the examples in a project that depends on the built package, and lists the errors. */
 function findTypeErrors(t: ExecutionContext, examples: readonly Example[]): string[] {
   const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-examples-'));
@@ -66,13 +83,13 @@ function findTypeErrors(t: ExecutionContext, examples: readonly Example[]): stri
 
 test("every example in the documentation type-checks against the package's declarations", t => {
   const blocks = pages.flatMap(listCodeBlocks);
-  t.true(blocks.length >= 20 && programs.length >= 7);
+  t.true(blocks.length >= 20 && programs.length >= 7 && comments.length >= 15);
   // The compiler must report this mistake, which shows that it checks the examples.
   const mistake = listCodeBlocks({
     path: 'mistake.md',
     text: "```js\nimport { runServer } from 'gossip-raft';\nrunServer({ nodeId: 0 });\n```",
   });
-  const errors = findTypeErrors(t, [...blocks, ...programs, ...mistake]);
+  const errors = findTypeErrors(t, [...blocks, ...programs, ...comments, ...mistake]);
   const isExpected = (error: string): boolean => error.startsWith('mistake.md/1.mjs(3,');
   t.deepEqual(
     errors.filter(error => !isExpected(error)),

@@ -45,6 +45,15 @@ export class Client {
   /**
    * Runs `success` if all comparisons hold, and `failure` otherwise. If an operation fails, the call
    * rejects and none takes effect.
+   *
+   * @example
+   * const { succeeded } = await client.transaction({
+   *   compare: [{ key: 'owner', exists: false }],
+   *   success: [
+   *     { op: 'put', key: 'owner', value: 'ada' },
+   *     { op: 'append', entries: [{ owner: 'ada' }] },
+   *   ],
+   * });
    */
   transaction<
     const Success extends readonly TxnOperation[] = [],
@@ -60,6 +69,9 @@ export class Client {
    * Waits for a lock, runs the function while renewing the lock, and releases it. Returns the
    * function's result, or rejects with a LeaseLostError if the lock was lost before it returned. The
    * function's signal also aborts with `options.signal`. Locks are not reentrant.
+   *
+   * @example
+   * await client.lock('report', lock => client.kv.put('report/status', 'done', { fence: lock }));
    */
   lock<Result>(
     name: string,

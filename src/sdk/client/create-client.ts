@@ -86,11 +86,10 @@ const checkOptions = all(
  * Creates a client for keys, locks, elections, the journal and services. It connects on first use.
  * Throws an InvalidArgumentError for invalid options.
  *
- * ```js
+ * @example
  * const client = createClient({ endpoints: ['http://127.0.0.1:8000'] });
  * await client.kv.put('config/mode', 'on');
  * await client.close();
- * ```
  */
 export function createClient(options: ClientOptions): Client {
   checkOptions(options, 'createClient: options');

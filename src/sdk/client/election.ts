@@ -34,6 +34,11 @@ export class Election {
   /**
    * Waits until this candidate is the leader. Candidates take turns in the order of arrival.
    * Observers see `holder`, such as an address, which need not be unique.
+   *
+   * @example
+   * const leadership = await client.election('scheduler').campaign('worker-a');
+   * await client.kv.put('scheduler/state', 'running', { fence: leadership });
+   * await leadership.resign();
    */
   async campaign(holder: string, options: AcquireOptions = {}): Promise<Leadership> {
     checkHolder(holder, 'election.campaign: holder');

@@ -105,7 +105,11 @@ export class KeyValueStore<Type = Value> {
     return new KeyValueStore(this.#session, bytesFormat);
   }
 
-  /** Returns the key with its value, or undefined if it does not exist. */
+  /**
+   * Returns the key with its value, or undefined if it does not exist.
+   *
+   * @example const mode = (await client.kv.get('config/mode'))?.value;
+   */
   async get(key: string, options: KeyReadOptions = {}): Promise<KeyItem<Type> | undefined> {
     nonEmptyText(key, 'kv.get: key');
     checkGet(options, 'kv.get: options');
@@ -114,7 +118,11 @@ export class KeyValueStore<Type = Value> {
     return item && decodeItem(item, this.#format);
   }
 
-  /** Stores a value. Without `ttlMs` or `lease`, it removes any earlier expiry. */
+  /**
+   * Stores a value. Without `ttlMs` or `lease`, it removes any earlier expiry.
+   *
+   * @example await client.kv.put('sessions/ada', { theme: 'dark' }, { ttlMs: 60_000 });
+   */
   async put(key: string, value: Type, options: PutOptions = {}): Promise<PutResult> {
     const put = this.#encodePut('kv.put', key, value, options);
     return await sendOperation(this.#session, put, options, operations.put.decode);
@@ -123,6 +131,8 @@ export class KeyValueStore<Type = Value> {
   /**
    * Stores a value if the key is as expected, for example `{ revision }`, `{ value }` or
    * `{ exists: false }`. Otherwise it changes nothing and returns undefined.
+   *
+   * @example const stored = await client.kv.compareAndSet('owner', { exists: false }, 'ada');
    */
   async compareAndSet(
     key: string,
@@ -187,7 +197,11 @@ export class KeyValueStore<Type = Value> {
     return { items, revision, cursor: cursor ?? undefined };
   }
 
-  /** Yields all keys of a range as of one revision. `timeoutMs` applies to each page. */
+  /**
+   * Yields all keys of a range as of one revision. `timeoutMs` applies to each page.
+   *
+   * @example for await (const { key } of client.kv.scan({ prefix: 'config/' })) console.log(key);
+   */
   async *scan(options: ScanOptions): AsyncGenerator<KeyItem<Type>, void> {
     checkScan(options, 'kv.scan: options');
     const parameters = { ...selectRange(options), limit: options.pageSize };
@@ -200,6 +214,11 @@ export class KeyValueStore<Type = Value> {
   /**
    * Streams the changes of a key or range, each once and in order, also across failovers. The loop
    * throws `forgotten` if changes that it has not received were compacted.
+   *
+   * @example
+   * for await (const change of client.kv.watch({ prefix: 'config/', includeExisting: true })) {
+   *   console.log(change.type, change.key, change.value);
+   * }
    */
   watch(options: KeyWatchOptions): Subscription<KeyChange<Type>> {
     return watchKeys(this.#session, options, this.#format);

@@ -47,7 +47,13 @@ export class Leases {
     this.#session = session;
   }
 
-  /** Grants a lease, and renews it until it is revoked or lost, or the client closes. */
+  /**
+   * Grants a lease, and renews it until it is revoked or lost, or the client closes.
+   *
+   * @example
+   * const lease = await client.leases.grant({ ttlMs: 10_000 });
+   * await client.kv.put('workers/a', 'ready', { lease });
+   */
   async grant(options: LeaseOptions = {}): Promise<Lease> {
     checkGrant(options, 'leases.grant: options');
     const { ttlMs = defaultTtlMs } = options;

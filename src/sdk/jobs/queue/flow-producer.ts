@@ -70,7 +70,13 @@ export class FlowProducer {
     this.#backend = createBackend('new FlowProducer', cluster, options);
   }
 
-  /** Adds a flow of up to 10,000 jobs and 100 levels atomically. Jobs without an ID get a UUID. */
+  /**
+   * Adds a flow of up to 10,000 jobs and 100 levels atomically. Jobs without an ID get a UUID.
+   *
+   * @example
+   * const children = [3, 4].map(data => ({ queue: 'sums', type: 'square', data }));
+   * const { job } = await new FlowProducer(client).add({ queue: 'sums', type: 'sum', children });
+   */
   async add(flow: FlowJob, ...rest: never[]): Promise<FlowNode> {
     if (rest.length > 0) {
       throw new InvalidArgumentError(

@@ -130,6 +130,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   /**
    * Adds a job. Resolves once a majority of the servers has it on disk. For a duplicate, resolves
    * with the existing job and `duplicate: true`.
+   *
+   * @example const { id } = await queue.add('welcome', { to: 'ada' }, { maxAttempts: 5 });
    */
   async add(
     type: Type,
@@ -178,6 +180,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   /**
    * Resolves when the job reaches a terminal state, or with its current state after `waitMs`
    * (default: no limit). In an outage it rejects with a ClusterError within `waitMs` + 2 s.
+   *
+   * @example const { state, result } = await queue.finished(id, { waitMs: 10_000 });
    */
   async finished(
     id: string,
@@ -365,6 +369,9 @@ export class NativeQueue<Data, Result, Type extends string> {
   /**
    * Creates or replaces a schedule, which adds a job at each occurrence. Repeating the call keeps
    * its timing. Schedule IDs are cluster-wide; one of another queue is rejected with `idConflict`.
+   *
+   * @example
+   * await queue.schedule('weekly', { cron: '0 8 * * MON', type: 'report', data: { days: 7 } });
    */
   async schedule(id: string, options: ScheduleOptions<Data, Type>): Promise<void> {
     assertArgument('Queue.schedule', 'id', scheduleIdSchema, id);

@@ -35,6 +35,10 @@ const defaultAbortGraceMs = 5000;
 /**
  * Processes jobs from one or more queues, preferring queues that are listed earlier. The worker
  * starts when it is constructed and runs until it is closed.
+ *
+ * @example
+ * const worker = new Worker(client, 'mail', job => `sent to ${job.data.to}`, { concurrency: 4 });
+ * worker.on('failed', (job, error) => console.error(job.id, error.message));
  */
 export class Worker<
   Data = Untyped,
