@@ -1,0 +1,12 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const manifest = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+
+/** The package's entry points: the `name` that a program imports, and the `source` file. */
+export const entryPoints = Object.entries(manifest.exports)
+  .filter(([, { types }]) => types !== undefined)
+  .map(([path, { types }]) => ({
+    name: join(manifest.name, path),
+    source: types.replace('./dist/', '').replace('.d.ts', '.ts'),
+  }));
