@@ -39,7 +39,7 @@ export class CorruptBackupError extends Error {
   override readonly name = 'CorruptBackupError';
 }
 
-const encodeItem = (backupItem: BackupItem): Buffer =>
+export const encodeItem = (backupItem: BackupItem): Buffer =>
   backupItem.type === 'record'
     ? asBuffer(backupItem.bytes)
     : Buffer.concat([encodeBatchHeader(backupItem.batch), backupItem.batch.data]);

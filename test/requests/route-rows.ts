@@ -40,6 +40,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
   'GET /v1/cluster': load('queues', ['/v1/cluster?details=true']),
   'GET /v1/diagnostics': load('queues', ['/v1/diagnostics']),
   'GET /v1/backup': load('empty', ['/v1/backup'], isEndless),
+  'GET /v1/backup/log': load('largeValue', ['/v1/backup/log?after=0']),
   'POST /v1/snapshots': load('empty', ['/v1/snapshots', {}]),
   ...each(
     `POST /v1/leader/transfer, PUT /v1/members/:id, DELETE /v1/members/:id,

@@ -67,6 +67,7 @@ export const rpcRows: Readonly<Record<string, Row<Messages>>> = {
     { ...consumes, ...isEndless },
   ),
   Backup: load('empty', [{}], isEndless),
+  BackupLog: load('largeValue', [{ after: 0 }]),
   DescribeServer: load('queues', [{ wantsQueues: true, wantsDiagnostics: true }]),
   ServeClient: load('largeValue', [{ Request: 'GET large' }]),
 };

@@ -4,7 +4,7 @@ import { invalidServerNameMessage, serverNamePattern } from '../../common/server
 import { counterMax, type NodeId } from '../../common/types.ts';
 import { diagnosticsSchema } from '../cluster/diagnostics-body.ts';
 import { endpointsSchema } from '../cluster/endpoints-body.ts';
-import { booleanParam } from '../core/fields.ts';
+import { booleanParam, integerParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
 import { bytes, integer, text, texts } from '../schemas/fields.ts';
 import type { RouteGroup } from './definition.ts';
@@ -141,7 +141,21 @@ export const clusterGroup = {
         'The body is a file for `gossip-raft restore`. If the backup fails after the response ' +
         'has begun, the gateway closes the connection before the end of the body.',
       permission: 'cluster:backup',
+      query: z.strictObject({ from: integerParam({ min: 1, max: counterMax }).optional() }),
+      inputs: {
+        from: 'Omit the journal before this entry, which a continuous backup already has.',
+      },
       responses: () => ({ 200: { content: { 'application/octet-stream': bytes } } }),
+    },
+    'GET /v1/backup/log': {
+      id: 'getBackupLog',
+      summary: 'Read committed log entries for a continuous backup',
+      description: 'The body is meant for `gossip-raft backup`. Waits up to 1 s for a new entry.',
+      permission: 'cluster:backup',
+      query: z.strictObject({ after: integerParam({ min: 0, max: counterMax }).optional() }),
+      inputs: { after: 'The last log index that the caller has. Without it, no entries are sent.' },
+      responses: () => ({ 200: { content: { 'application/octet-stream': bytes } } }),
+      errors: ['level'],
     },
     'POST /v1/backup/record': {
       id: 'recordBackup',

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ClientReadableStream } from '@grpc/grpc-js';
+import { type ClientReadableStream, type ServiceError, status } from '@grpc/grpc-js';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Position } from '../../common/types.ts';
 import {
@@ -9,6 +9,7 @@ import {
   ChunkAssembler,
   CorruptBackupError,
 } from '../../formats/backup-items.ts';
+import { logPageWaitMs } from '../../formats/log-page.ts';
 import type { BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply__Output as Reply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import { type ForwardedToken, isDenial, readAccessStatus } from '../../transport/wire/access.ts';
@@ -30,6 +31,8 @@ export type BackupStreamHeader = {
   readonly keys: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
+  /** In the base of a continuous backup, the oldest journal entry that the cluster has. */
+  readonly firstRetainedSeq?: number | undefined;
   readonly madeAt: string;
 };
 
@@ -51,14 +54,18 @@ type BackupLink = {
   readonly token?: ForwardedToken;
 };
 
-/** Starts streaming a backup from the leader. Rejects with a ClusterError. */
+/**
+ * Starts streaming a backup from the leader, or with `fromSeq` the base of a continuous backup.
+ * Rejects with a ClusterError.
+ */
 export async function openBackup(
   { calls, directory, token }: BackupLink,
   timeoutMs: number,
+  fromSeq?: number,
 ): Promise<BackupStream> {
   const call = new BackupCall(token);
   const requestHeader = (leader: ServerConnection, attemptMs: number): Promise<Reply> => {
-    call.start(leader);
+    call.start(leader, undefined, fromSeq);
     return call.next(attemptMs).catch((error): Reply => {
       const refused = readAccessStatus(error);
       if (refused === undefined) throw error;
@@ -73,7 +80,7 @@ export async function openBackup(
         'the cluster does not support backups; upgrade its servers',
       );
     }
-    const { clusterId, keys, firstSeq, lastSeq, canRecord } = reply.header;
+    const { clusterId, keys, firstSeq, lastSeq, firstRetainedSeq, canRecord } = reply.header;
     const header = {
       clusterName: directory.cluster.clusterName,
       position: readPosition(reply.header.position, 'position'),
@@ -81,6 +88,7 @@ export async function openBackup(
       keys,
       firstSeq,
       lastSeq,
+      firstRetainedSeq,
       madeAt: new Date().toISOString(),
     };
     const parts = streamParts(header, call, directory);
@@ -88,6 +96,36 @@ export async function openBackup(
   } catch (error) {
     call.cancel();
     throw error;
+  }
+}
+
+/** Returns an encoded page of the committed log. While the leader is too old, a follower sends it. */
+export async function readBackupLog(
+  { calls, token }: BackupLink,
+  after: number | undefined,
+  timeoutMs: number,
+): Promise<Buffer> {
+  const ask = (acceptsFollower: boolean) => (server: ServerConnection, attemptMs: number) =>
+    server.backupLog(
+      { acceptsFollower, ...(after !== undefined && { after }) },
+      attemptMs + logPageWaitMs,
+      token,
+    );
+  const askLeader = (leader: ServerConnection, attemptMs: number) =>
+    ask(false)(leader, attemptMs).catch((error: ServiceError) => {
+      if (error.code !== status.UNIMPLEMENTED) throw error;
+      return { page: undefined, refused: null };
+    });
+  const { page } = await calls.callLeader(timeoutMs, askLeader, { mayBeSlow: true });
+  if (page !== undefined) return page;
+  try {
+    return (await calls.callAny(timeoutMs, ask(true), { mayBeSlow: true })).page;
+  } catch (error) {
+    if (!(error instanceof ClusterError && error.code === 'serverUnreachable')) throw error;
+    throw new ClusterError(
+      'level',
+      'the servers are too old for a continuous backup; upgrade one, or back up to a file',
+    );
   }
 }
 
@@ -115,11 +153,11 @@ class BackupCall {
     this.#token = token;
   }
 
-  start(server: ServerConnection, range?: BackupRange): void {
+  start(server: ServerConnection, range?: BackupRange, fromSeq?: number): void {
     this.cancel();
     this.serverId = server.id;
     // The iterator reports errors. This listener keeps a cancelled stream from crashing the process.
-    this.#stream = server.backup(range, this.#token).on('error', () => undefined);
+    this.#stream = server.backup(range, this.#token, fromSeq).on('error', () => undefined);
     this.#replies = this.#stream[Symbol.asyncIterator]();
   }
 

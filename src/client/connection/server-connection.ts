@@ -9,6 +9,7 @@ import type { Endpoint } from '../../common/addresses.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AuthorizeReply__Output as AuthorizeReply } from '../../transport/generated/gossipraft/AuthorizeReply.ts';
+import type { BackupLogReply__Output as BackupLogReply } from '../../transport/generated/gossipraft/BackupLogReply.ts';
 import type { BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply__Output as BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { ChangeMembersReply__Output as MembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
@@ -229,12 +230,27 @@ export class ServerConnection {
   }
 
   /** Streams a full backup from the leader or, with `range`, only those journal entries. */
-  backup(range?: BackupRange, token?: ForwardedToken): ClientReadableStream<BackupReply> {
+  backup(
+    range?: BackupRange,
+    token?: ForwardedToken,
+    fromSeq = 0,
+  ): ClientReadableStream<BackupReply> {
     return this.#pool.openLongStream(client =>
       client.backup(
-        { ...this.#getCluster(), range: range ?? null, ...writeToken(token) },
+        { ...this.#getCluster(), range: range ?? null, fromSeq, ...writeToken(token) },
         this.#createMetadata(token),
       ),
+    );
+  }
+
+  backupLog(
+    fields: { readonly after?: number; readonly acceptsFollower: boolean },
+    timeoutMs: number,
+    token?: ForwardedToken,
+  ): Promise<BackupLogReply> {
+    const request = { ...this.#getCluster(), ...fields, ...writeToken(token) };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.backupLog(request, this.#createMetadata(), options, done),
     );
   }
 

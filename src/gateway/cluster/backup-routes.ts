@@ -1,6 +1,11 @@
 import type { ServerResponse } from 'node:http';
 import { clusterGroup } from '../../api/routes/cluster.ts';
-import { type BackupStream, openBackup, recordBackup } from '../../client/cluster/backup-stream.ts';
+import {
+  type BackupStream,
+  openBackup,
+  readBackupLog,
+  recordBackup,
+} from '../../client/cluster/backup-stream.ts';
 import { linkKey } from '../../client/cluster-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
@@ -17,9 +22,9 @@ let downloadCount = 0;
 
 /** The routes that make a backup. The request deadline covers only the start of a download. */
 export const backupRoutes: readonly Route[] = [
-  gatewayRoute(clusterGroup, 'GET /v1/backup', async (ctx, { client }, { deadlineMs }) => {
+  gatewayRoute(clusterGroup, 'GET /v1/backup', async (ctx, { client }, { query, deadlineMs }) => {
     // Count a download only once the leader has authorized it.
-    const backup = await openBackup(client[linkKey], deadlineMs);
+    const backup = await openBackup(client[linkKey], deadlineMs, query.from);
     if (downloadCount >= downloadsMax) {
       backup.close();
       throw new ClusterError(
@@ -37,6 +42,13 @@ export const backupRoutes: readonly Route[] = [
       res.end();
     } else void sendBackup(backup, res, new Outbox(res, holdForRequest(ctx, 'response')));
   }),
+  gatewayRoute(
+    clusterGroup,
+    'GET /v1/backup/log',
+    async (ctx, { client }, { query, deadlineMs }) => {
+      ctx.body = await readBackupLog(client[linkKey], query.after, deadlineMs);
+    },
+  ),
   route(clusterGroup, 'POST /v1/backup/record', async (ctx, { client }, { body, deadlineMs }) => {
     await recordBackup(client[linkKey], body.maxAgeMs, deadlineMs);
     ctx.body = { recorded: true };

@@ -77,6 +77,13 @@ export class StateVerifier {
     return this.#checkpoints.at(-1);
   }
 
+  /** The newest checkpoint whose hash a majority shares. */
+  get agreedCheckpoint(): OwnCheckpoint | undefined {
+    const verdict = this.#verdict;
+    if (verdict.type !== 'agrees') return undefined;
+    return this.#checkpoints.find(({ index }) => index === verdict.index);
+  }
+
   /** Figures for monitoring. `verified_index` is 0 unless the verdict is `agrees`. */
   get figures(): { machine: string; name: string; value: number }[] {
     return Object.entries({

@@ -11,14 +11,17 @@ import { coreRejectionToRefusal } from './rejections.ts';
  * Retries of a request within this time share one audit record, so that they cannot push older
  * records out of the audit trail.
  */
-const dedupWindowMs = 60_000;
+const retryDedup = { windowMs: 60_000, requestsMax: 1 };
 
 /** Writes the requests of one admin RPC, and who made them, to the audit trail. */
 export class RequestAuditor {
   readonly #context: ServerContext;
-  #lastRecord: { readonly key: string; readonly atMs: number } | undefined;
+  readonly #dedup: typeof retryDedup;
+  #lastRecords: readonly { readonly key: string; readonly atMs: number }[] = [];
 
-  constructor(context: ServerContext) {
+  /** A repetition of one of the last `requestsMax` requests within `windowMs` is not recorded. */
+  constructor(context: ServerContext, dedup = retryDedup) {
+    this.#dedup = dedup;
     this.#context = context;
   }
 
@@ -35,7 +38,10 @@ export class RequestAuditor {
     const author = describePrincipal(applyLoop.state.states, access.identify(caller));
     const action = truncateUtf8(`REQUEST ${request}`, authLimits.actionBytes);
     const dedupKey = `${host.view().term} ${author} ${action}`;
-    if (this.#lastRecord?.key === dedupKey && host.now() - this.#lastRecord.atMs < dedupWindowMs) {
+    const { windowMs, requestsMax } = this.#dedup;
+    if (
+      this.#lastRecords.some(({ key, atMs }) => key === dedupKey && host.now() - atMs < windowMs)
+    ) {
       done();
       return;
     }
@@ -43,7 +49,8 @@ export class RequestAuditor {
     const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
     requests.propose([command], result => {
       if (result.type !== 'appended') return done(coreRejectionToRefusal(result));
-      this.#lastRecord = { key: dedupKey, atMs: host.now() };
+      const record = { key: dedupKey, atMs: host.now() };
+      this.#lastRecords = [...this.#lastRecords, record].slice(-requestsMax);
       done();
     });
   }

@@ -6,6 +6,7 @@ import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
+import { sliceBatch } from '../../formats/journal-batch.ts';
 import {
   firstRetainedSeq,
   getJournal,
@@ -16,8 +17,10 @@ import { notAppliedRejection, rejectIfDiverged } from '../../host/core/rejection
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { waitForEntry } from '../../host/core/whole-state.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
+import { blankInvitationsInState } from '../../machines/runtime/access/blank-invitations.ts';
 import {
   captureBackup,
+  captureState,
   countKeysInRecord,
 } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
@@ -108,16 +111,21 @@ async function capture({ applyLoop, host, archive }: ServerContext, call: Call) 
   if (call.cancelled) throw new Error('the call was cancelled');
   // Read the state and its log position synchronously, so that the backup is consistent. Archived
   // journal entries are protected from deletion until they have been sent.
+  const { fromSeq } = call.request;
+  const isBase = fromSeq > 0;
+  const retainedSeq = firstRetainedSeq({ state, archive });
+  const { lastSeq } = getJournal(state);
   const header = {
     position: host.view().positionAt(state.appliedIndex as LogIndex),
     keys: (state.states[keysSlot.name] as KeysState).keys.size,
-    firstSeq: firstRetainedSeq({ state, archive }),
-    lastSeq: getJournal(state).lastSeq,
+    firstSeq: Math.max(retainedSeq, Math.min(fromSeq, lastSeq + 1)),
+    lastSeq,
+    ...(isBase && { firstRetainedSeq: retainedSeq }),
     canRecord: state.level >= featureLevels.usageRecords,
   };
   return {
     header,
-    records: captureBackup(state),
+    records: isBase ? captureState(blankInvitationsInState(state)) : captureBackup(state),
     releaseArchiveHold: archive.hold(header.firstSeq),
   };
 }
@@ -151,7 +159,7 @@ async function sendJournal(
   const sender = new BackupItemSender(context, call);
   try {
     for await (const batch of readBatches(sources, fromSeq, throughSeq)) {
-      await sender.send({ type: 'batch', batch });
+      await sender.send({ type: 'batch', batch: sliceBatch(batch, fromSeq) });
     }
   } catch (error) {
     if (!(error instanceof UnreadableJournalError)) throw error;

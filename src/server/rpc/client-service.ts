@@ -9,6 +9,7 @@ import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { RequestAuditor } from './audit.ts';
 import { createBackupHandler } from './backup.ts';
+import { backupLog } from './backup-log.ts';
 import { changeMembers } from './change-members.ts';
 import { describeServer } from './describe-server.ts';
 import {
@@ -80,6 +81,7 @@ export function createClientHandlers(
     TransferLeadership: wrapUnary(guard, transferLeadership(context, new RequestAuditor(context))),
     ChangeMembers: wrapUnary(guard, changeMembers(context)),
     Backup: wrapServerStream(guard, createBackupHandler(context), refused => ({ refused })),
+    BackupLog: wrapUnary(guard, backupLog(context)),
     RecordBackup: wrapUnary(guard, recordBackup(context)),
     PrepareSnapshot: wrapUnary(guard, prepareSnapshot(context)),
     TakeSnapshot: wrapUnary(guard, takeSnapshot(context)),

@@ -63,6 +63,7 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   TransferLeadership: () => adminOrServerRule,
   ChangeMembers: () => adminOrServerRule,
   Backup: () => backupRule,
+  BackupLog: () => backupRule,
   RecordBackup: () => backupRule,
   PrepareSnapshot: () => adminRule,
   TakeSnapshot: () => adminRule,

@@ -42,6 +42,8 @@ export type BackupHeader = {
   readonly keys: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
+  /** In the base of a continuous backup, the oldest journal entry that the cluster has. */
+  readonly firstRetainedSeq?: number | undefined;
   /** Creation time in ISO 8601, for display only. */
   readonly madeAt: string;
 };

@@ -132,6 +132,7 @@ export const routeTable: readonly Row[] = [
   [admins, 'POST /v1/nodes/:node/uncordon'],
   [admins, 'PATCH /v1/placement', { weights: { same: 50 } }],
   [admins, 'GET /v1/backup'],
+  [admins, 'GET /v1/backup/log'],
   [admins, 'POST /v1/backup/record', {}],
   [admins, 'POST /v1/snapshots', {}],
   [admins, 'POST /v1/leader/transfer', { to: 'n9' }],

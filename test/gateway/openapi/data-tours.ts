@@ -27,6 +27,8 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
   await api.call('POST /v1/snapshots', { body: { erase: false } });
   await api.call('GET /v1/backup');
+  await api.call('GET /v1/backup', { query: 'from=2' });
+  await api.call('GET /v1/backup/log', { query: 'after=0' });
   await api.call('POST /v1/backup/record', { body: { maxAgeMs: 0 } });
 }
 

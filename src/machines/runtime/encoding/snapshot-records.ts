@@ -265,8 +265,16 @@ export class StateBuilder {
 
   /** The snapshot's feature level. Available once the first record has been added. */
   get level(): number {
-    const [head] = this.#getRows(runtimeMachineCode, 'head') as readonly StateHeader[];
-    return head?.level ?? 0;
+    return this.#header?.level ?? 0;
+  }
+
+  /** The timestamp of the last command. Available once the first record has been added. */
+  get wallMs(): number {
+    return this.#header?.wallMs ?? 0;
+  }
+
+  get #header(): StateHeader | undefined {
+    return this.#getRows(runtimeMachineCode, 'head')[0] as StateHeader | undefined;
   }
 
   /** Returns the state after all records have been added. May throw `MalformedBytes`. */
