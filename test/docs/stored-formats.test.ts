@@ -10,6 +10,7 @@ const formatsByFile: Readonly<Record<string, string>> = {
   'metadata-document.ts': '`metadata.json`',
   'snapshot-file.ts': 'Snapshot',
   'backup-file.ts': 'Backup',
+  'objects.ts': 'Continuous backup',
   'sqlite-thread.ts': '`raft.db`',
 };
 

@@ -40,6 +40,7 @@ const exclusive = [
   'e2e/console/',
   'e2e/container-exec.',
   'e2e/containers.',
+  'e2e/continuous-backup/',
   'e2e/deployment/',
   'e2e/discovery/',
   'e2e/etcd/etcd3.',

@@ -37,37 +37,50 @@ export async function openBackupInput(
   }
   const path = resolve(argument);
   if (!existsSync(path)) throw new StartupError(`backup file ${path} does not exist`);
+  if (statSync(path).isDirectory())
+    throw new StartupError(
+      `${path} is a directory; add a final slash if it holds a continuous backup`,
+    );
   const file = await (statSync(path).isFIFO()
     ? spool(createReadStream(path), dataDirectory)
     : nodeFileSystem.openToRead(path));
   return { path, name: path, file };
 }
 
-/** Copies a stream to a file that has no name, so that not even a crash leaves it behind. */
-async function spool(stream: AsyncIterable<Buffer>, directory: string): Promise<LogFile> {
-  if (!existsSync(directory)) return spool(stream, dirname(directory));
-  const path = join(directory, `.gossip-raft-backup-${randomUUID()}`);
+function spool(stream: AsyncIterable<Buffer>, directory: string): Promise<LogFile> {
   const progressBar = new SingleBar({ format: '{size} MiB received' });
   progressBar.start(1, 0, { size: 0 });
-  let file: LogFile | undefined;
-  try {
-    file = await nodeFileSystem.openLogFile(path);
-    nodeFileSystem.remove(path);
+  return writeTemporaryFile(directory, async file => {
     let sizeBytes = 0;
     for await (const chunk of stream) {
       await file.write(chunk, sizeBytes);
       sizeBytes += chunk.length;
       progressBar.update({ size: (sizeBytes / mebibyte).toFixed(1) });
     }
+  }).finally(() => progressBar.stop());
+}
+
+/** Fills a file that has no name, so that not even a crash leaves it behind. */
+export async function writeTemporaryFile(
+  directory: string,
+  fill: (file: LogFile) => Promise<unknown>,
+): Promise<LogFile> {
+  if (!existsSync(directory)) return writeTemporaryFile(dirname(directory), fill);
+  const path = join(directory, `.gossip-raft-backup-${randomUUID()}`);
+  let file: LogFile | undefined;
+  try {
+    file = await nodeFileSystem.openLogFile(path);
+    nodeFileSystem.remove(path);
+    await fill(file);
     return file;
   } catch (cause) {
     await file?.close();
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code === undefined) throw cause;
     throw new StartupError(
-      `cannot keep a temporary copy of the backup in ${directory} (${(cause as NodeJS.ErrnoException).code}); ` +
+      `cannot keep a temporary copy of the backup in ${directory} (${code}); ` +
         'nothing was changed. Check its permissions and free space, or restore from a file',
       { cause },
     );
-  } finally {
-    progressBar.stop();
   }
 }

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import { routeRequest } from '../../api/calls/route-request.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
@@ -26,24 +27,31 @@ const busyRetryMs = 1000;
 const busyRetriesMax = 600;
 const frameMaxBytes = mebibyte;
 
-/** Calls `save` with a backup from the gateway if `--url` is set, and otherwise from the servers. */
-export async function withBackupSource(options: ClientOptions, save: Save): Promise<void> {
+/**
+ * Calls `save` with a backup from the gateway if `--url` is set, and otherwise from the servers.
+ * With `fromSeq`, it is the base of a continuous backup.
+ */
+export async function withBackupSource(
+  options: ClientOptions,
+  save: Save,
+  fromSeq?: number,
+): Promise<void> {
   if (options.url === undefined)
-    return withClient(options, client => saveFromServers(client, save));
+    return withClient(options, client => saveFromServers(client, save, fromSeq));
   const gateway = new Gateway(options.url, options);
   try {
-    await saveFromGateway(gateway, save);
+    await saveFromGateway(gateway, save, fromSeq);
   } catch (error) {
     if (!(error instanceof RequestProblem && error.code === 'notFound'))
       throw gateway.addAdvice(error);
     const reason = 'this gateway is too old to send a backup itself';
-    await withServers(gateway, reason, ({ client }) => saveFromServers(client, save));
+    await withServers(gateway, reason, ({ client }) => saveFromServers(client, save, fromSeq));
   }
 }
 
-async function saveFromServers(client: ClusterClient, save: Save): Promise<void> {
+async function saveFromServers(client: ClusterClient, save: Save, fromSeq?: number): Promise<void> {
   const link = client[linkKey];
-  const { header, parts, canRecord, close } = await openBackup(link, commandTimeoutMs);
+  const { header, parts, canRecord, close } = await openBackup(link, commandTimeoutMs, fromSeq);
   const record = async (maxAgeMs: number | undefined): Promise<void> => {
     if (canRecord) await recordBackup(link, maxAgeMs, commandTimeoutMs);
     else if (maxAgeMs !== undefined)
@@ -54,30 +62,38 @@ async function saveFromServers(client: ClusterClient, save: Save): Promise<void>
   await save({ header, items: parts, record }).finally(close);
 }
 
-async function saveFromGateway(gateway: Gateway, save: Save): Promise<void> {
-  const record = (maxAgeMs: number | undefined) =>
-    gateway.probe(
-      routeRequest('POST /v1/backup/record', { body: { maxAgeMs }, expects: 'recorded' }),
-    );
+async function saveFromGateway(gateway: Gateway, save: Save, fromSeq?: number): Promise<void> {
   const connection = new AbortController();
   try {
-    const { headers, body } = await startDownload(gateway, connection);
-    if (headers['content-type'] !== 'application/octet-stream')
-      throw new ClusterError('notUnderstood', 'the response does not come from a gateway');
+    const { headers, body } = await startDownload(gateway, connection, fromSeq);
+    requireBinary(headers);
     const backup = await decodeBackup(
       toFrameSource(body, connection),
       `the stream from ${gateway.url}`,
     );
-    await save({ ...backup, record });
+    await save({ ...backup, record: maxAgeMs => recordAtGateway(gateway, maxAgeMs) });
   } finally {
     connection.abort();
   }
 }
 
-async function startDownload(gateway: Gateway, connection: AbortController) {
+export const recordAtGateway = (gateway: Gateway, maxAgeMs: number | undefined): Promise<unknown> =>
+  gateway.probe(
+    routeRequest('POST /v1/backup/record', { body: { maxAgeMs }, expects: 'recorded' }),
+  );
+
+export function requireBinary(headers: IncomingHttpHeaders): void {
+  if (headers['content-type'] !== 'application/octet-stream')
+    throw new ClusterError('notUnderstood', 'the response does not come from a gateway');
+}
+
+async function startDownload(gateway: Gateway, connection: AbortController, from?: number) {
   for (let retries = 0; ; retries += 1) {
     try {
-      return await gateway.openStream(routeRequest('GET /v1/backup', {}), connection);
+      return await gateway.openStream(
+        routeRequest('GET /v1/backup', { query: { from } }),
+        connection,
+      );
     } catch (error) {
       const isBusy = error instanceof ClusterError && error.code === 'overloaded';
       if (!isBusy || retries === busyRetriesMax) throw error;

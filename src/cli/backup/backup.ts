@@ -19,13 +19,21 @@ import { isExpectedError } from '../support/fail.ts';
 import { print, printNotice } from '../support/print.ts';
 import { type BackupSource, withBackupSource } from './backup-source.ts';
 
-type BackupOptions = ClientOptions & {
+export type BackupOptions = ClientOptions & {
   /** The age in milliseconds at which the backup is overdue, or 0 for never. */
   readonly maxAge?: number;
 };
 
 /** `gossip-raft backup FILE`: writes a point-in-time backup to a file, or with `-` to stdout. */
-export async function createBackup(file: string, options: BackupOptions): Promise<void> {
+export const createBackup = (file: string, options: BackupOptions): Promise<void> =>
+  saveBackup(file, options, save => withBackupSource(options, save));
+
+/** Writes the backup that `read` supplies, and prints its summary. */
+export async function saveBackup(
+  file: string,
+  options: Pick<BackupOptions, 'json' | 'maxAge'>,
+  read: (save: (source: DecodedBackup | BackupSource) => Promise<void>) => Promise<void>,
+): Promise<void> {
   const isPiped = file === '-';
   const path = isPiped ? file : resolve(file);
   const name = isPiped ? 'standard output' : path;
@@ -35,14 +43,14 @@ export async function createBackup(file: string, options: BackupOptions): Promis
   if (!isPiped && existsSync(path))
     throw new StartupError(`${path} already exists; choose another file name`);
   const stopCleaningUp = cleanUpOnSignal(isPiped ? undefined : partialBackupPath(path));
-  const save = async (source: BackupSource): Promise<void> => {
+  const save = async (source: DecodedBackup | BackupSource): Promise<void> => {
     const { header } = source;
     const items = withProgress(source);
     const sizeBytes = await (isPiped
       ? encodeBackup({ write: writeToStdout }, header, items)
       : writeBackup(nodeFileSystem, path, header, items));
     stopCleaningUp();
-    await recordCompletion(source, options.maxAge);
+    if ('record' in source) await recordCompletion(source, options.maxAge);
     const { position, keys, firstSeq, lastSeq } = header;
     const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     const entries = Math.max(0, lastSeq - firstSeq + 1);
@@ -59,7 +67,7 @@ export async function createBackup(file: string, options: BackupOptions): Promis
         : `${name}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formattedSize}`,
     );
   };
-  await withBackupSource(options, save).catch(error => {
+  await read(save).catch(error => {
     throw asStartupError(error, path);
   });
 }
@@ -81,7 +89,10 @@ async function writeToStdout(bytes: Uint8Array): Promise<void> {
 }
 
 /** Resets the cluster's backup age. A failure is only reported, because the file is complete. */
-async function recordCompletion(source: BackupSource, maxAgeMs: number | undefined): Promise<void> {
+export async function recordCompletion(
+  source: Pick<BackupSource, 'record'>,
+  maxAgeMs: number | undefined,
+): Promise<void> {
   try {
     await source.record(maxAgeMs);
   } catch (error) {

@@ -1,37 +1,79 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { parseAgeMs } from '../auth/arguments.ts';
-import { configOption, dataDirOption, machineOption } from '../support/options.ts';
+import { configOption, dataDirOption, integerParser, machineOption } from '../support/options.ts';
+import { isTarget } from './continuous/open-store.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
 export function addBackupCommands(program: Command): void {
+  addBackupCommand(program);
+  addRestoreCommand(program);
+  addDirectoryCommands(program);
+}
+
+function addBackupCommand(program: Command): void {
   program
     .command('backup')
-    .description('write a backup of a running cluster to a file')
-    .argument('<file>', 'backup file to create, which must not exist, or - for standard output')
+    .description('write a backup of a running cluster to a file, a folder or S3')
+    .argument(
+      '<file>',
+      'new backup file, - for standard output, or a target to update: FOLDER/ or s3://BUCKET/PREFIX/',
+    )
+    .option('--follow', 'keep the target at most 10 s behind the cluster')
+    .option(
+      '--keep <duration>',
+      'delete from the target what no point of this period needs, such as 7d (default: delete nothing)',
+      parseAgeMs,
+    )
     .option(
       '--max-age <duration>',
-      'report the backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h)',
+      'report the backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h; with --follow, 5m)',
       text => (text === 'off' ? 0 : parseAgeMs(text)),
     )
     .addOption(configOption())
     .action(async (file: string, options) => {
+      if (isTarget(file)) {
+        const { backUpToTarget } = await import('./continuous/back-up.ts');
+        return backUpToTarget(file, options);
+      }
+      refuseTargetFlags({ follow: options.follow, keep: options.keep });
       const { createBackup: backup } = await import('./backup.ts');
       await backup(file, options);
     });
+}
 
+function addRestoreCommand(program: Command): void {
   program
     .command('restore')
     .description('create the data directories of a new cluster from a backup')
     .argument(
       '[file]',
-      'backup file, or - for standard input; restore it before starting the servers',
+      'backup file, - for standard input, FOLDER/ or s3://BUCKET/PREFIX/; restore it before starting the servers',
     )
+    .option(
+      '--at <time>',
+      'restore a target as of this time, or a duration ago (default: the newest)',
+    )
+    .addOption(
+      new Option('--index <index>', 'restore a target as of this log entry')
+        .argParser(integerParser(1))
+        .conflicts('at'),
+    )
+    .addOption(
+      new Option('--out <file>', 'write that point to a backup file instead').conflicts('server'),
+    )
+    .addOption(
+      new Option('--dry-run', 'list the ranges that a target can restore, and verify it').conflicts(
+        ['at', 'index', 'out', 'server'],
+      ),
+    )
+    .addOption(machineOption())
     .option('--from-text <file>', 'replay a logs.txt into a running, empty cluster instead')
     .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())
     .addOption(dataDirOption())
     .action(async (file: string | undefined, options, command: Command) => {
+      checkRestoreFlags(file, command);
       if (options.fromText !== undefined) {
         if (file !== undefined)
           throw new StartupError('pass either a backup file or --from-text, not both');
@@ -45,10 +87,31 @@ export function addBackupCommands(program: Command): void {
         throw new StartupError(
           'a backup is restored to local directories; use --config, not --url',
         );
+      if (isTarget(file)) {
+        const { restoreTarget } = await import('./continuous/restore-target.ts');
+        return restoreTarget(file, options);
+      }
       const { restoreBackup } = await import('./restore-backup.ts');
       await restoreBackup(file, options);
     });
+}
 
+function checkRestoreFlags(file: string | undefined, command: Command): void {
+  const { at, index, out, dryRun, machine } = command.opts();
+  if (!isTarget(file ?? '')) refuseTargetFlags({ at, index, out, machine, 'dry-run': dryRun });
+  if ((out ?? dryRun) !== undefined && command.getOptionValueSource('dataDir') === 'cli')
+    throw new StartupError('--out and --dry-run create no directories; leave out --data-dir');
+}
+
+function refuseTargetFlags(values: Readonly<Record<string, unknown>>): void {
+  const flag = Object.keys(values).find(name => values[name] !== undefined);
+  if (flag === undefined) return;
+  throw new StartupError(
+    `--${flag} needs a continuous backup; pass a folder with a final slash, or s3://BUCKET/PREFIX/`,
+  );
+}
+
+function addDirectoryCommands(program: Command): void {
   program
     .command('recover')
     .description('create a new cluster from one data directory after a permanent loss of quorum')

@@ -20,7 +20,7 @@ import {
 import { describeRestored } from './describe-restored.ts';
 import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
-type RestoreOptions = {
+export type RestoreOptions = {
   readonly config: string;
   readonly json?: boolean;
   readonly dataDir?: string;
@@ -32,14 +32,18 @@ type RestoreOptions = {
  * `gossip-raft restore FILE`: creates the data directories of a new cluster from a backup. The
  * directories must not hold a server's state; other files in them are left alone.
  */
-export async function restoreBackup(file: string, options: RestoreOptions): Promise<void> {
+export async function restoreBackup(
+  file: string,
+  options: RestoreOptions,
+  openInput = openBackupInput,
+): Promise<void> {
   const configuration = loadConfiguration(resolve(options.config));
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const names = selectServers(configuration, options.server ?? []);
   const directories = names.map(name => join(dataRoot, name));
   directories.forEach(assertNoServerState);
-  const input = await openBackupInput(file, directories[0] ?? dataRoot);
+  const input = await openInput(file, directories[0] ?? dataRoot);
   const progressBar = new SingleBar(
     { format: '{bar} {percentage}% of {name}, {eta_formatted} left' },
     Presets.shades_classic,
@@ -59,10 +63,16 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
     }
     progressBar.stop();
     const journalEntryCount = Math.max(0, header.lastSeq - header.firstSeq + 1);
-    const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}`;
+    const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}, as of log entry ${header.position.index}`;
     printResult(
       options,
-      { file: input.path, servers: names, data_directory: dataRoot, last_seq: header.lastSeq },
+      {
+        file: input.path,
+        servers: names,
+        data_directory: dataRoot,
+        last_seq: header.lastSeq,
+        index: header.position.index,
+      },
       `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}`,
     );
     printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);

@@ -118,7 +118,11 @@ async function findStart(
   return start;
 }
 
-function parseTime(options: LogOptions, flag: 'since' | 'until'): string | undefined {
+/** Parses a flag that holds a time or a duration ago, and returns the time in RFC 3339. */
+export function parseTime<Flag extends string>(
+  options: { readonly [Name in NoInfer<Flag>]?: string },
+  flag: Flag,
+): string | undefined {
   const text = options[flag];
   if (text === undefined) return undefined;
   const time = logTimeSchema.safeParse(text);

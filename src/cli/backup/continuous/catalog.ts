@@ -1,0 +1,167 @@
+import { type BackupObject, type ObjectKind, parseObject } from './objects.ts';
+import type { ObjectStore } from './store.ts';
+
+export type Base = BackupObject<'base'>;
+type Interval = { readonly first: number; readonly last: number };
+
+/** Consecutive log indexes, each of which can be restored. `term` is that of the last one. */
+export type RestorableRange = Interval & {
+  readonly term: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly bases: readonly Base[];
+};
+
+/** Derives from the keys of one cluster's objects what can be restored and what can be deleted. */
+export class Catalog {
+  /** The cluster ID and a slash, or empty if the target is the cluster's own folder. */
+  readonly folder: string;
+  readonly objects: readonly BackupObject[];
+  readonly log: readonly BackupObject<'log'>[];
+  readonly journal: readonly BackupObject<'journal'>[];
+  /** The bases that have all their objects, oldest first. */
+  readonly bases: readonly Base[];
+  /** Oldest first. */
+  readonly ranges: readonly RestorableRange[];
+  readonly #stateParts: readonly BackupObject<'state'>[];
+
+  constructor(folder: string, objects: readonly BackupObject[]) {
+    this.folder = folder;
+    this.objects = objects.toSorted((a, b) => (a.key < b.key ? -1 : 1));
+    this.log = this.#select('log');
+    this.journal = this.#select('journal');
+    this.#stateParts = this.#select('state').sort((a, b) => a.part - b.part);
+    this.bases = this.#select('base')
+      .filter(base => this.#findMissingPart(base) === undefined)
+      .sort((a, b) => a.index - b.index || a.toMs - b.toMs);
+    this.ranges = this.#findRanges();
+  }
+
+  static async read(store: ObjectStore, folder: string): Promise<Catalog> {
+    return new Catalog(folder, await listObjects(store, folder));
+  }
+
+  /** Returns a catalog for each cluster that has completed a base in the target. */
+  static async readAll(store: ObjectStore): Promise<Catalog[]> {
+    const objects = await listObjects(store, '');
+    const getFolder = ({ key }: BackupObject): string => key.slice(0, key.indexOf('/') + 1);
+    return [...new Set(objects.map(getFolder))]
+      .map(
+        folder =>
+          new Catalog(
+            folder,
+            objects.filter(object => getFolder(object) === folder),
+          ),
+      )
+      .filter(({ lastIndex }) => lastIndex > 0);
+  }
+
+  /** The highest log index that was stored, even if it can no longer be restored. */
+  get lastIndex(): number {
+    const baseIndex = this.#select('base').at(-1)?.index ?? 0;
+    return this.log.reduce((highest, { last }) => Math.max(highest, last), baseIndex);
+  }
+
+  without(keys: ReadonlySet<string>): Catalog {
+    return new Catalog(
+      this.folder,
+      this.objects.filter(({ key }) => !keys.has(key)),
+    );
+  }
+
+  listStateParts({ index, id }: Base): BackupObject<'state'>[] {
+    return this.#stateParts.filter(part => part.index === index && part.id === id);
+  }
+
+  /** Returns the first sequence number from `seq` on that no journal object holds. */
+  findMissingSeq(seq: number): number {
+    return (findChain(this.journal, seq).at(-1)?.last ?? seq - 1) + 1;
+  }
+
+  /** Describes the objects that must have existed. A gap that ends at a base is not a loss. */
+  listLosses(): string[] {
+    const losses = this.#select('base').flatMap(base => {
+      const part = this.#findMissingPart(base);
+      return part === undefined ? [] : [`the base at log entry ${base.index} lacks ${part}`];
+    });
+    const bases = this.#select('base').map(({ index }) => index);
+    if (bases.length === 0) return ['every base is missing'];
+    let storedIndex = 0;
+    for (const { first, last } of this.log) {
+      const baseIndex = bases.findLast(index => index < first);
+      const nextIndex = Math.max(storedIndex, baseIndex ?? first) + 1;
+      if (first > nextIndex) losses.push(`log entries ${nextIndex} to ${first - 1} are missing`);
+      storedIndex = Math.max(storedIndex, last);
+    }
+    return losses;
+  }
+
+  /** Lists the objects that neither the newest point nor any point from `cutoffMs` on needs. */
+  listExpired(cutoffMs: number): BackupObject[] {
+    const firstNewer = this.bases.findIndex(({ toMs }) => toMs > cutoffMs);
+    const keptBases = this.bases.slice(firstNewer < 0 ? -1 : Math.max(0, firstNewer - 1));
+    const [oldest] = keptBases;
+    if (oldest === undefined) return [];
+    const firstKeptSeq = keptBases.reduce((seq, base) => Math.min(seq, base.firstSeq), Infinity);
+    return this.objects.filter(object => {
+      if (object.kind === 'journal') return object.last < firstKeptSeq;
+      return object.kind === 'log' ? object.last <= oldest.index : object.index < oldest.index;
+    });
+  }
+
+  #select<Kind extends ObjectKind>(kind: Kind): BackupObject<Kind>[] {
+    return this.objects.filter(
+      object => object.kind === kind && !object.isPartial,
+    ) as BackupObject<Kind>[];
+  }
+
+  #findMissingPart(base: Base): string | undefined {
+    if (this.listStateParts(base).length !== base.parts) return 'a part of its state';
+    const seq = this.findMissingSeq(base.firstSeq);
+    return seq > base.lastSeq ? undefined : `journal entry ${seq}`;
+  }
+
+  #findRanges(): RestorableRange[] {
+    const ranges: RestorableRange[] = [];
+    for (const { index: first, term: baseTerm, fromMs } of this.bases) {
+      if (first <= (ranges.at(-1)?.last ?? -1)) continue;
+      const segments = findChain(this.log, first + 1);
+      const { last = first, term = baseTerm } = segments.at(-1) ?? {};
+      const bases = this.bases.filter(({ index }) => index >= first && index <= last);
+      const toMs = [...bases, ...segments].reduce((ms, object) => Math.max(ms, object.toMs), 0);
+      ranges.push({ first, last, term, fromMs, toMs, bases });
+    }
+    return ranges;
+  }
+}
+
+/** Selects from sorted intervals, which may overlap, those that cover `from` to `through` or to a gap. */
+export function findChain<Link extends Interval>(
+  intervals: readonly Link[],
+  from: number,
+  through = Number.POSITIVE_INFINITY,
+): Link[] {
+  const chain: Link[] = [];
+  let next = from;
+  for (const interval of intervals) {
+    if (interval.first > next || next > through) break;
+    if (interval.last < next) continue;
+    chain.push(interval);
+    next = interval.last + 1;
+  }
+  return chain;
+}
+
+export const formatTime = (ms: number): string => new Date(ms).toISOString();
+
+/** Describes one range per line, each with the folder that selects its cluster. */
+export const describeRanges = (store: ObjectStore, catalogs: readonly Catalog[]): string[] =>
+  catalogs.flatMap(({ folder, ranges }) =>
+    ranges.map(
+      ({ first, last, fromMs, toMs }) =>
+        `${formatTime(fromMs)} to ${formatTime(toMs)}, log entries ${first} to ${last}, in ${store.name}${folder}`,
+    ),
+  );
+
+const listObjects = async (store: ObjectStore, prefix: string): Promise<BackupObject[]> =>
+  (await store.list(prefix)).flatMap(object => parseObject(object) ?? []);

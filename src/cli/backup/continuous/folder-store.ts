@@ -1,0 +1,63 @@
+import { randomInt } from 'node:crypto';
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { nodeFileSystem } from '../../../storage/fs/file-system.ts';
+import { type ListedObject, type ObjectStore, StoreError } from './store.ts';
+
+/** Stores objects as files that only their owner can read. */
+export class FolderStore implements ObjectStore {
+  readonly name: string;
+
+  constructor(path: string) {
+    this.name = join(resolve(path), '/');
+  }
+
+  async list(prefix: string): Promise<ListedObject[]> {
+    let objects: ListedObject[] = [];
+    for (const name of (await this.#read(prefix, path => readdir(path))) ?? []) {
+      const key = prefix + name;
+      const status = await this.#read(key, path => stat(path));
+      if (status?.isFile()) objects.push({ key, sizeBytes: status.size });
+      // Keys have one folder at most. Only root can read a volume's lost+found.
+      else if (status?.isDirectory() && prefix === '' && name !== 'lost+found')
+        objects = objects.concat(await this.list(`${key}/`));
+    }
+    return objects;
+  }
+
+  get(key: string): Promise<Buffer | undefined> {
+    return this.#read(key, path => readFile(path));
+  }
+
+  async put(key: string, bytes: Buffer): Promise<void> {
+    const { syncDirectory } = nodeFileSystem.inBackground;
+    const path = this.name + key;
+    const partialPath = `${path}.${randomInt(2 ** 32)}.part`;
+    try {
+      const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      await writeFile(partialPath, bytes, { mode: 0o600, flush: true });
+      await rename(partialPath, path);
+      for (let child = path; child.startsWith(created ?? path); child = dirname(child))
+        await syncDirectory(dirname(child));
+    } catch (error) {
+      await rm(partialPath, { force: true }).catch(() => undefined);
+      this.#fail('write to', error);
+    }
+  }
+
+  remove(key: string): Promise<void> {
+    return rm(this.name + key, { force: true }).catch(error => this.#fail('delete from', error));
+  }
+
+  #read<Result>(key: string, read: (path: string) => Promise<Result>): Promise<Result | undefined> {
+    return read(this.name + key).catch(error =>
+      error.code === 'ENOENT' ? undefined : this.#fail('read', error),
+    );
+  }
+
+  #fail(action: string, error: unknown): never {
+    const { code } = error as NodeJS.ErrnoException;
+    const advice = 'check that it is a folder, its permissions and its free space';
+    throw new StoreError(`cannot ${action} ${this.name} (${code}); ${advice}`, false, error);
+  }
+}

@@ -1,0 +1,193 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { StartupError } from '../../../common/errors/startup-error.ts';
+import { computeBackoffMs } from '../../../common/platform/backoff.ts';
+import { hourMs } from '../../../common/units.ts';
+import type { LogBuffer } from './log-buffer.ts';
+import { StoreError } from './store.ts';
+import {
+  ForkedLogError,
+  getBaseIntervalMs,
+  TargetWriter,
+  type WriterOptions,
+} from './target-writer.ts';
+
+const defaultTiming = {
+  /** A trim or an erasure deletes the whole log, and gives its readers only 500 ms. */
+  pullMs: 200,
+  uploadMs: 5000,
+  /** The backup age is reset at this interval, if the target is no further behind than that. */
+  recordMs: 10_000,
+};
+const logBackoff = { firstMs: 100, maxMs: 2000 };
+/** A start can cost the store a listing, and the leader a copy of its state. */
+const startBackoff = { firstMs: 500, maxMs: 60_000, growth: 1.3 };
+
+export type FollowOptions = WriterOptions & {
+  readonly maxAgeMs: number;
+  readonly timing?: typeof defaultTiming;
+};
+
+/** Keeps a target up to date until the signal aborts, and then uploads what it has pulled. */
+export async function followCluster(options: FollowOptions): Promise<void> {
+  let hasStarted = false;
+  const onStarted = (): void => {
+    hasStarted = true;
+  };
+  // Once the backup has worked, such a refusal may come from a store or a proxy that is restarting.
+  const isFatal = (error: unknown): boolean =>
+    error instanceof ForkedLogError || (!hasStarted && isWrongSetting(error));
+  for (let retries = 0; !options.signal.aborted; retries += 1) {
+    try {
+      await new RangeFollower(options).run(onStarted);
+      retries = -1;
+    } catch (error) {
+      if (isFatal(error)) throw error;
+      if (options.signal.aborted) throw stoppedEarlyError(error);
+      options.report(`cannot start the backup: ${(error as Error).message}; retrying`);
+      await pause(computeBackoffMs(retries, startBackoff), options.signal);
+    }
+  }
+}
+
+export const stoppedEarlyError = (cause?: unknown): StartupError =>
+  new StartupError('stopped before the target was up to date; the next run continues it', {
+    cause,
+  });
+
+const isWrongSetting = (error: unknown): boolean =>
+  error instanceof StoreError
+    ? !error.isTransient
+    : error instanceof ClusterError &&
+      ['unauthenticated', 'permissionDenied', 'notUnderstood', 'refused'].includes(error.code);
+
+const pause = (ms: number, signal: AbortSignal): Promise<void> =>
+  wait(ms, undefined, { signal }).catch(() => undefined);
+
+/**
+ * Extends one restorable range until the cluster's log no longer continues it. Pulling, uploading,
+ * reporting and making bases are separate loops, so that none waits for another.
+ */
+class RangeFollower {
+  readonly #options: FollowOptions;
+  readonly #timing: typeof defaultTiming;
+  readonly #end = new AbortController();
+  readonly #signal: AbortSignal;
+  /** The monotonic time at which the cluster had no change that the target lacks now. */
+  #storedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: FollowOptions) {
+    this.#options = options;
+    this.#timing = options.timing ?? defaultTiming;
+    this.#signal = AbortSignal.any([options.signal, this.#end.signal]);
+  }
+
+  async run(onStarted: () => void): Promise<void> {
+    const { source, store, report } = this.#options;
+    const { clusterId } = await source.readLog();
+    // A base must finish even if the log breaks off meanwhile, or a slow store would never get one.
+    const target = new TargetWriter(this.#options, clusterId);
+    let pulling: Promise<void> | undefined;
+    const loops: Promise<void>[] = [];
+    try {
+      const buffer = await target.resume(started => {
+        pulling = this.#pull(started);
+      });
+      onStarted();
+      report(
+        `following the cluster from log entry ${buffer.storedIndex} into ${store.name}${clusterId}/`,
+      );
+      loops.push(this.#record(), this.#maintain(target, buffer));
+      await this.#upload(buffer);
+      await pulling;
+      await buffer.upload();
+    } finally {
+      this.#end.abort();
+      await Promise.all([pulling, ...loops]);
+    }
+  }
+
+  async #pull(buffer: LogBuffer): Promise<void> {
+    const { source, signal } = this.#options;
+    const pullPage = async (): Promise<number> => {
+      if (buffer.isFull) return this.#timing.pullMs;
+      const page = await source.readLog(buffer.end.index);
+      if (!buffer.add(page)) this.#end.abort();
+      return page.entries.length > 0 && buffer.end.index < page.appliedIndex
+        ? 0
+        : this.#timing.pullMs;
+    };
+    await this.#repeat('read the log', logBackoff, pullPage);
+    // Include the writes of the last pause in an orderly stop, unless the cluster has stopped too.
+    if (signal.aborted)
+      await Promise.race([
+        pullPage().catch(() => 0),
+        wait(this.#timing.uploadMs, 0, { ref: false }),
+      ]);
+  }
+
+  #upload(buffer: LogBuffer): Promise<void> {
+    const { pullMs, uploadMs } = this.#timing;
+    let [checkedAtMs, uploadedAtMs] = [Number.NEGATIVE_INFINITY, performance.now()];
+    return this.#repeat('upload the log', logBackoff, async () => {
+      const nowMs = performance.now();
+      if (nowMs - checkedAtMs < uploadMs && !buffer.fillsObject) return pullMs;
+      const { currentAtMs } = buffer;
+      if (buffer.fillsObject || buffer.hasChanges || nowMs - uploadedAtMs >= hourMs) {
+        await buffer.upload();
+        uploadedAtMs = nowMs;
+      }
+      checkedAtMs = nowMs;
+      this.#storedAtMs = currentAtMs;
+      return 0;
+    });
+  }
+
+  #record(): Promise<void> {
+    const { source, maxAgeMs } = this.#options;
+    const { pullMs, recordMs } = this.#timing;
+    return this.#repeat(
+      'reset the backup age',
+      { firstMs: recordMs, maxMs: recordMs },
+      async () => {
+        if (performance.now() - this.#storedAtMs > recordMs) return pullMs;
+        await source.record(maxAgeMs);
+        return recordMs;
+      },
+    );
+  }
+
+  #maintain(target: TargetWriter, buffer: LogBuffer): Promise<void> {
+    const intervalMs = Math.min(hourMs, getBaseIntervalMs(this.#options.keepMs));
+    const backoff = { firstMs: this.#timing.uploadMs, maxMs: intervalMs };
+    return this.#repeat('store a base or delete old objects', backoff, async () => {
+      await target.prune(await target.renewBase(buffer.storedIndex));
+      return intervalMs;
+    });
+  }
+
+  /** Repeats a step, which returns the pause before the next. Reports each outage and its end. */
+  async #repeat(
+    action: string,
+    backoff: typeof logBackoff,
+    step: () => Promise<number>,
+  ): Promise<void> {
+    const { report } = this.#options;
+    let [retries, lastProblem] = [0, ''];
+    while (!this.#signal.aborted) {
+      try {
+        const pauseMs = await step();
+        if (retries > 0) report(`can ${action} again`);
+        [retries, lastProblem] = [0, ''];
+        await pause(pauseMs, this.#signal);
+      } catch (error) {
+        if (this.#signal.aborted) return;
+        const { message } = error as Error;
+        if (message !== lastProblem) report(`cannot ${action}: ${message}; retrying`);
+        lastProblem = message;
+        await pause(computeBackoffMs(retries, backoff), this.#signal);
+        retries += 1;
+      }
+    }
+  }
+}

@@ -1,0 +1,147 @@
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import { type Codec, decode, encode, type ValueOf } from '../../../common/codec/codec.ts';
+import { bytes, fields, list, text } from '../../../common/codec/codecs.ts';
+import { StartupError } from '../../../common/errors/startup-error.ts';
+import { mebibyte } from '../../../common/types.ts';
+import { logSegmentCodec } from '../../../formats/log-page.ts';
+import type { ListedObject, ObjectStore } from './store.ts';
+
+/*
+ * The stored format of a continuous backup; docs/internals/storage.md describes it. A key is
+ * `CLUSTER_ID/KIND-NUMBER-...-NUMBER.v1.gz`, so one listing shows what can be restored. Two objects
+ * with the same key are interchangeable, which is why writers need no lock.
+ */
+
+const formatVersion = 1;
+/** An object is closed once it holds this much, before compression. */
+export const objectTargetBytes = 4 * mebibyte;
+const zlibOptions = { level: 1, chunkSize: 256 * 1024, maxOutputLength: 1024 * mebibyte };
+
+const itemsCodec = list(bytes(), { max: Number.MAX_SAFE_INTEGER });
+/** The numbers in the key of each kind of object, and its content. */
+const kinds = {
+  /** Completes a base, which is the state at `index`. That was current from `fromMs` to `toMs`. */
+  base: {
+    numbers: ['index', 'id', 'parts', 'term', 'fromMs', 'toMs', 'firstSeq', 'lastSeq'],
+    codec: fields({ clusterName: text({ max: mebibyte }), clusterId: text({ max: 256 }) }),
+  },
+  /** Snapshot records. Servers encode one state differently, so each base has a random `id`. */
+  state: { numbers: ['index', 'id', 'part'], codec: itemsCodec },
+  /** Journal batches by sequence number, shared by all bases. */
+  journal: { numbers: ['first', 'last'], codec: itemsCodec },
+  /** Log entries by index, with the last term and the latest timestamp. */
+  log: { numbers: ['first', 'last', 'term', 'toMs'], codec: logSegmentCodec },
+} as const;
+
+export type ObjectKind = keyof typeof kinds;
+type Numbers<Kind extends ObjectKind> = Readonly<
+  Record<(typeof kinds)[Kind]['numbers'][number], number>
+>;
+type Content<Kind extends ObjectKind> = ValueOf<(typeof kinds)[Kind]['codec']>;
+
+export type BackupObject<Kind extends ObjectKind = ObjectKind> = Kind extends unknown
+  ? ListedObject &
+      Numbers<Kind> & {
+        readonly kind: Kind;
+        /** A temporary file of a folder. */
+        readonly isPartial: boolean;
+      }
+  : never;
+
+/** Thrown for a listed object that cannot be used. */
+export class DamagedObjectError extends StartupError {
+  readonly key: string;
+
+  constructor(store: ObjectStore, key: string, problem: string) {
+    super(`${store.name}${key} ${problem}`);
+    this.key = key;
+  }
+}
+
+/** Returns undefined for an object of another program or of a nested target. */
+export function parseObject({ key, sizeBytes }: ListedObject): BackupObject | undefined {
+  const [, kind = '', numberText = '', version, partialSuffix] =
+    /^(?:[^/]+\/)?([a-z]+)-(\d+(?:-\d+)*)\.v(\d+)\.gz(\.\d+\.part)?$/.exec(key) ?? [];
+  if (!Object.hasOwn(kinds, kind)) return undefined;
+  if (Number(version) !== formatVersion) {
+    throw new StartupError(
+      `${key} has format version ${version}, but this release reads ${formatVersion}; use the release that wrote it`,
+    );
+  }
+  const values = numberText.split('-').map(Number);
+  const names = kinds[kind as ObjectKind].numbers;
+  if (values.length !== names.length) return undefined;
+  const numbers = Object.fromEntries(names.map((name, index) => [name, values[index]]));
+  return {
+    key,
+    sizeBytes,
+    kind,
+    isPartial: partialSuffix !== undefined,
+    ...numbers,
+  } as BackupObject;
+}
+
+/** Uploads the objects of one cluster. */
+export class ObjectWriter {
+  uploadedBytes = 0;
+  readonly store: ObjectStore;
+  readonly clusterId: string;
+
+  constructor(store: ObjectStore, clusterId: string) {
+    this.store = store;
+    this.clusterId = clusterId;
+  }
+
+  async write<Kind extends ObjectKind>(
+    kind: Kind,
+    numbers: Numbers<Kind>,
+    content: Content<Kind>,
+  ): Promise<void> {
+    const values = kinds[kind].numbers.map(name => Math.ceil(numbers[name as keyof Numbers<Kind>]));
+    const [first, ...others] = values;
+    const name = [kind, String(first).padStart(16, '0'), ...others].join('-');
+    const key = `${this.clusterId}/${name}.v${formatVersion}.gz`;
+    const compressed = await promisify(gzip)(encode(withKey(kind), { key, content }), zlibOptions);
+    await this.store.put(key, compressed);
+    this.uploadedBytes += compressed.length;
+  }
+}
+
+/** Throws a DamagedObjectError unless the object has a correct checksum and its original key. */
+export async function readObject<Kind extends ObjectKind>(
+  store: ObjectStore,
+  { kind, key }: { readonly kind: Kind; readonly key: string },
+): Promise<Content<Kind>> {
+  const compressed = await store.get(key);
+  if (compressed === undefined) throw new DamagedObjectError(store, key, 'is missing');
+  try {
+    const stored = decode(withKey(kind), await promisify(gunzip)(compressed, zlibOptions));
+    // The key has no folder if the target is that of one cluster.
+    if (!`/${stored.key}`.endsWith(`/${key}`)) throw new Error(`it was stored as ${stored.key}`);
+    return stored.content;
+  } catch (error) {
+    throw new DamagedObjectError(store, key, `is damaged: ${(error as Error).message}`);
+  }
+}
+
+/** The number of requests that a restore or a pruning has in flight. */
+export const concurrentRequestsMax = 8;
+
+/** Yields the contents in order, and downloads ahead. */
+export async function* readObjects<Kind extends ObjectKind>(
+  store: ObjectStore,
+  objects: readonly { readonly kind: Kind; readonly key: string }[],
+): AsyncGenerator<Content<Kind>> {
+  const downloads: Promise<Content<Kind>>[] = [];
+  for (const object of objects) {
+    const download = readObject(store, object);
+    // The failure is thrown when the object's turn comes.
+    download.catch(() => undefined);
+    if (downloads.push(download) === concurrentRequestsMax) yield* downloads.splice(0, 1);
+  }
+  yield* downloads;
+}
+
+const withKey = <Kind extends ObjectKind>(kind: Kind) =>
+  fields({ key: text({ max: 1024 }), content: kinds[kind].codec as Codec<Content<Kind>> });

@@ -1,0 +1,198 @@
+import { createHash } from 'node:crypto';
+import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
+import { asBuffer } from '../../../common/codec/byte-string.ts';
+import { StartupError } from '../../../common/errors/startup-error.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
+import { runToEnd } from '../../../common/steps.ts';
+import type { Position } from '../../../common/types.ts';
+import type { Entry } from '../../../consensus/state/types.ts';
+import type { BackupItem } from '../../../formats/backup-items.ts';
+import { type ArchivedBatch, decodeBatch, sliceBatch } from '../../../formats/journal-batch.ts';
+import { createBatchLookup, getJournalState } from '../../../host/core/journal-reader.ts';
+import { hashScheme, hashState } from '../../../host/integrity/hash-state.ts';
+import { getAuthState } from '../../../machines/auth/state.ts';
+import type { MachineDefinition } from '../../../machines/contract/definition.ts';
+import { getState } from '../../../machines/contract/draft.ts';
+import type { AppendPosition } from '../../../machines/journal/position-table.ts';
+import { keysSlot } from '../../../machines/kv/state.ts';
+import {
+  captureBackup,
+  countKeysInRecord,
+  StateBuilder,
+} from '../../../machines/runtime/encoding/snapshot-records.ts';
+import {
+  applyEntry,
+  type ReplicatedState,
+  UnreadableEntry,
+} from '../../../machines/runtime/replicated-state.ts';
+import { requireSupportedLevel } from '../../../server/snapshot/load-state.ts';
+import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
+import { type Base, type Catalog, findChain, formatTime } from './catalog.ts';
+import { type BackupObject, readObject, readObjects } from './objects.ts';
+import type { ObjectStore } from './store.ts';
+
+/** Where a replay stops: after log entry `index`, or before the first entry later than `atMs`. */
+export type Point = { readonly index?: number | undefined; readonly atMs?: number | undefined };
+
+export type ReplayInput = {
+  readonly store: ObjectStore;
+  readonly catalog: Catalog;
+  readonly base: Base;
+  /** Needed only below feature level 10, where apply runs the code of custom state machines. */
+  readonly machines: readonly MachineDefinition[];
+};
+
+/** A hash reads the whole state, so a replay checks only those that came with its last segments. */
+const hashedSegmentsMax = 3;
+
+/** A base, to which stored log entries are applied with the servers' own code. */
+export class Replay {
+  /** The last log index at which the state's hash was found equal to the cluster's. */
+  verifiedIndex: number | undefined;
+  readonly #input: ReplayInput;
+  readonly #state: ReplicatedState;
+  readonly #isComparable: boolean;
+  #term: number;
+
+  private constructor(input: ReplayInput, state: ReplicatedState) {
+    this.#input = input;
+    this.#state = state;
+    this.#term = input.base.term;
+    // A leader up to 0.6.0 omits the invitations of a secured cluster from a base.
+    this.#isComparable =
+      state.level >= featureLevels.restoreJump || getAuthState(state.states).users.size === 0;
+    state.definitions = input.machines;
+  }
+
+  static async load(input: ReplayInput): Promise<Replay> {
+    const { store, catalog, base } = input;
+    const builder = new StateBuilder();
+    try {
+      for await (const records of readObjects(store, catalog.listStateParts(base)))
+        for (const record of records) builder.add(record);
+      return new Replay(input, builder.finish());
+    } catch (error) {
+      if (!(error instanceof MalformedBytes)) throw error;
+      throw new StartupError(`${store.name}${base.key} needs a newer version (${error.message})`);
+    } finally {
+      requireSupportedLevel(store.name + base.key, builder.level);
+    }
+  }
+
+  /** Returns undefined if the state is known to differ from the servers', in its invitations. */
+  hash(): string | undefined {
+    if (!this.#isComparable || getAuthState(this.#state.states).invitations.size > 0)
+      return undefined;
+    return runToEnd(hashState(this.#state, () => createHash('sha256'))).hash;
+  }
+
+  /** Throws a StartupError unless the state has the hash that the cluster had at this index. */
+  requireHash(expected: string | undefined): void {
+    const actual = expected && this.hash();
+    if (actual === undefined) return;
+    const { appliedIndex } = this.#state;
+    if (actual !== expected) {
+      throw new StartupError(
+        `the replayed state differs from the cluster's at log entry ${appliedIndex}; the last good ` +
+          `point is --index ${this.verifiedIndex ?? this.#input.base.index}`,
+      );
+    }
+    this.verifiedIndex = appliedIndex;
+  }
+
+  async advance({ index = Infinity, atMs = Infinity }: Point): Promise<void> {
+    const { store, catalog, base } = this.#input;
+    const chain = findChain(catalog.log, base.index + 1, index);
+    const segments = chain.slice(0, chain.findIndex(({ toMs }) => toMs > atMs) + 1 || undefined);
+    const hashes = new Map<number, string>();
+    for await (const { checkpoint } of readObjects(store, segments.slice(-hashedSegmentsMax)))
+      if (checkpoint?.scheme === hashScheme) hashes.set(checkpoint.index, checkpoint.hash);
+    this.requireHash(hashes.get(base.index));
+    for await (const entry of readEntries(store, segments, base.index + 1)) {
+      if (entry.index > index || entry.wallMs > atMs) return;
+      try {
+        applyEntry(this.#state, entry);
+      } catch (error) {
+        if (!(error instanceof UnreadableEntry)) throw error;
+        throw new StartupError(
+          `${error.message}; the last good point is --index ${entry.index - 1}`,
+        );
+      }
+      this.#term = entry.term;
+      this.requireHash(hashes.get(entry.index));
+    }
+  }
+
+  /** Returns the state and the journal as the content of a backup file. Call it once, at the end. */
+  async toBackup(): Promise<DecodedBackup> {
+    const { store, base } = this.#input;
+    const state = this.#state;
+    const journal = getJournalState(state);
+    const header = {
+      ...(await readObject(store, base)),
+      position: { term: this.#term, index: state.appliedIndex } as Position,
+      keys: getState(state.states, keysSlot).keys.size,
+      firstSeq: Math.max(base.firstSeq, journal.firstSeq),
+      lastSeq: journal.lastSeq,
+      madeAt: formatTime(state.clock.wallMs),
+    };
+    const batches = this.#readBatches(header.firstSeq, journal.places.fromIndex(base.index + 1));
+    // Log positions depend on the base, and two restores of one point must be equal.
+    journal.places.dropThrough(state.appliedIndex);
+    async function* listItems(): AsyncGenerator<BackupItem> {
+      for (const bytes of captureBackup(state))
+        yield { type: 'record', bytes, keys: countKeysInRecord(bytes) };
+      let nextSeq = header.firstSeq;
+      for await (const batch of batches) {
+        if (batch.firstSeq + batch.count <= nextSeq) continue;
+        yield { type: 'batch', batch: sliceBatch(batch, nextSeq) };
+        nextSeq = batch.firstSeq + batch.count;
+      }
+    }
+    return { header, items: listItems() };
+  }
+
+  /** Yields the base's batches, which may repeat, and then those that the replay has appended. */
+  async *#readBatches(
+    fromSeq: number,
+    appends: Iterable<AppendPosition>,
+  ): AsyncGenerator<ArchivedBatch> {
+    const { store, catalog, base } = this.#input;
+    for await (const items of readObjects(
+      store,
+      findChain(catalog.journal, fromSeq, base.lastSeq),
+    )) {
+      yield* items
+        .map(item => decodeBatch(asBuffer(item)))
+        .filter(({ firstSeq }) => firstSeq <= base.lastSeq);
+    }
+    const positions = appends[Symbol.iterator]();
+    let position: AppendPosition | undefined = positions.next().value;
+    if (position === undefined) return;
+    // The log is read again, because its journal entries may not fit in memory.
+    const segments = findChain(catalog.log, position.index, this.#state.appliedIndex);
+    for await (const entry of readEntries(store, segments, position.index)) {
+      if (position.index !== entry.index) continue;
+      const getBatch = createBatchLookup(entry);
+      for (; position?.index === entry.index; position = positions.next().value)
+        yield getBatch(position);
+      if (position === undefined) return;
+    }
+  }
+}
+
+/** Yields each entry once, although the segments of two writers overlap. */
+async function* readEntries(
+  store: ObjectStore,
+  segments: readonly BackupObject<'log'>[],
+  fromIndex: number,
+): AsyncGenerator<Entry> {
+  let nextIndex = fromIndex;
+  for await (const { entries } of readObjects(store, segments)) {
+    for (const entry of entries) {
+      if (entry.index < nextIndex) continue;
+      yield entry as Entry;
+      nextIndex += 1;
+    }
+  }
+}

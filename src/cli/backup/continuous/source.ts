@@ -1,0 +1,73 @@
+import { buffer } from 'node:stream/consumers';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { RequestProblem } from '../../../api/core/problem.ts';
+import { readBackupLog, recordBackup } from '../../../client/cluster/backup-stream.ts';
+import { linkKey } from '../../../client/cluster-client.ts';
+import { decode } from '../../../common/codec/codec.ts';
+import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { type LogPage, logPageCodec } from '../../../formats/log-page.ts';
+import { explainWrongPath } from '../../../sdk/http/http-error.ts';
+import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
+import type { ClientOptions } from '../../support/access.ts';
+import { commandTimeoutMs } from '../../support/command-timeout.ts';
+import { Gateway } from '../../support/gateway.ts';
+import { openClient } from '../../support/with-client.ts';
+import { recordAtGateway, requireBinary, withBackupSource } from '../backup-source.ts';
+
+/** The cluster, as a continuous backup sees it. */
+export type Source = {
+  /** Returns the entries after a log index. Without one, the page only describes the cluster. */
+  readLog(after?: number): Promise<LogPage>;
+  /** Calls `save` with the state and with the journal from `fromSeq`, or from an earlier entry. */
+  readBase(fromSeq: number, save: (backup: DecodedBackup) => Promise<void>): Promise<void>;
+  /** Resets the cluster's backup age. */
+  record(maxAgeMs: number | undefined): Promise<unknown>;
+  close(): void;
+};
+
+const pageTimeoutMs = 60_000;
+
+/** Connects to the gateway if `--url` is set, and otherwise to the servers. */
+export async function openSource(options: ClientOptions): Promise<Source> {
+  const readBase: Source['readBase'] = (fromSeq, save) => withBackupSource(options, save, fromSeq);
+  if (options.url !== undefined) {
+    const gateway = new Gateway(options.url, options);
+    return {
+      readBase,
+      readLog: after => downloadPage(gateway, after),
+      record: maxAgeMs => recordAtGateway(gateway, maxAgeMs),
+      close: () => undefined,
+    };
+  }
+  const { client } = await openClient(options);
+  const link = client[linkKey];
+  return {
+    readBase,
+    readLog: async after =>
+      decode(logPageCodec, await readBackupLog(link, after, commandTimeoutMs)),
+    record: maxAgeMs => recordBackup(link, maxAgeMs, commandTimeoutMs),
+    close: () => client.close(),
+  };
+}
+
+async function downloadPage(gateway: Gateway, after: number | undefined): Promise<LogPage> {
+  const connection = new AbortController();
+  const timer = setTimeout(() => connection.abort(new Error('timed out')), pageTimeoutMs);
+  try {
+    const request = routeRequest('GET /v1/backup/log', { query: { after } });
+    const { headers, body } = await gateway.openStream(request, connection);
+    requireBinary(headers);
+    return decode(logPageCodec, await buffer(body));
+  } catch (cause) {
+    connection.abort();
+    const error = explainWrongPath(gateway.url, cause);
+    if (!(error instanceof RequestProblem && error.code === 'notFound'))
+      throw gateway.addAdvice(error);
+    throw new ClusterError(
+      'level',
+      `${gateway.url} is too old for a continuous backup; upgrade it, or back up to a file`,
+    );
+  } finally {
+    clearTimeout(timer);
+  }
+}

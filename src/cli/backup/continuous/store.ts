@@ -1,0 +1,27 @@
+import { StartupError } from '../../../common/errors/startup-error.ts';
+
+export type ListedObject = { readonly key: string; readonly sizeBytes: number };
+
+/** A folder or an S3 prefix. Keys are relative to it. Every method can throw a StoreError. */
+export type ObjectStore = {
+  /** The target as users write it, with a final slash. */
+  readonly name: string;
+  /** Lists the objects below a prefix, which is empty or ends with a slash, in any order. */
+  list(prefix: string): Promise<ListedObject[]>;
+  /** Returns undefined if the object does not exist. */
+  get(key: string): Promise<Buffer | undefined>;
+  /** Stores an object atomically and durably. */
+  put(key: string, bytes: Buffer): Promise<void>;
+  /** Succeeds if the object does not exist. */
+  remove(key: string): Promise<void>;
+};
+
+export class StoreError extends StartupError {
+  /** Whether a retry can succeed without a change of settings. */
+  readonly isTransient: boolean;
+
+  constructor(message: string, isTransient: boolean, cause?: unknown) {
+    super(message, { cause });
+    this.isTransient = isTransient;
+  }
+}
