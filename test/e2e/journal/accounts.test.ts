@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { createCliRunner } from '../../fixtures/cli-runner.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
@@ -10,8 +11,14 @@ test('the accounts example keeps exact balances through kills, a resize and a re
   const cluster = await TestCluster.start(t, { limits: { snapshotIntervalBytes: 16_384 } });
   const cli = createCliRunner(() => cluster);
   const client = openClient(cluster, 'http');
-  const start = () =>
-    spawn(process.execPath, ['docs/examples/keep-accounts.mjs', cluster.url], { stdio: 'ignore' });
+  const crashes: string[] = [];
+  function start(): ChildProcess {
+    const program = spawn(process.execPath, ['docs/examples/keep-accounts.mjs', cluster.url]);
+    program.stdout.resume();
+    const errors = text(program.stderr);
+    program.once('exit', async code => code !== null && crashes.push((await errors).slice(-2000)));
+    return program;
+  }
   const programs: ChildProcess[] = [start(), start(), start()];
   t.teardown(() => {
     for (const program of programs) program.kill('SIGKILL');
@@ -75,5 +82,5 @@ test('the accounts example keeps exact balances through kills, a resize and a re
   await cluster.leader();
   await checkBalances();
   t.deepEqual((await cluster.entries())[0], firstEntry);
-  t.is(programs.filter(({ exitCode }) => exitCode !== null).length, 0);
+  t.deepEqual(crashes, []);
 });
