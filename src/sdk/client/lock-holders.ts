@@ -1,3 +1,4 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { randomBytes } from 'node:crypto';
 import type { StreamCall } from '../session/subscription.ts';
 import type { CallOptions } from './call-options.ts';
@@ -47,9 +48,14 @@ export async function* followHolders(
   call: StreamCall,
 ): AsyncGenerator<HolderBody | undefined, void> {
   let last: { readonly revision: number; readonly token: number | undefined } | undefined;
-  const events = session.follow(call, (transport, connectTimeoutMs) =>
-    transport.watchLock(name, call.signal, connectTimeoutMs),
-  );
+  const events = session.follow(call, async function* (transport, connectTimeoutMs) {
+    try {
+      yield* transport.watchLock(name, call.signal, connectTimeoutMs);
+    } catch (error) {
+      // After a compaction or a restore, the next connection starts with the current holder.
+      if (!(error instanceof ClusterError) || error.code !== 'forgotten') throw error;
+    }
+  });
   for await (const { revision, holder = '', token } of events) {
     if (last !== undefined && revision < last.revision) continue;
     const isNew = last === undefined || token !== last.token;

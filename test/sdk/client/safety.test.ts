@@ -78,6 +78,19 @@ test('a waiter that the stream limit keeps from watching its lock gives up its l
   });
 });
 
+test('the observer of a lock continues with the current holder after its changes are compacted', async t => {
+  let token = 0;
+  const gateway: MockGateway = ({ url }, response) => {
+    if (!url.includes('/watch')) return respond(response, { held: false });
+    token += 1;
+    const held = formatEvent('held', token, { holder: 'other', token, revision: token });
+    respond(response, held + formatEvent('end', token, { code: 'forgotten' }));
+  };
+  await withMockGateways([gateway], async ({ client }) => {
+    t.like(await take(client.election('a').observe(), 2), [{ token: 1 }, { token: 2 }]);
+  });
+});
+
 for (const [what, secondPage] of [
   ['fails', undefined],
   ['comes from another history', { history: 'new' }],
