@@ -9,7 +9,9 @@ import { runToEnd } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { isTerminal, type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { assertJobId } from '../../sdk/jobs/argument-schemas.ts';
+import type { JobBackend } from '../../sdk/jobs/backend/backend.ts';
 import { createBackend } from '../../sdk/jobs/backend/create-backend.ts';
+import { readJob } from '../../sdk/jobs/queue/job-reads.ts';
 import { timeoutMaxMs } from '../../sdk/session/call-options.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { type Api, createLocalApi } from '../support/api.ts';
@@ -183,6 +185,7 @@ export const applyJobAction = (
     const jobs = createBackend(call, getCluster(api), { requestTimeoutMs: commandTimeoutMs });
     for (const id of ids) {
       assertJobId(call, id);
+      if (action === 'promote' && step === undefined) await warnOfWait(jobs, id);
       if (action === 'remove') await jobs.admin.remove(id);
       else if (action !== 'cancel' && step !== undefined)
         await jobs.admin.steerStep(id, action, step);
@@ -191,6 +194,15 @@ export const applyJobAction = (
     }
     jobs.close();
   });
+
+async function warnOfWait(jobs: JobBackend, id: string): Promise<void> {
+  // The caller may lack the permission to read jobs.
+  const [wait] = (await readJob(jobs, id).catch(() => undefined))?.waiting_for ?? [];
+  if (wait !== undefined)
+    printNotice(
+      `warning: job ${id} will wait for ${wait.name} again; to end that wait, pass --step ${wait.name}`,
+    );
+}
 
 function warnOfKeptFailures(id: string, steps: readonly string[] | undefined): void {
   if (steps)

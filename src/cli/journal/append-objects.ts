@@ -5,6 +5,7 @@ import { joinJsonArray } from '../../common/codec/stored-json.ts';
 import type { AppendResult } from '../../sdk/client/operations.ts';
 import type { Api } from '../support/api.ts';
 import { Gateway } from '../support/gateway.ts';
+import { printNotice } from '../support/print.ts';
 import { runOperations } from './journal.ts';
 import type { AppendObjects } from './journal-import.ts';
 import type { ObjectText } from './object-splitter.ts';
@@ -18,10 +19,16 @@ export type AppendOptions = {
 /** Returns a function that appends objects atomically and exactly once. */
 export function createAppender(api: Api, { stream, after, fromLog }: AppendOptions): AppendObjects {
   let expectedLast = after;
+  let isFirst = true;
   const append: AppendObjects = async (objects, timeoutMs) => {
     const text = joinJsonArray(objects.map(({ bytes }) => bytes));
     requireWithinLimit(api, Buffer.byteLength(text));
     if (fromLog) return await appendLogLines(api, objects, timeoutMs);
+    if (isFirst && /^\[\{"seq":\d+,"term":\d+,/.test(text))
+      printNotice(
+        'warning: this looks like the output of "log --json"; to store only its entries, pass --from-log',
+      );
+    isFirst = false;
     const query = { stream, after: expectedLast };
     const result = await api.call(
       'POST /put_all',

@@ -33,6 +33,7 @@ export function describeValue(value: unknown): string {
   if (value === undefined) return 'missing';
   if (value === '') return 'empty';
   if (Array.isArray(value)) return 'an array';
+  if (value instanceof Date && Number.isNaN(value.getTime())) return 'an invalid Date';
   if (typeof value === 'object' && value !== null) return 'an object';
   if (typeof value === 'function') return 'a function';
   if (typeof value === 'bigint') return 'a BigInt';

@@ -196,7 +196,7 @@ export class Consumer<Data> {
   /** Returns the new position, or undefined if it must be read from the cluster again. */
   async #process(batch: Batch<Data>, lock: HeldLock): Promise<number | undefined> {
     try {
-      if (batch.entries.length > 0) await this.#runHandler(batch, lock);
+      if (batch.entries.length > 0) await this.#runHandler(await this.#fixStart(batch, lock), lock);
       else if (batch.end > batch.from) await this.#commit(batch, {}, lock);
       this.#failures = 0;
       return batch.end;
@@ -204,6 +204,13 @@ export class Consumer<Data> {
       await this.#reportAndWait(error, handlerBackoff, lock.signal);
       return undefined;
     }
+  }
+
+  /** Replaces the position "oldest" by a number, so that a trim cannot remove a failed batch unnoticed. */
+  async #fixStart(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {
+    const from = batch.from || (batch.entries[0]?.seq ?? 0);
+    if (from !== batch.from) await this.#commit({ ...batch, end: from }, {}, lock);
+    return { ...batch, from };
   }
 
   async #runHandler(batch: Batch<Data>, lock: HeldLock): Promise<void> {

@@ -1,5 +1,5 @@
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { randomBytes } from 'node:crypto';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { StreamCall } from '../session/subscription.ts';
 import type { CallOptions } from './call-options.ts';
 import { all, expect, nonEmptyText } from './checks.ts';

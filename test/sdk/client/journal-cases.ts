@@ -105,6 +105,20 @@ export const journalCases: readonly ConformanceCase[] = [
     },
   },
   {
+    title:
+      'a new consumer stores its start before its first batch, so that a trim would overtake it',
+    async run({ client: { log }, name: stream }) {
+      const { first } = await log.append([{}, {}], { stream });
+      const [name, stop] = [randomUUID(), new AbortController()];
+      const options = { stream, signal: stop.signal, onError: () => stop.abort() };
+      await assert.rejects(
+        log.consume(name, () => assert.fail(), options),
+        { name: 'AbortError' },
+      );
+      assert.equal((await log.consumers()).find(consumer => consumer.name === name)?.next, first);
+    },
+  },
+  {
     title: 'a consumer stops if its handler commits a batch twice',
     async run({ client: { log }, name: stream }) {
       await log.append([{}, {}], { stream });

@@ -110,3 +110,17 @@ testBackends(
     t.regex(error.message, /did not receive 1 of its messages/);
   },
 );
+
+testBackends(
+  'the steps of a function that the handler does not await are reported',
+  async (t, fixture) => {
+    const worker = fixture.work(async (_, { step, sleep }) => {
+      await Promise.race([step('winner', () => 1), sleep('loser', 60_000)]);
+      void (async () => await step('forgotten', () => 1))();
+    });
+    const errors: string[] = [];
+    worker.removeAllListeners('error').on('error', ({ message }) => errors.push(message));
+    await fixture.queue.finished(await add(fixture.queue));
+    t.regex(errors.join(), /returned without awaiting step\/forgotten$/);
+  },
+);

@@ -21,7 +21,7 @@ export class HandlerSteps {
   readonly replay: ReplayFilter;
   readonly #link: StepLink;
   readonly #runner: StepRunner;
-  readonly #waits = new Map<string, Wait>();
+  readonly #waits = new Map<string, Wait & { readonly outcomesBefore: number }>();
   /** By message name: the number of calls, and the turn of those that are still pending. */
   readonly #receives = new Map<string, { count: number; pendingCount: number; turn: number }>();
 
@@ -90,7 +90,11 @@ export class HandlerSteps {
     const { scheduler } = this.#runner;
     try {
       assertArgument(ref.kind, 'name', stepNameSchema, ref.name);
-      const wait = { key: formatStepKey(ref), isAwaited: false };
+      const wait = {
+        key: formatStepKey(ref),
+        isAwaited: false,
+        outcomesBefore: this.#link.turns.outcomeCount,
+      };
       this.#checkCall(ref, wait.key);
       this.#waits.set(wait.key, wait);
       return new ObservedPromise(run(ref, wait), () => scheduler.markAwaited(wait));
@@ -137,6 +141,7 @@ export class HandlerSteps {
     const { scheduler } = this.#runner;
     const outcome = await Promise.race([handled, scheduler.blocked.then(keys => ({ keys }))]);
     const { heldLock } = this.#link.scope;
+    const { outcomeCount } = this.#link.turns;
     await scheduler.finish();
     if (scheduler.isSuspended && heldLock !== undefined && 'keys' in outcome) {
       const message = `the handler holds the lock ${JSON.stringify(heldLock)} while it waits for ${describeKey(outcome.keys.at(-1) ?? '')}, which can take over ${lockedWaitMaxMs} ms; a suspended job holds no lock, so take it inside a step`;
@@ -144,7 +149,7 @@ export class HandlerSteps {
     }
     if (scheduler.isSuspended)
       handled.then(() => this.#reportLateProgress()).catch(() => undefined);
-    else if ('result' in outcome) this.#reportUnawaited();
+    else if ('result' in outcome) this.#reportUnawaited(outcomeCount);
     const { refusal, hasLeftStep } = this.#runner;
     if (refusal === undefined) return hasLeftStep ? { keys: [] } : outcome;
     // The cluster may refuse the report of the failure too.
@@ -152,8 +157,11 @@ export class HandlerSteps {
     return outcomeFromThrow(refusal.error);
   }
 
-  #reportUnawaited(): void {
-    const key = [...this.#waits.values()].find(({ isAwaited }) => !isAwaited)?.key;
+  /** A call that no outcome has followed has lost no race, so only an unawaited function awaits it. */
+  #reportUnawaited(outcomeCount: number): void {
+    const key = [...this.#waits.values()].find(
+      ({ isAwaited, outcomesBefore }) => !isAwaited || outcomesBefore === outcomeCount,
+    )?.key;
     if (key === undefined) return;
     const message = `the handler of job ${this.#link.job.id} returned without awaiting ${describeKey(key)}`;
     this.#link.reportError(new Error(message));

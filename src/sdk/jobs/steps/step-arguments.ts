@@ -41,7 +41,7 @@ function parseDelay(call: string, name: string, ms: number): number {
 export const parseSleepMs = (end: number | Date): number =>
   types.isDate(end)
     ? parseDelay('sleep', 'the time until the date', end.getTime() - Date.now())
-    : parseDelay('sleep', 'ms', end);
+    : parseDelay('sleep', 'the delay (for a point in time, pass a Date)', end);
 
 export function parseReceiveTimeoutMs(options: {
   readonly timeoutMs?: number | undefined;
