@@ -1,3 +1,4 @@
+import { nameResolver } from '../common/dns/lookup.ts';
 import { retainTickShape } from '../common/platform/tick-shape.ts';
 import { createProgram } from './program.ts';
 import { takeEnvironmentToken } from './support/environment-token.ts';
@@ -10,5 +11,6 @@ export async function runCli(): Promise<void> {
   // Remove the token from the environment for every command, so that no child process inherits it.
   takeEnvironmentToken();
   retainTickShape();
+  nameResolver.isolateNewNames();
   await createProgram().parseAsync().catch(exitWithError);
 }

@@ -2,14 +2,16 @@ import type { EventEmitter } from 'node:events';
 import { isIP } from 'node:net';
 import {
   type CallProperties,
+  type ChannelCredentials,
   connectivityState,
   type Metadata,
   type StatusObject,
   status,
 } from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
+import { nameResolver } from '../../common/dns/lookup.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
-import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
 import {
   type DialCredentials,
   describeTlsFailure,
@@ -17,13 +19,18 @@ import {
   onDialChange,
   prepareChannel,
 } from '../../transport/grpc/dialer.ts';
+import { isHandshaking } from '../../transport/grpc/handshakes.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { LocalClientCall } from '../../transport/local/local-call.ts';
 import type { LocalMethod, LocalServer } from '../../transport/local/local-server.ts';
 
 type ServerEndpoint = Endpoint & { readonly id: string };
 type Call = CallProperties<unknown, unknown>['call'];
-type Channel = { readonly client: ClientToServerClient; streamCount: number };
+type Channel = {
+  readonly client: ClientToServerClient;
+  readonly credentials: ChannelCredentials;
+  streamCount: number;
+};
 
 /**
  * Maximum number of long-lived streams per gRPC channel. A server of 0.4.0 or earlier allows only
@@ -61,7 +68,7 @@ export class ChannelPool {
     this.#target = target;
     this.#localServer = localServer?.id === target.id ? localServer : undefined;
     this.#dialOptions = dial;
-    this.#channels = [{ client: this.#connect(), streamCount: 0 }];
+    this.#channels = [this.#connect()];
     this.#unsubscribe = onDialChange(dial, () => this.#replaceChannels());
   }
 
@@ -70,11 +77,11 @@ export class ChannelPool {
   }
 
   /**
-   * The cause of the last TLS failure. It is cleared when a call succeeds or a connection is
-   * refused.
+   * Why the server's name has no address, or else the last TLS failure. That is cleared when a call
+   * succeeds or a connection is refused.
    */
-  get tlsFailure(): string | undefined {
-    return this.#tlsFailure;
+  get connectFailure(): string | undefined {
+    return nameResolver.describeFailure(this.#target.host) ?? this.#tlsFailure;
   }
 
   /**
@@ -107,7 +114,7 @@ export class ChannelPool {
     channels: Channel[] = this.#channels,
   ): Stream {
     const availableChannel = channels.find(({ streamCount }) => streamCount < longLivedStreamsMax);
-    const channel = availableChannel ?? { client: this.#connect(), streamCount: 0 };
+    const channel = availableChannel ?? this.#connect();
     if (availableChannel === undefined) channels.push(channel);
     const stream = open(channel.client);
     channel.streamCount += 1;
@@ -130,7 +137,7 @@ export class ChannelPool {
   #replaceChannels(): void {
     const calls = [...this.#activeCalls];
     this.#closeChannels();
-    this.#channels = [{ client: this.#connect(), streamCount: 0 }];
+    this.#channels = [this.#connect()];
     this.#watchChannels = [];
     this.#tlsFailure = undefined;
     // Closing a channel does not end its streams. Cancel them, so that no token is sent over an old
@@ -138,15 +145,16 @@ export class ChannelPool {
     for (const { call } of calls) call?.cancelWithStatus(status.UNAVAILABLE, 'credentials changed');
   }
 
-  #connect(): ClientToServerClient {
+  #connect(): Channel {
     const [credentials, options] = prepareChannel(this.#target.id, this.#dialOptions);
-    return new ClientToServer(toGrpcAddress(this.#target), credentials, {
+    const client = new ClientToServer(toChannelTarget(this.#target), credentials, {
       ...options,
       callInvocationTransformer: (properties: CallProperties<unknown, unknown>) => {
         this.#trackCall(properties.call);
         return properties;
       },
     });
+    return { client, credentials, streamCount: 0 };
   }
 
   #trackCall(call: Call): void {
@@ -177,8 +185,9 @@ export class ChannelPool {
     }
     this.#disconnectedSinceMs ??= performance.now();
     if (performance.now() - this.#disconnectedSinceMs < connectTimeoutMs) return;
+    if (isHandshaking(this.#channels[0].credentials)) return;
     this.#disconnectedSinceMs = undefined;
-    this.#channels[0] = { client: this.#connect(), streamCount: 0 };
+    this.#channels[0] = this.#connect();
     stalledClient.close();
   }
 }

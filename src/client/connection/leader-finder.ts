@@ -63,7 +63,7 @@ export class LeaderFinder {
 
   /** The error for a request that no leader served, based on the last search. */
   get noLeaderError(): ClusterError {
-    return createNoLeaderError(this.#lastSearch, this.#directory.tlsFailure);
+    return createNoLeaderError(this.#lastSearch, this.#directory.connectFailure);
   }
 
   /**

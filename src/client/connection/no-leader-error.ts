@@ -18,10 +18,10 @@ export const closedError = (): ClusterError =>
 /** Explains why no leader served a request in time. The request had no effect. */
 export function createNoLeaderError(
   search: LeaderSearch | undefined,
-  tlsFailure?: string,
+  connectFailure?: string,
 ): ClusterError {
   if (search?.leader === undefined)
-    return new ClusterError('noLeader', appendCause(explainNoLeader(search), tlsFailure));
+    return new ClusterError('noLeader', appendCause(explainNoLeader(search), connectFailure));
   return new ClusterError('overloaded', `the leader ${search.leader} did not respond in time`);
 }
 

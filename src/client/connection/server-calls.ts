@@ -52,7 +52,7 @@ export class ServerCalls {
     }
     await this.#directory.identify();
     const reply = await send(connection).catch(() => undefined);
-    if (reply === undefined) throw unreachableError(server, connection.tlsFailure);
+    if (reply === undefined) throw unreachableError(server, connection.connectFailure);
     if (reply.refused) throw refusalError(reply.refused);
     return reply;
   }
@@ -89,7 +89,7 @@ export class ServerCalls {
     if (refusal !== undefined) throw refusalError(refusal);
     throw new ClusterError(
       'serverUnreachable',
-      appendCause('no server can be reached', this.#directory.tlsFailure),
+      appendCause('no server can be reached', this.#directory.connectFailure),
     );
   }
 

@@ -86,9 +86,9 @@ export class ServerConnection {
     }, cluster);
   }
 
-  /** Why TLS to this server currently fails, if it does. */
-  get tlsFailure(): string | undefined {
-    return this.#pool.tlsFailure;
+  /** Why DNS or TLS for this server currently fails, if it does. */
+  get connectFailure(): string | undefined {
+    return this.#pool.connectFailure;
   }
 
   openSession(nonce: string, timeoutMs: number): Promise<SessionReply> {

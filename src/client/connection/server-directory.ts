@@ -80,10 +80,12 @@ export class ServerDirectory {
     return this.#clusterIdentity.cluster;
   }
 
-  /** Names a server to which TLS currently fails, and the cause. */
-  get tlsFailure(): string | undefined {
-    const failedConnection = this.connections.find(({ tlsFailure }) => tlsFailure !== undefined);
-    return failedConnection && `${failedConnection.id}: ${failedConnection.tlsFailure}`;
+  /** Names a server for which DNS or TLS currently fails, and the cause. */
+  get connectFailure(): string | undefined {
+    const failedConnection = this.connections.find(
+      ({ connectFailure }) => connectFailure !== undefined,
+    );
+    return failedConnection && `${failedConnection.id}: ${failedConnection.connectFailure}`;
   }
 
   get isClosed(): boolean {

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { parseAddress } from '../../common/addresses.ts';
+import { lookup } from '../../common/dns/lookup.ts';
 
 const connectTimeoutMs = 1000;
 const probedAddressesMax = 16;
@@ -13,7 +14,7 @@ export const connectionHoldMs = 100;
 
 /** Resolves with '' if a connection opens and stays open for `holdMs`, or else with the reason. */
 export async function probeTcp(address: string, holdMs: number): Promise<string> {
-  const socket = connect({ ...parseAddress(address), timeout: connectTimeoutMs });
+  const socket = connect({ ...parseAddress(address), timeout: connectTimeoutMs, lookup });
   const rejectOn = async (event: string, message: string): Promise<never> => {
     await once(socket, event);
     throw new Error(message);

@@ -2,6 +2,7 @@ import type { RequestOptions } from 'node:http';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { parseAddress } from '../../common/addresses.ts';
+import { lookup, refWhileConnecting } from '../../common/dns/lookup.ts';
 import type { AgentEndpoint } from '../../machines/services/node.ts';
 import {
   type ClientTlsOptions,
@@ -30,14 +31,16 @@ export function buildAgentRequestOptions(
   const usesTls = tls !== undefined && shouldDialTls(mode, userToken !== undefined);
   const token = usesTls ? (userToken ?? agent.token) : agent.token;
   const endpoint = parseAddress(agent.address);
-  const socketOptions = { ...endpoint, allowHalfOpen };
+  const socketOptions = { ...endpoint, allowHalfOpen, lookup };
   return {
     ...endpoint,
     headers: { authorization: `Bearer ${token}` },
     createConnection: () =>
-      usesTls
-        ? connectTls({ ...socketOptions, ...getTlsOptions(tls, agent.node) }).setNoDelay()
-        : connect(socketOptions),
+      refWhileConnecting(
+        usesTls
+          ? connectTls({ ...socketOptions, ...getTlsOptions(tls, agent.node) }).setNoDelay()
+          : connect(socketOptions),
+      ),
   };
 }
 

@@ -71,7 +71,7 @@ export const createTransportListener = (
     if (foreignPeers.record(peer)) eventLog.emit({ type: 'foreignCluster', ...peer });
   },
   refused: (address, reason) => eventLog.refused(address, reason),
-  tlsFailed: (peer, reason) => eventLog.log('warn', `cannot connect to ${peer}: ${reason}`),
+  connectFailed: (peer, reason) => eventLog.log('warn', `cannot connect to ${peer}: ${reason}`),
 });
 
 /** Creates the listener for membership changes and fatal errors of the Raft runtime. */

@@ -3,7 +3,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { RecordContext } from '../../host/auth/propose-record.ts';
 import { proposeTokenUses, type TokenUse } from '../../host/auth/propose-record.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
-import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
@@ -29,7 +29,7 @@ export async function reportTokenUses(
   // `hasToken` selects TLS in mode `accept` too, where the leader still needs our certificate.
   const dial = { store, hasToken: true };
   const channel = prepareChannel(leader.id, dial, peer => security.findRevocation(peer));
-  const client = new ClientToServer(toGrpcAddress(leader), ...channel);
+  const client = new ClientToServer(toChannelTarget(leader), ...channel);
   const { clusterId = '', clusterName } = view.cluster;
   const agesMs = Object.fromEntries(uses.map(({ id, ageMs }) => [id, Math.min(ageMs, ageMaxMs)]));
   return await new Promise(resolve => {

@@ -11,7 +11,7 @@ import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { installFetchedSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply__Output as Reply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
-import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ServerToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
@@ -136,7 +136,7 @@ export class SnapshotFetcher {
     if (address === undefined) return undefined;
     const { security } = this.#options;
     const channel = prepareChannel(source, security?.dial, peer => security?.findRevocation(peer));
-    const client = new ServerToServer(toGrpcAddress(address), ...channel);
+    const client = new ServerToServer(toChannelTarget(address), ...channel);
     try {
       return await run(client);
     } finally {

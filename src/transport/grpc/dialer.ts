@@ -13,6 +13,7 @@ import type { CredentialStore } from '../../security/credential-store.ts';
 import { getDialMaterial, type TlsMaterial } from '../../security/credentials.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import { channelOptions } from './channel-options.ts';
+import { handshakeTimeoutMs, superviseHandshakes } from './handshakes.ts';
 import { tlsRequiredMessage } from './tls-required.ts';
 
 /**
@@ -21,7 +22,6 @@ import { tlsRequiredMessage } from './tls-required.ts';
  */
 export type DialCredentials = { readonly store: CredentialStore; readonly hasToken: boolean };
 
-const handshakeTimeoutMs = 10_000;
 const lastTlsMaterial = new WeakMap<DialCredentials, TlsMaterial>();
 
 /** Whether a channel that is created now uses TLS. */
@@ -66,7 +66,7 @@ export function prepareChannel(
       return reason === undefined ? undefined : new Error(reason);
     },
   });
-  addHandshakeTimeout(tlsCredentials);
+  superviseHandshakes(tlsCredentials);
   return [
     tlsCredentials,
     { ...channelOptions, 'grpc.ssl_target_name_override': options.servername },
@@ -101,23 +101,4 @@ function selectTls(dial: DialCredentials | undefined): TlsMaterial | undefined {
   if (tlsMaterial !== undefined) lastTlsMaterial.set(dial, tlsMaterial);
   // Keep using TLS if security is switched off, or the token would travel in plaintext.
   return lastTlsMaterial.get(dial);
-}
-
-/**
- * Adds a timeout to TLS handshakes. grpc-js never abandons a handshake, even after its channel is
- * closed, so each attempt to reach a frozen server would leak a socket and keep this process from
- * exiting.
- */
-function addHandshakeTimeout(tlsCredentials: ChannelCredentials): void {
-  const createConnector = tlsCredentials._createSecureConnector.bind(tlsCredentials);
-  tlsCredentials._createSecureConnector = (...settings) => {
-    const connector = createConnector(...settings);
-    const connect = connector.connect.bind(connector);
-    connector.connect = socket => {
-      const abort = () => socket.destroy(new Error('the TLS handshake timed out'));
-      const timer = setTimeout(abort, handshakeTimeoutMs).unref();
-      return connect(socket.unref()).finally(() => clearTimeout(timer));
-    };
-    return connector;
-  };
 }

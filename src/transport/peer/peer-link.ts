@@ -1,12 +1,15 @@
-import { type ServiceError, status } from '@grpc/grpc-js';
+import { type ChannelCredentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
+import { nameResolver } from '../../common/dns/lookup.ts';
 import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
 import { toGrpcAddress } from '../grpc/channel-options.ts';
+import { toChannelTarget } from '../grpc/channel-target.ts';
 import { describeTlsFailure, isDialingTls, onDialChange, prepareChannel } from '../grpc/dialer.ts';
+import { handshakeTimeoutMs, isHandshaking } from '../grpc/handshakes.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
 import { probeTcp } from '../grpc/tcp-probe.ts';
 import { getMalformedReason } from '../wire/validate.ts';
@@ -26,8 +29,8 @@ const retryDelayMs = 100;
 const rejectedRetryDelayMs = 5000;
 /** The reconnect delay after a TLS failure, which an operator can fix without a restart. */
 const tlsRetryDelayMs = 1000;
-/** An unchanged TLS failure is reported at most once per interval. */
-const tlsReportIntervalMs = 60_000;
+/** An unchanged DNS or TLS failure is reported at most once per interval. */
+const reportIntervalMs = 60_000;
 
 export type LinkTimeouts = {
   /** A link is reconnected if opening it, or a heartbeat, gets no response for this long. */
@@ -50,6 +53,9 @@ export class PeerLink {
   readonly #timeouts: LinkTimeouts;
   readonly #reconnectProbe: ReconnectProbe;
   #connection: PeerConnection | undefined;
+  #openedAtMs = 0;
+  /** The credentials of the newest channel. */
+  #credentials: ChannelCredentials | undefined;
   #isConnected = false;
   #isPermanent = false;
   #isClosed = false;
@@ -61,7 +67,7 @@ export class PeerLink {
   #watchdog: NodeJS.Timeout | undefined;
   /** The certificates that the peer presented on the current connections, by serial number. */
   #certificates = new Map<string, CertificateInfo>();
-  #lastTlsReport = { reason: '', atMs: 0 };
+  #lastReport = { reason: '', atMs: 0 };
   readonly #unsubscribe: (() => void) | undefined;
 
   constructor(
@@ -168,8 +174,9 @@ export class PeerLink {
 
   #open(): void {
     this.#certificates = new Map();
+    this.#openedAtMs = performance.now();
     // The pull channel may open later, and must reach the same address even after `moveTo`.
-    const address = toGrpcAddress(this.#address);
+    const address = toChannelTarget(this.#address);
     this.#connection = new PeerConnection(() => this.#createClient(address), {
       opened: () => this.#onConnected(),
       received: (envelope, readBody) => this.#receive(envelope, readBody),
@@ -177,7 +184,7 @@ export class PeerLink {
       failed: error => this.#reconnect(error),
     });
     if (isDialingTls(this.#admission.security?.dial)) {
-      this.#connection.probeTls(failure => this.#reportTlsFailure(failure));
+      this.#connection.probeTls(failure => this.#reportFailure(failure));
     }
     this.#expectResponse();
   }
@@ -187,21 +194,22 @@ export class PeerLink {
     const channel = prepareChannel(this.peer, this.#admission.security?.dial, certificate => {
       certificates.set(certificate.serial, certificate);
       const revocationReason = this.#admission.security?.findRevocation(certificate);
-      if (revocationReason !== undefined) this.#reportTlsFailure(revocationReason);
+      if (revocationReason !== undefined) this.#reportFailure(revocationReason);
       return revocationReason;
     });
+    [this.#credentials] = channel;
     return new ServerToServer(address, ...channel);
   }
 
-  #reportTlsFailure(reason: string): void {
-    const [lastReport, atMs] = [this.#lastTlsReport, performance.now()];
+  #reportFailure(reason: string): void {
+    const [lastReport, atMs] = [this.#lastReport, performance.now()];
     if (
       this.#isClosed ||
-      (reason === lastReport.reason && atMs - lastReport.atMs < tlsReportIntervalMs)
+      (reason === lastReport.reason && atMs - lastReport.atMs < reportIntervalMs)
     )
       return;
-    this.#lastTlsReport = { reason, atMs };
-    this.#listener.tlsFailed?.(this.peer, reason);
+    this.#lastReport = { reason, atMs };
+    this.#listener.connectFailed?.(this.peer, reason);
   }
 
   #onConnected(): void {
@@ -213,7 +221,7 @@ export class PeerLink {
   }
 
   #reconnect(error: ServiceError | undefined, tlsFailure = error && findTlsFailure(error)): void {
-    if (tlsFailure !== undefined) this.#reportTlsFailure(tlsFailure);
+    if (tlsFailure !== undefined) this.#reportFailure(tlsFailure);
     const delayMs = tlsFailure === undefined ? retryDelayMs : tlsRetryDelayMs;
     const isRefusal =
       error?.code === status.PERMISSION_DENIED || error?.code === status.INVALID_ARGUMENT;
@@ -275,8 +283,19 @@ export class PeerLink {
 
   /** Starts the timers that reconnect a silent link, unless an earlier request started them. */
   #expectResponse(): void {
-    this.#watchdog ??= setTimeout(() => this.#reconnect(undefined), this.#timeouts.silenceMs);
+    this.#watchdog ??= setTimeout(() => this.#onSilence(), this.#timeouts.silenceMs);
     this.#reconnectProbe.start();
+  }
+
+  #onSilence(): void {
+    const mayWait = !this.#isConnected && performance.now() - this.#openedAtMs < handshakeTimeoutMs;
+    if (mayWait && isHandshaking(this.#credentials)) {
+      this.#watchdog?.refresh();
+      return;
+    }
+    const lookupFailure = nameResolver.describeFailure(this.#address.host);
+    if (lookupFailure !== undefined) this.#reportFailure(lookupFailure);
+    this.#reconnect(undefined);
   }
 
   #recordResponse(): void {

@@ -9,6 +9,9 @@ type ReconnectProbeOptions = {
   readonly probe?: typeof probeTcp;
 };
 
+/** A peer that accepts probes is probed up to this many times less often. */
+const backoffMax = 16;
+
 /**
  * Detects the end of a network partition with TCP probes. TCP retransmits after 0.2, 0.4, 0.8 s and
  * so on, and retries a connect after 1, 3 and 7 s, so servers would otherwise reconnect seconds
@@ -33,17 +36,20 @@ export class ReconnectProbe {
     this.#timer = undefined;
   }
 
-  #schedule(delayMs: number, isPartitioned: boolean): void {
-    this.#timer = setTimeout(() => void this.#probe(isPartitioned), delayMs);
+  #schedule(delayMs: number, isPartitioned: boolean, backoff = 1): void {
+    this.#timer = setTimeout(() => void this.#probe(isPartitioned, backoff), delayMs);
   }
 
-  async #probe(wasPartitioned: boolean): Promise<void> {
+  async #probe(wasPartitioned: boolean, lastBackoff: number): Promise<void> {
     const { silentAfterMs, address, probe = probeTcp, onHealed } = this.#options;
     const [timer, startedAtMs] = [this.#timer, performance.now()];
     const result = await probe(address(), silentAfterMs);
     if (timer !== this.#timer) return;
-    const delayMs = Math.max(0, startedAtMs + silentAfterMs / 2 - performance.now());
-    this.#schedule(delayMs, result === 'silent' || result === 'unreachable');
+    // Node.js accepts one connection per iteration of its event loop. On a busy peer, frequent
+    // probes would fill the accept queue, and the link's own connection would time out behind them.
+    const backoff = result === 'open' ? Math.min(4 * lastBackoff, backoffMax) : 1;
+    const delayMs = Math.max(0, startedAtMs + (backoff * silentAfterMs) / 2 - performance.now());
+    this.#schedule(delayMs, result === 'silent' || result === 'unreachable', backoff);
     if (wasPartitioned && result === 'open') onHealed();
   }
 }

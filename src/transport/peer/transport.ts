@@ -39,8 +39,8 @@ export type TransportListener = {
   foreign(peer: ForeignPeer): void;
   /** Called when an invalid message is dropped or a peer rejects our connection. */
   refused(address: string, reason: string): void;
-  /** Called when a link fails because of TLS or a certificate. The peer may well be running. */
-  tlsFailed?(peer: NodeId, reason: string): void;
+  /** Called when a link fails because of DNS, TLS or a certificate. The peer may well be running. */
+  connectFailed?(peer: NodeId, reason: string): void;
 };
 
 /** A server of another cluster that connected to us or that listens at a peer's address. */

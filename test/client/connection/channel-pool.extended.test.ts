@@ -1,4 +1,4 @@
-import { promises as dns } from 'node:dns';
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { promisify } from 'node:util';
@@ -24,10 +24,9 @@ test('a client reaches the new address of a DNS name although its connection to 
     `127.0.0.2:${port}`,
     ServerCredentials.createInsecure(),
   );
-  const lookup = async () => [
-    { address: sockets.length === 0 ? '127.0.0.1' : '127.0.0.2', family: 4 },
-  ];
-  Object.assign(dns, { lookup, resolveTxt: async () => [] });
+  const lookup = (_name: string, _options: object, done: (error: null, found: object[]) => void) =>
+    done(null, [{ address: sockets.length === 0 ? '127.0.0.1' : '127.0.0.2', family: 4 }]);
+  Object.assign(dns, { lookup });
   const connection = new ServerConnection(
     { id: 'n0', host: 'n0.test', port },
     () => identityWithoutId,

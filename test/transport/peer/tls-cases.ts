@@ -74,7 +74,7 @@ export const peerTlsCases: readonly Case[] = [
         const pool = new ChannelPool(address, dial);
         peers.teardown(() => pool.close());
         await new Promise(done => pool.main.describeServer({}, done));
-        assert.match(pool.tlsFailure ?? '', cause);
+        assert.match(pool.connectFailure ?? '', cause);
         assert.ok(events.every(event => event.startsWith('tls: ')));
       }
     }),

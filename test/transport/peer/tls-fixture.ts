@@ -106,7 +106,7 @@ export class TlsPeers extends TeardownScope {
         disconnected: () => events.push('disconnected'),
         connectionRefused: () => events.push('connectionRefused'),
         foreign: () => events.push('foreign'),
-        tlsFailed: (_peer, reason) => events.push(`tls: ${reason}`),
+        connectFailed: (_peer, reason) => events.push(`tls: ${reason}`),
         refused,
       },
     });

@@ -1,3 +1,4 @@
+import { parseAddress } from '../../../common/addresses.ts';
 import type { MemberView } from '../member-view.ts';
 import type { Evidence, ServerEvidence } from './collect-evidence.ts';
 import { type Check, error, type Finding, warning } from './finding.ts';
@@ -6,12 +7,15 @@ import { type Check, error, type Finding, warning } from './finding.ts';
 const tcpExplanations: Readonly<Record<string, string>> = {
   refused: 'nothing listens on the port',
   silent: 'the connection times out',
-  unreachable: 'the name does not resolve or there is no route',
+  unreachable: 'the host cannot be reached',
   open: 'the port accepts connections, but no response arrives',
 };
 
-const explain = (tcp: string | undefined): string =>
-  tcpExplanations[tcp ?? ''] === undefined ? '' : `: ${tcpExplanations[tcp ?? '']}`;
+function explain(address: string, tcp = ''): string {
+  if (tcp === 'unresolved')
+    return `: the DNS lookup of ${parseAddress(address).host} fails or is too slow`;
+  return tcpExplanations[tcp] === undefined ? '' : `: ${tcpExplanations[tcp]}`;
+}
 
 /** Checks the path from the observer to each server, and between the servers in both directions. */
 export const checkReachability: Check = ({ members }, evidence) => {
@@ -48,10 +52,19 @@ function describeUnreachable(
     const remedy = `Check that ${address} is the address of ${id}, and that both sides have the same clusterName, CA and security mode.`;
     return error('serverRefuses', [id], `${id} at ${address}: ${failure.message}`, remedy);
   }
+  const lookupRemedy =
+    tcp === 'unresolved'
+      ? `Check that ${id} is running, and run "getent ahosts ${parseAddress(address).host}" where ${observer} runs.`
+      : undefined;
   if (isFollowing && tcp !== 'refused') {
     const cause = `${id} follows the leader, but ${observer} cannot reach it at ${address}`;
     const remedy = `Check the address and the firewall between ${observer} and ${id}.`;
-    return warning('unreachableFromHere', [id], cause + explain(tcp), remedy);
+    return warning(
+      'unreachableFromHere',
+      [id],
+      cause + explain(address, tcp),
+      lookupRemedy ?? remedy,
+    );
   }
   const action =
     tcp === 'open'
@@ -60,8 +73,8 @@ function describeUnreachable(
   return error(
     'serverUnreachable',
     [id],
-    `${id} does not respond at ${address}${explain(tcp)}`,
-    `${action} If it is lost for good, run "gossip-raft member replace ${id}".`,
+    `${id} does not respond at ${address}${explain(address, tcp)}`,
+    `${lookupRemedy ?? action} If it is lost for good, run "gossip-raft member replace ${id}".`,
   );
 }
 
@@ -93,7 +106,7 @@ function listCheckedLinks(server: ServerEvidence, reachable: readonly MemberView
       return [{ from, to, isBroken: !description.connectedPeers.includes(to), detail: '' }];
     }
     const link = diagnostics.brokenLinks.find(({ peer }) => peer === to);
-    const detail = link ? ` at ${link.address}${explain(link.tcp)}` : '';
+    const detail = link ? ` at ${link.address}${explain(link.address, link.tcp)}` : '';
     return [{ from, to, isBroken: link !== undefined, detail }];
   });
 }

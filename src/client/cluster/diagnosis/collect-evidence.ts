@@ -1,3 +1,4 @@
+import { nameResolver } from '../../../common/dns/lookup.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
 import type { Diagnostics__Output as Diagnostics } from '../../../transport/generated/gossipraft/Diagnostics.ts';
 import { type ProbeResult, probeTcp } from '../../../transport/grpc/tcp-probe.ts';
@@ -70,6 +71,9 @@ async function probeServer(client: ClusterClient, server: ServerAddress): Promis
     return { id, description, diagnostics, clock: { offsetMs, uncertaintyMs } };
   } catch (failure) {
     if (!(failure instanceof ClusterError)) throw failure;
+    const lookupFailure = nameResolver.describeFailure(server.host);
+    if (lookupFailure !== undefined && failure.message.includes(lookupFailure))
+      return { id, tcp: 'unresolved' };
     if (failure.message !== unreachableError(id).message) return { id, failure };
     return { id, tcp: await probeTcp(server) };
   }
