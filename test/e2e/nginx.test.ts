@@ -5,6 +5,8 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { createClient } from '../../src/sdk/client/create-client.ts';
+import { Queue } from '../../src/sdk/jobs/index.ts';
+import { runCli } from '../fixtures/cli-runner.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
@@ -13,8 +15,15 @@ import { until } from '../fixtures/until.ts';
 
 const test = testUnless(missingProgram('nginx'));
 
-/** Starts nginx with `proxy_pass` and default proxy settings. Returns its URL. */
-async function startNginx(t: ExecutionContext, { folder, url }: TestCluster): Promise<string> {
+const manual = readFileSync('docs/operations/deployment.md', 'utf8');
+const [, manualLocation = ''] = /```nginx\n(.*?)```/s.exec(manual) ?? [];
+
+/** Starts nginx, by default as in the manual. Returns the endpoint of the gateway behind it. */
+async function startNginx(
+  t: ExecutionContext,
+  { folder, url }: TestCluster,
+  location = manualLocation,
+): Promise<string> {
   const [port] = await freePorts(1);
   const modules = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
   writeFileSync(
@@ -22,7 +31,7 @@ async function startNginx(t: ExecutionContext, { folder, url }: TestCluster): Pr
     `daemon off; master_process off; pid nginx.pid; events {}
     http {
       access_log access.log; ${modules.map(name => `${name}_temp_path ${name};`).join(' ')}
-      server { listen 127.0.0.1:${port}; location / { proxy_pass ${url}; } }
+      server { listen 127.0.0.1:${port}; ${location.replace('http://127.0.0.1:8000', url)} }
     }`,
   );
   const nginx = spawn('nginx', ['-e', 'stderr', '-p', folder, '-c', 'nginx.conf'], {
@@ -33,7 +42,7 @@ async function startNginx(t: ExecutionContext, { folder, url }: TestCluster): Pr
     nginx.kill('SIGKILL');
     await exited;
   });
-  const proxy = `http://127.0.0.1:${port}`;
+  const proxy = `http://127.0.0.1:${port}/raft`;
   await until('nginx listens', () => fetch(`${proxy}/livez`).catch(() => undefined));
   return proxy;
 }
@@ -51,7 +60,7 @@ async function openStream(t: ExecutionContext, url: string, accept = 'text/event
   return (part: string) => until(`${JSON.stringify(part)} from ${url}`, () => text.includes(part));
 }
 
-test('key watches, journal tails, lock watches, job events and service logs stream through nginx with its default proxy settings', async t => {
+test('key watches, journal tails, lock watches, job events and service logs stream through nginx', async t => {
   const fleet = await ServiceCluster.start(t);
   const api = `${await startNginx(t, fleet.cluster)}/v1`;
   await fleet.deploy('shop', createProcessUnit('web'));
@@ -74,7 +83,7 @@ test('key watches, journal tails, lock watches, job events and service logs stre
   await fetch(`http://${instance?.addresses[0]?.address}/page`);
   await logs('event:log\ndata:{"line":"served /page"}');
   await plainLogs('served /page\n');
-  // These comments keep an idle stream within nginx's 60 s read timeout.
+  // These comments keep an idle stream within nginx's default read timeout of 60 s.
   for (const waitFor of [keys, entries, locks, jobs, logs]) await waitFor('\n:\n\n');
 });
 
@@ -86,6 +95,48 @@ test('concurrent calls of the SDK share requests through nginx', async t => {
   const values = await Promise.all(Array.from({ length: 100 }, () => client.kv.increment('a')));
   t.deepEqual([new Set(values).size, Math.max(...values)], [100, 100]);
   const readLog = () => readFileSync(join(cluster.folder, 'access.log'), 'utf8');
-  await until('a shared request', () => readLog().includes('POST /v1/calls HTTP/1.1" 200'));
-  t.is(readLog().match(/POST \/v1\/txn/g)?.length, 1);
+  await until('a shared request', () => readLog().includes('POST /raft/v1/calls HTTP/1.1" 200'));
+  t.is(readLog().match(/POST \/raft\/v1\/txn/g)?.length, 1);
+});
+
+test('names of locks and jobs survive a path prefix, or are refused', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const client = createClient({ endpoints: [await startNginx(t, cluster)] });
+  t.teardown(() => client.close());
+  const queue = new Queue(client, 'names');
+  const names = ['a', '/a', 'a/', 'a/b', 'a//b', './a', 'b/../a', 'a/watch', 'a%2Fb', 'é ?#+;:\\'];
+  for (const name of names) {
+    const lock = await client.locks.acquire(name);
+    t.like(await client.locks.get(name), { token: lock.token }, name);
+    const waitFor = client.locks.acquire(name, { waitMs: 30_000 });
+    const path = `/v1/locks/${encodeURIComponent(name)}`;
+    await until(
+      'a waiter',
+      async () => (await cluster.get<{ waiters: unknown[] }>(path)).body.waiters.length > 0,
+    );
+    await lock.release();
+    await (await waitFor).release();
+    if (name.includes('/')) continue;
+    await queue.add('job', 1, { id: name });
+    t.like(await queue.get(name), { id: name });
+  }
+  await t.throwsAsync(client.locks.get('../jobs/a'), { code: 'badParameter', message: /proxy/ });
+});
+
+test('large bodies, backups and writes of browsers pass through nginx', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const append = (endpoint: string) => {
+    const client = createClient({ endpoints: [endpoint] });
+    const objects = Array.from({ length: 5000 }, () => ({ text: 'x'.repeat(300) }));
+    return client.log.append(objects).finally(() => client.close());
+  };
+  const limited = await startNginx(t, cluster, manualLocation.replace(/client_max_body.*/, ''));
+  await t.throwsAsync(append(limited), { code: 'tooLarge', message: /the proxy at/ });
+  const url = await startNginx(t, cluster);
+  t.like(await append(url), { last: 5000 });
+  const { code, stderr } = await runCli(['backup', join(cluster.folder, 'backup'), '--url', url]);
+  t.is(code, 0, stderr);
+  t.regex(readFileSync(join(cluster.folder, 'access.log'), 'utf8'), /GET \S+backup \S+ 200/);
+  const headers = { origin: new URL(url).origin, 'content-type': 'application/json' };
+  t.is((await fetch(`${url}/v1/kv/a`, { method: 'PUT', headers, body: '1' })).status, 201);
 });

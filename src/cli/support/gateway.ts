@@ -10,6 +10,7 @@ import type { ClientSession } from '../../sdk/client/transport.ts';
 import { createGatewayFetch, type GatewayFetch } from '../../sdk/http/gateway-fetch.ts';
 import { explainWrongPath, toError } from '../../sdk/http/http-error.ts';
 import { exchange } from '../../sdk/http/http-exchange.ts';
+import { recordGateway } from '../../sdk/http/proxy-error.ts';
 import { GatewayPool, type GatewayRequest } from '../../sdk/session/gateway-pool.ts';
 import { type RequestOptions, Session } from '../../sdk/session/session.ts';
 import { type AccessOptions, readAccessOptions } from './access.ts';
@@ -122,7 +123,10 @@ export class Gateway {
     try {
       const { signal } = connection;
       const response = await this.#fetch(`${this.url}${path}`, { headers: {}, signal });
-      if (!response.ok) throw toError(response.status, await response.text());
+      // A proxy may send its maintenance or login page with status 200.
+      if (!response.ok || response.headers['content-type']?.startsWith('text/html'))
+        throw toError(response.status, await response.text(), { url: this.url, path });
+      recordGateway(this.url);
       async function* readBody(): AsyncGenerator<Uint8Array> {
         try {
           yield* response.body ?? [];
@@ -141,8 +145,10 @@ export class Gateway {
   /** Makes one attempt to read JSON, so that a failure shows at once. */
   async probe<Body>(request: RouteRequest<Body>, options?: ProbeOptions): Promise<Body> {
     const body = parseObject(await this.request(request, options));
-    if (body !== undefined && request.expects in body) return body as Body;
-    throw new StartupError(this.#wrongUrlMessage);
+    if (body === undefined || !(request.expects in body))
+      throw new StartupError(this.#wrongUrlMessage);
+    recordGateway(this.url);
+    return body as Body;
   }
 
   /** Makes one attempt, and returns the body. Throws a ClusterError or a RequestProblem. */
@@ -161,7 +167,8 @@ export class Gateway {
         signal: undefined,
         send: (url, options) => this.#fetch(url, { ...options, isSameOriginOnly }),
       });
-      if (status >= 300) throw explainWrongPath(this.url, toError(status, text));
+      if (status >= 300)
+        throw explainWrongPath(this.url, toError(status, text, { url: this.url, path, body }));
       return text;
     } catch (error) {
       throw this.addAdvice(error);

@@ -5,6 +5,7 @@ import {
   type RouteRequest,
   routeRequest,
 } from '../../api/calls/route-request.ts';
+import { protectPath } from '../../api/calls/sent-path.ts';
 import { signOut, token } from '../state/session.ts';
 import { Store } from '../state/store.ts';
 
@@ -49,6 +50,7 @@ export async function send(
   const headers = {
     Accept: accept,
     'X-Gossip-Raft': '1',
+    ...protectPath(path.replace(/\?.*/, '')),
     ...(body === undefined ? {} : { 'Content-Type': 'application/json' }),
     ...(lastEventId === undefined ? {} : { 'Last-Event-ID': lastEventId }),
     ...(sentToken === undefined ? {} : { Authorization: `Bearer ${sentToken}` }),
@@ -68,7 +70,8 @@ export async function send(
   const error = response.ok ? undefined : await readProblem(response);
   isConnected.set(error?.code !== 'disconnected');
   if (error === undefined) return response;
-  if (response.status === 401 && token.value === sentToken) signOut(error.message);
+  if (response.status === 401 && isConnected.value && token.value === sentToken)
+    signOut(error.message);
   throw error;
 }
 

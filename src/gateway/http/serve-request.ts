@@ -12,6 +12,7 @@ import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
 import { getArrivalTimeMs, isShed } from './guards/request-scheduler.ts';
+import { requireRestoredPath } from './guards/restore-path.ts';
 import { type GatewayState, queueTimeoutError } from './request-state.ts';
 
 const retryAfterSeconds = 1;
@@ -37,6 +38,7 @@ export async function serveRequest(
   try {
     // DNS rebinding gains nothing once every request needs a token.
     checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
+    requireRestoredPath(ctx.req);
     if (isShed(ctx.req)) shed(ctx, context);
     else await route.run();
   } catch (error) {

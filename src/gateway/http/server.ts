@@ -15,6 +15,7 @@ import { handleFramingErrors } from './guards/framing-errors.ts';
 import { securityHeaders } from './guards/origin-check.ts';
 import { type LastResponses, orderPipelinedRequests } from './guards/pipelining.ts';
 import { scheduleRequests } from './guards/request-scheduler.ts';
+import { restorePath } from './guards/restore-path.ts';
 import { claimSpareCapacity } from './guards/spare-capacity.ts';
 
 export type HttpLimits = {
@@ -75,6 +76,7 @@ export function createHttpServer(
   const lastResponses: LastResponses = new WeakMap();
   const scheduledListener = scheduleRequests(server, handle, rejectedSockets);
   const admit: RequestListener = (request, response) => {
+    restorePath(request);
     if (rejectedSockets.has(request.socket)) {
       if (!admitOverflow(request, response, refuse)) return;
       closeAfter(request.socket, remedyGraceMs);

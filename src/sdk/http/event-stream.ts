@@ -26,6 +26,7 @@ export type EventStreamOptions = {
  */
 export async function* readEventStream(
   url: string,
+  path: string,
   options: EventStreamOptions,
 ): AsyncGenerator<EventSourceMessage, void> {
   const { send, signal, lastEventId, onComment, idleTimeoutMs = defaultIdleTimeoutMs } = options;
@@ -33,7 +34,7 @@ export async function* readEventStream(
   const disconnect = (): void => connection.abort();
   const startIdleTimer = (limitMs: number): NodeJS.Timeout =>
     setTimeout(() => {
-      const message = `${url} sent nothing for ${limitMs} ms`;
+      const message = `${url}${path} sent nothing for ${limitMs} ms`;
       connection.abort(new ClusterError('serverUnreachable', message));
     }, limitMs);
   signal.throwIfAborted();
@@ -41,9 +42,9 @@ export async function* readEventStream(
   let idleTimer = startIdleTimer(options.connectTimeoutMs ?? idleTimeoutMs);
   try {
     const headers = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
-    const response = await send(url, { headers, signal: connection.signal });
+    const response = await send(`${url}${path}`, { headers, signal: connection.signal });
     if (!response.ok || response.body === null)
-      throw toError(response.status, await response.text());
+      throw toError(response.status, await response.text(), { url, path });
     const events: EventSourceMessage[] = [];
     const parser = createParser({ onEvent: event => events.push(event), onComment });
     const decoder = new TextDecoder();

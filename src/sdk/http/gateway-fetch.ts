@@ -1,5 +1,8 @@
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import { posix } from 'node:path';
+import { protectPath } from '../../api/calls/sent-path.ts';
+import { lookup, nameResolver } from '../../common/dns/lookup.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import type { AccessOptions } from './access-options.ts';
@@ -39,14 +42,19 @@ const redirectsMax = 5;
 export function createGatewayFetch({ token, ca }: AccessOptions): GatewayFetch {
   const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` };
   return async (address, request) => {
-    const { origin } = new URL(address);
+    const { origin, pathname } = new URL(address);
     let url = new URL(address);
     for (let redirects = 0; ; redirects += 1) {
       // A redirect must not take the token to another host, or off TLS.
-      const headers = { ...request.headers, ...(url.origin === origin && authorization) };
+      const headers = {
+        ...request.headers,
+        ...protectPath(url.pathname),
+        ...(url.origin === origin && authorization),
+      };
       const response = await send(url, { ...request, headers }, ca);
       const { statusCode: status = 0 } = response;
       const location = findRedirect(response, request);
+      rejectMissingPage(response, url, pathname);
       if (location === undefined || redirects === redirectsMax) {
         const ok = status >= 200 && status < 300;
         return {
@@ -65,6 +73,15 @@ export function createGatewayFetch({ token, ca }: AccessOptions): GatewayFetch {
       }
     }
   };
+}
+
+/** A proxy may redirect to a maintenance page that is gone by now. That 404 is not the route's. */
+function rejectMissingPage(response: IncomingMessage, url: URL, routePath: string): void {
+  if (response.statusCode !== 404) return;
+  if (posix.basename(url.pathname) === posix.basename(routePath)) return;
+  response.destroy();
+  const message = `a proxy redirects to the missing page ${url.origin}${url.pathname}`;
+  throw new ClusterError('serverUnreachable', message);
 }
 
 /** Returns the target of a redirect that keeps the request's method. */
@@ -87,6 +104,7 @@ function send(
     const request = (isTls ? httpsRequest : httpRequest)(url, {
       method,
       headers,
+      lookup,
       ...(ca && { ca }),
     });
     let isConnected = false;
@@ -119,12 +137,13 @@ async function readText(response: IncomingMessage): Promise<string> {
 }
 
 /** Describes a failure before the first byte of the request was sent. */
-function toConnectError({ origin }: URL, cause: NodeJS.ErrnoException): ClusterError {
+function toConnectError({ origin, hostname }: URL, cause: NodeJS.ErrnoException): ClusterError {
   const tlsReason = describeTlsError(cause);
   // A reset handshake is retryable, because a restarting gateway causes it. Any other TLS failure
   // would recur on a retry.
   const isPermanent = tlsReason !== undefined && cause.code !== 'ECONNRESET';
-  const reason = tlsReason ?? (cause.message || cause.code);
+  const reason =
+    tlsReason ?? nameResolver.describeFailure(hostname) ?? (cause.message || cause.code);
   const message = `cannot connect to the gateway at ${origin}: ${reason}`;
   const error = new ClusterError(isPermanent ? 'refused' : 'serverUnreachable', message);
   return Object.assign(error, { cause });

@@ -10,9 +10,10 @@ import {
   type ClusterErrorCode,
   clusterErrors,
 } from '../../common/errors/cluster-error.ts';
+import { type SentRequest, toProxyError } from './proxy-error.ts';
 
 /** Converts a gateway's error response to the error that the gRPC backend would throw. */
-export function toError(status: number, text: string, url?: string): Error {
+export function toError(status: number, text: string, request: SentRequest): Error {
   if (text === httpsRequiredMessage) return new ClusterError('refused', text.trim());
   const {
     code = '',
@@ -40,9 +41,7 @@ export function toError(status: number, text: string, url?: string): Error {
   // Other programs have a `code` in their errors too. That of a newer gateway comes with a hint.
   const isProblem = Object.hasOwn(requestProblems, code) || (code !== '' && hint !== '');
   if (isProblem) return new RequestProblem(code as RequestProblemCode, detail, hint, more);
-  const response = url === undefined ? 'the response' : `the response from ${url}`;
-  const message = `${response} does not come from a gateway: HTTP ${status} ${text.slice(0, 200)}`;
-  return new ClusterError('notUnderstood', message);
+  return toProxyError(status, text, request);
 }
 
 /** Explains a `notFound` that the path in the gateway's URL caused. Returns other errors unchanged. */

@@ -9,6 +9,7 @@ import { type EventStreamOptions, readEventStream } from '../http/event-stream.t
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
 import { explainWrongPath, toError } from '../http/http-error.ts';
 import { exchange, type HttpResponse, type SlowResponse } from '../http/http-exchange.ts';
+import { recordGateway, type SentRequest } from '../http/proxy-error.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
 import { CallCollector } from './call-collector.ts';
@@ -155,7 +156,7 @@ export class GatewayPool implements Endpoints {
           return repeatAlone();
         }
         if (status >= 300 || !(request.expects in Object(result)))
-          return onError(toResponseError(url, status, JSON.stringify(result)));
+          return onError(toResponseError({ url }, status, JSON.stringify(result)));
         if (attempt.prefersLeader) this.#leader.recordWrite(url, role);
         pending.resolve(result);
       },
@@ -184,7 +185,8 @@ export class GatewayPool implements Endpoints {
     const scope = leaderUrl && !slow ? new AbortScope(signal) : undefined;
     const stopWatching = scope && this.#abortIfDeposed(url, scope, waitMs);
     try {
-      const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(url, late, expects));
+      const sent = { url, path, body };
+      const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(sent, late, expects));
       const limits = {
         timeoutMs: waitMs + timeoutMs,
         slowResponse: slow && { ...slow, onLate },
@@ -192,7 +194,8 @@ export class GatewayPool implements Endpoints {
       };
       const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
       const response = await exchange(url, httpAttempt);
-      const parsed = parseResponse(url, response, expects);
+      const parsed = parseResponse(sent, response, expects);
+      recordGateway(url);
       if (attempt.prefersLeader) this.#leader.recordWrite(url, readGatewayRole(response.headers));
       this.#sharing.recordResponse(url, response.headers);
       return { body: parsed, text: response.text };
@@ -247,7 +250,7 @@ export class GatewayPool implements Endpoints {
     const reading = { send: this.#send, signal: scope.signal, onComment, ...limitStream(options) };
     let { expects } = options;
     try {
-      for await (const event of readEventStream(`${url}${path}`, reading)) {
+      for await (const event of readEventStream(url, path, reading)) {
         if (expects !== undefined && event.event !== expects) {
           throw new ClusterError(
             'notUnderstood',
@@ -255,10 +258,11 @@ export class GatewayPool implements Endpoints {
           );
         }
         expects = undefined;
+        recordGateway(url);
         if (event.event !== 'end') yield event;
         // The gateway dropped a slow reader. The next connection continues where it stopped.
         else if (JSON.parse(event.data).code === 'lagging') return;
-        else throw toError(200, event.data);
+        else throw toError(200, event.data, { url });
       }
       const isGateway = expects === undefined;
       throw new Error(
@@ -303,19 +307,24 @@ function limitStream(options: GatewayStreamOptions): GatewayStreamOptions {
   return { lastEventId, idleTimeoutMs, connectTimeoutMs };
 }
 
-function parseResponse(url: string, { status, text }: HttpResponse, expectedField: string): object {
-  if (status >= 300) throw toResponseError(url, status, text);
+function parseResponse(
+  sent: SentRequest,
+  { status, text }: HttpResponse,
+  expectedField: string,
+): object {
+  if (status >= 300) throw toResponseError(sent, status, text);
   try {
     const body: object = JSON.parse(text);
     if (expectedField in body) return body;
   } catch {
     // Reported below.
   }
-  throw toResponseError(url, status, text);
+  throw toResponseError(sent, status, text);
 }
 
-function toResponseError(url: string, status: number, text: string): Error {
-  if (status >= 300) return explainWrongPath(url, toError(status, text, url));
+function toResponseError(sent: SentRequest, status: number, text: string): Error {
+  const { url } = sent;
+  if (status >= 300) return explainWrongPath(url, toError(status, text, sent));
   // A proxy may have passed the request on before it garbled the response.
   const message = `the response from ${url} does not come from a gateway: ${text.slice(0, 200)}`;
   return new ClusterError('outcomeUnknown', message);

@@ -85,7 +85,7 @@ export class SharedRequest {
     for (const member of this.#open.keys()) {
       this.#close(member);
       if (isRefusal) member.onRefused();
-      else member.onError(toError(status, text, this.#url));
+      else member.onError(toError(status, text, { url: this.#url }));
     }
   }
 
