@@ -45,6 +45,8 @@ function chooseOptions(seed: number, isOldRelease: boolean): SimulationOptions {
     timings: { ...options.timings, clockDriftMax: options.clockDrift },
     stormMs: 6 * options.timings.electionTimeoutMs,
     faultKinds: options.faultKinds.filter(kind => kind !== 'wipe'),
+    // A cluster lives only briefly, and a lagging server should still need a snapshot.
+    snapshotInterval: 3,
     compactionKeeps: 0,
     // With a list of custom machines, the servers support the newest feature level.
     ...(!isOldRelease && { machines: [] }),
