@@ -69,6 +69,10 @@ const resolveUrl = path => new URL(path, require('node:url').pathToFileURL(__fil
   footer: { js: notices.join('\n') },
 });
 
-for (const { require: path } of entries) {
+for (const { require: path, types, default: module } of entries) {
   writeFileSync(path, `module.exports = require('./${basename(outfile)}')['${path}']();\n`);
+  // With `--module node16`, TypeScript reports this import of an ES module, but still resolves it.
+  // A copy of the declarations would make the classes of `import` and `require()` incompatible.
+  const declarations = `// @ts-ignore\nexport * from '${module.replace('./dist/', './')}';\n`;
+  writeFileSync(types.require, declarations);
 }

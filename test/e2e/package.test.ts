@@ -1,6 +1,6 @@
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -102,7 +102,7 @@ test.serial(
   'the npm tarball provides a working CLI and SDK when installed in an empty project',
   async t => {
     const allowedFiles =
-      /^(package\.json|README\.md|LICENSE|proto\/[\w-]+\.proto|scripts\/monitoring\/(alerts\.yaml|dashboard\.json)|dist\/[\w-]+\.c?js|dist\/src\/.+\.(c?js|d\.ts))$/;
+      /^(package\.json|README\.md|LICENSE|proto\/[\w-]+\.proto|scripts\/monitoring\/(alerts\.yaml|dashboard\.json)|dist\/[\w-]+\.(c?js|d\.cts)|dist\/src\/.+\.(c?js|d\.ts))$/;
     t.deepEqual(
       installed.files.filter(path => !allowedFiles.test(path)),
       [],
@@ -158,6 +158,26 @@ test.serial("TypeScript 6 and 7 compile a program with only the package's own de
   }
 });
 
+test.serial('a CommonJS TypeScript project compiles with each module setting', t => {
+  const body = typedMachine
+    .replace('import.meta.url', "''")
+    .replace('const counter', 'export async function main() {\n$&');
+  installed.write('commonjs.cts', `export { connect } from 'gossip-raft';${body}}`);
+  for (const settings of [
+    { module: 'CommonJS', moduleResolution: 'Node10', ignoreDeprecations: '6.0' },
+    { module: 'Node16' },
+    { module: 'NodeNext' },
+  ]) {
+    const project = {
+      compilerOptions: { ...compilerOptions, ...settings },
+      files: ['commonjs.cts'],
+    };
+    installed.write('tsconfig.json', JSON.stringify(project));
+    const compiler = resolve('node_modules/.bin/tsc6');
+    t.notThrows(() => execFileSync(compiler, { cwd: folder, stdio: 'inherit' }), settings.module);
+  }
+});
+
 test.serial(
   'esbuild bundles work as ESM and CJS, over HTTP and gRPC, without node_modules',
   async t => {
@@ -176,6 +196,22 @@ test.serial(
       const runBundle = (target = '') => runQuietly(t, empty, process.execPath, name, target);
       t.is(await runBundle(cluster.endpoints[0]), 'stored true false\n', name);
       t.is(await runBundle(cluster.config), 'stored true true\n', name);
+    }
+  },
+);
+
+test.serial(
+  'gossip-raft/bullmq names the version that it needs beside an older BullMQ',
+  async t => {
+    const bullmq = join(folder, 'node_modules/bullmq');
+    mkdirSync(bullmq);
+    t.teardown(() => rmSync(bullmq, { recursive: true }));
+    installed.write('node_modules/bullmq/package.json', '{"version":"5.0.0"}');
+    installed.write('node_modules/bullmq/index.js', '');
+    for (const load of ['import', 'require']) {
+      const args = ['--no-experimental-require-module', '-e', `${load}('gossip-raft/bullmq')`];
+      const message = /needs BullMQ 6.2 or later, but 5.0.0/;
+      await t.throwsAsync(run(process.execPath, args, { cwd: folder }), { message });
     }
   },
 );

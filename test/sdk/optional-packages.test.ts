@@ -16,3 +16,8 @@ test('only gossip-raft/bullmq loads the optional package bullmq', t => {
   require('./dist/bullmq.cjs');
   t.true(isLoaded());
 });
+
+test('optional peers allow any version, because npm enforces their ranges on every project', t => {
+  const ranges = Object.values(require('./package.json').peerDependencies);
+  t.deepEqual(new Set(ranges), new Set(['*']));
+});

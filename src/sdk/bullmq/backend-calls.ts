@@ -1,4 +1,3 @@
-import { ConnectionClosedError } from 'bullmq';
 import {
   type BullOperation,
   type BullQueryName,
@@ -14,6 +13,7 @@ import type { QueueChange } from '../../machines/bullmq/queue-operation.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { isTransient } from '../session/retry.ts';
+import { ConnectionClosedError } from './bullmq-package.ts';
 import type { CallOptions, Channel } from './channel.ts';
 import { toBullError } from './errors.ts';
 import type { Input } from './jobs.ts';

@@ -3,26 +3,25 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
-import {
-  type DependenciesOpts,
-  type FinishedStatus,
-  type IQueueBackend,
-  type JobJson,
-  type JobProgress,
-  type JobState,
-  type JobsOptions,
-  type JobType,
-  type KeepJobs,
-  type KeysMap,
-  type MinimalJob,
-  type MoveToDelayedOpts,
-  type MoveToWaitingChildrenOpts,
-  type QueueBaseOptions,
-  QueueKeys,
-  type RetryJobOpts,
-  type RetryOptions,
-  type StreamReadRaw,
-  type WorkerOptions,
+import type {
+  DependenciesOpts,
+  FinishedStatus,
+  IQueueBackend,
+  JobJson,
+  JobProgress,
+  JobState,
+  JobsOptions,
+  JobType,
+  KeepJobs,
+  KeysMap,
+  MinimalJob,
+  MoveToDelayedOpts,
+  MoveToWaitingChildrenOpts,
+  QueueBaseOptions,
+  RetryJobOpts,
+  RetryOptions,
+  StreamReadRaw,
+  WorkerOptions,
 } from 'bullmq';
 import { pollMaxMs } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -44,6 +43,7 @@ import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { isOutOfRoom } from '../session/patience.ts';
 import { type AddedListener, addFlow, addJobs, type Entries } from './add-jobs.ts';
 import { BackendCalls } from './backend-calls.ts';
+import { QueueKeys } from './bullmq-package.ts';
 import type { Channel } from './channel.ts';
 import { combinePages } from './combine-pages.ts';
 import { requireSuccess, rethrowAsFinal, unsupported } from './errors.ts';

@@ -1,10 +1,10 @@
-import { ConnectionClosedError, RedisQueueBackend } from 'bullmq';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { isUnsupported } from '../../api/jobs/job-notes.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isTransient } from '../session/retry.ts';
+import { ConnectionClosedError, RedisQueueBackend } from './bullmq-package.ts';
 
-type Failure = Parameters<RedisQueueBackend['finishedErrors']>[0];
+type Failure = Parameters<typeof RedisQueueBackend.prototype.finishedErrors>[0];
 
 /** Throws BullMQ's own error for a negative code. Applications match its text. */
 export function requireSuccess(failure: Failure): void {
