@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { until } from '../fixtures/until.ts';
 import { type EtcdClient, type Message, outcome } from './etcd-client.ts';
 import type { EtcdCase } from './etcd-servers.ts';
@@ -53,6 +55,25 @@ export const concurrencyCases: readonly EtcdCase[] = [
       assert.deepEqual(third.stream.responses, []);
       await client.call('Lease/LeaseRevoke', { ID: second.lease });
       assert.equal((await third.stream.next()).key, third.key);
+    },
+  },
+  {
+    title: 'a waiter whose client does not cancel its call leaves the queue at its grpc-timeout',
+    run: async ({ client, ports }) => {
+      await enqueue(client, 't', 1);
+      await client.call('Lease/LeaseGrant', { ID: 102, TTL: 600 });
+      const session = connect(`http://127.0.0.1:${ports[0]}`);
+      const call = session.request({
+        ':method': 'POST',
+        ':path': '/v3lockpb.Lock/Lock',
+        'content-type': 'application/grpc',
+        'grpc-timeout': '300m',
+      });
+      // The framed request { name: 't', lease: 102 }.
+      call.end(Buffer.from('00000000050a01741066', 'hex'));
+      const [headers] = await once(call, 'response').finally(() => session.close());
+      assert.equal(headers['grpc-status'], '4');
+      await waitForKeys(client, 't', 1);
     },
   },
   {

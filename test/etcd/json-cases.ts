@@ -30,7 +30,8 @@ export const jsonCases: readonly EtcdCase[] = [
     run: async servers => {
       assert.deepEqual(await send(servers, '/version'), {
         status: 200,
-        etcdserver: '3.5.21',
+        // kubeadm 1.34 needs at least 3.5.24.
+        etcdserver: '3.5.30',
         etcdcluster: '3.5.0',
       });
       assert.deepEqual(await send(servers, '/health'), { status: 200, health: 'true', reason: '' });

@@ -77,7 +77,7 @@ export const monitoringCases: readonly EtcdCase[] = [
       for (const series of [
         'etcd_server_has_leader',
         'etcd_server_is_leader',
-        'etcd_server_version{server_version="3.5.21"}',
+        'etcd_server_version{server_version="3.5.30"}',
         `etcd_server_id{server_id="${id}"}`,
       ]) {
         assert.equal(findValue(after, series), 1, series);

@@ -71,7 +71,7 @@ export class ResponseStream {
     return this.#isClosed;
   }
 
-  /** Whether the client went away before `end` was called. */
+  /** Whether the client went away, or its deadline passed, before `end` was called. */
   get isCancelled(): boolean {
     return this.#isClosed && !this.#isEnded;
   }
@@ -114,6 +114,12 @@ export class ResponseStream {
   end(error?: EtcdError): void {
     if (this.#isClosed) return;
     this.#isEnded = true;
+    this.cancel(error);
+  }
+
+  /** Like `end`, but on the client's behalf. */
+  cancel(error: EtcdError | undefined): void {
+    if (this.#isClosed) return;
     this.#close();
     this.#outbox.end(() => this.#format.finish(error));
   }

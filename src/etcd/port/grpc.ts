@@ -29,6 +29,7 @@ import { EtcdError, etcdError, statuses } from '../wire/errors.ts';
 import { type Encoded, encodedBytes } from '../wire/messages.ts';
 import type { CallCounts } from './call-counts.ts';
 import { FrameReader, frameMessage } from './grpc-frames.ts';
+import { cancelAtTimeout } from './grpc-timeout.ts';
 import { type CountBytes, paceConnection } from './pace-connection.ts';
 
 /*
@@ -113,7 +114,8 @@ function serveCall(
     calls.end(path, Number(trailers?.['grpc-status'] ?? cancelledCode));
   });
   if (refusal !== undefined) finish(stream, etcdError('tooManyRequests', refusal));
-  else if ('stream' in method) serveStream(api, method, stream, call, countBytes);
+  else if ('stream' in method)
+    cancelAtTimeout(serveStream(api, method, stream, call, countBytes), headers);
   else if (call.caller.check(method.access) === undefined)
     serveUnary(api, method, stream, call, countBytes);
   else {
@@ -189,7 +191,7 @@ function serveStream(
   stream: ServerHttp2Stream,
   call: Call,
   countBytes: CountBytes,
-): void {
+): ResponseStream {
   const responses = new ResponseStream(stream, call.memory, {
     frame: response => {
       if (!stream.headersSent && isOpen(stream)) stream.respond(responseHeaders, withTrailers);
@@ -199,6 +201,7 @@ function serveStream(
   });
   const requests = new FrameReader(call.memory).read(readChunks(stream, countBytes));
   void api.stream(method, requests, responses, call);
+  return responses;
 }
 
 async function* readChunks(

@@ -16,9 +16,10 @@ import { type Int64, readId, toNumber } from '../wire/messages.ts';
 
 /**
  * The etcd release whose behaviour we match. Kubernetes relies on progress requests only from
- * 3.5.13 on, and Patroni parses each part as an integer.
+ * 3.5.13 on, kubeadm 1.34 refuses a release before 3.5.24, and Patroni parses each part as an
+ * integer.
  */
-export const etcdVersions = { etcdserver: '3.5.21', etcdcluster: '3.5.0' };
+export const etcdVersions = { etcdserver: '3.5.30', etcdcluster: '3.5.0' };
 const activateAlarmAction = 1;
 const transferPollMs = 10;
 

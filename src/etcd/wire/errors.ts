@@ -8,6 +8,7 @@ import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 export const statuses = {
   unknown: { code: 2, http: 500 },
   invalidArgument: { code: 3, http: 400 },
+  deadlineExceeded: { code: 4, http: 504 },
   notFound: { code: 5, http: 404 },
   permissionDenied: { code: 7, http: 403 },
   resourceExhausted: { code: 8, http: 429 },
