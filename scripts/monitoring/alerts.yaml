@@ -426,7 +426,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A schedule has been due for over 5 s and has not added its job{{ with $labels.server }} ({{ . }}){{ end }}
+          summary: A schedule has been due for over 5 s and has not added its job, or cannot be evaluated{{ with $labels.server }} ({{ . }}){{ end }}
           description: If jobs are refused, add workers, or raise the "maxJobs" of the queue, limits.jobsMaxBytes or the memory quota. Otherwise check the disks of the voters, or run fewer or less frequent schedules.
       - alert: GossipRaftTableLow
         expr: max by (job, server) (gossip_raft_condition{code="tableLow"}) == 1

@@ -70,7 +70,8 @@ export const limitConditions = {
   schedulesLate: {
     check: 'limits',
     severity: 'warning',
-    summary: 'A schedule has been due for over 5 s and has not added its job',
+    summary:
+      'A schedule has been due for over 5 s and has not added its job, or cannot be evaluated',
     remedy:
       'If jobs are refused, add workers, or raise the "maxJobs" of the queue, limits.jobsMaxBytes or the memory quota. Otherwise check the disks of the voters, or run fewer or less frequent schedules.',
   },

@@ -22,15 +22,39 @@ export const cronCalendar: Calendar = {
     const key = JSON.stringify([pattern, timezone, afterMs]);
     if (recentResults.has(key)) return recentResults.get(key);
     if (recentResults.size >= recentResultsMax) recentResults.clear();
-    const nextMs = evaluatePattern(pattern, timezone, afterMs);
+    const nextMs = evaluatePattern(expandSteps(pattern), timezone, afterMs);
     recentResults.set(key, nextMs);
     return nextMs;
   },
 };
 
+/** The last second, minute, hour, day, month, weekday and year. */
+const fieldMaxima = [59, 59, 23, 31, 12, 7, 9999];
+
+/** Rewrites a step that has only a start, such as `5/15`, to the standard form `5-59/15`. */
+export function expandSteps(pattern: string): string {
+  const maxima = fieldMaxima.slice(pattern.split(/\s+/).length === 5 ? 1 : 0);
+  return pattern.replaceAll(/\S+/g, field =>
+    field.replaceAll(/(?<=^|,)(\w+)\//g, `$1-${maxima.shift()}/`),
+  );
+}
+
+/** Parses a zone such as `+05:30`, which `Intl` accepts in newer versions of Node.js than 20. */
+function parseOffsetMs(timezone: string): number | undefined {
+  const [, sign, hours, minutes = 0] =
+    /^([+-])([01]\d|2[0-3])(?::?([0-5]\d))?$/.exec(timezone) ?? [];
+  if (sign === undefined) return undefined;
+  return (sign === '+' ? 60_000 : -60_000) * (60 * Number(hours) + Number(minutes));
+}
+
 function evaluatePattern(pattern: string, timezone: string, afterMs: number): number | undefined {
   // `?` can mean the time of parsing, which differs between servers.
   if (!cronSyntaxPattern.test(pattern) || pattern.includes('?')) return undefined;
+  const offsetMs = parseOffsetMs(timezone);
+  if (offsetMs !== undefined) {
+    const localMs = evaluatePattern(pattern, 'UTC', afterMs + offsetMs);
+    return localMs === undefined ? undefined : localMs - offsetMs;
+  }
   try {
     return (
       findRunInMidnightGap(pattern, timezone, afterMs) ?? findNextRunMs(pattern, timezone, afterMs)
@@ -73,6 +97,7 @@ function toLocalMs(atMs: number, timezone: string): number {
 }
 
 export function isTimezone(name: string): boolean {
+  if (parseOffsetMs(name) !== undefined) return true;
   try {
     new Intl.DateTimeFormat('en', { timeZone: name });
     return true;

@@ -17,6 +17,9 @@ const timerDelayMaxMs = 60_000;
 /** The two clocks are read at different times, which must not reset the timer at every entry. */
 const timerToleranceMs = 2;
 
+/** The due time of a row that this server cannot evaluate. It is never reached. */
+export const unknownDueMs = Number.MAX_VALUE;
+
 export type Proposal = { readonly operation: Operation; readonly jobCount: number };
 
 /** A replicated table whose rows add jobs when they are due. */
@@ -80,6 +83,12 @@ export class DueProposer<Row extends object> {
     return this.#index
       .listDueBefore(nowMs)
       .map(({ dueMs, isRefused }) => ({ lateMs: Math.min(ledMs, nowMs - dueMs), isRefused }));
+  }
+
+  /** Counts the rows with `unknownDueMs`. */
+  countUnknownRows(): number {
+    const rows = this.#index?.listDueBefore(Number.POSITIVE_INFINITY) ?? [];
+    return rows.filter(({ dueMs }) => dueMs === unknownDueMs).length;
   }
 
   readonly #work = (): void => this.#index && this.#update(true);

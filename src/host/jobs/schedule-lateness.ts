@@ -4,7 +4,7 @@ import type { LateRow } from './due-proposer.ts';
 /** Half of the delay from which the policy `skip` drops a run. */
 const reportedLateMs = 5000;
 
-type Source = { listLateRows(): readonly LateRow[] };
+type Source = { listLateRows(): readonly LateRow[]; countUnknownRows(): number };
 type Figure = { readonly machine: string; readonly name: string; readonly value: number };
 
 const findLongestMs = (rows: readonly LateRow[]): number =>
@@ -28,6 +28,20 @@ export class ScheduleLateness {
 
   /** Names no schedule, because callers that may not read queues see conditions too. */
   listConditions(): ConditionReport[] {
+    return [...this.#reportUnknownRows(), ...this.#reportLateRows()];
+  }
+
+  #reportUnknownRows(): ConditionReport[] {
+    const sources = Object.values(this.#sourcesByMachine);
+    const count = sources.reduce((sum, source) => sum + source.countUnknownRows(), 0);
+    if (count === 0) return [];
+    const subject = count === 1 ? '1 schedule' : `${count} schedules`;
+    const cause = `the leader cannot evaluate the time zone or the pattern of ${subject}`;
+    const remedy = 'Run the same version of Node.js on all servers, or change the time zone.';
+    return [{ code: 'schedulesLate', cause, remedy, servers: [] }];
+  }
+
+  #reportLateRows(): ConditionReport[] {
     const lateRows = Object.values(this.#sourcesByMachine)
       .flatMap(source => source.listLateRows())
       .filter(({ lateMs }) => lateMs >= reportedLateMs);

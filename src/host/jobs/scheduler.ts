@@ -6,7 +6,7 @@ import { findOccurrences, nextOccurrence } from '../../machines/schedules/occurr
 import type { ScheduleRecord } from '../../machines/schedules/schedule.ts';
 import type { HostContext } from '../core/host-context.ts';
 import type { Timekeeper } from '../time/timekeeper.ts';
-import { DueProposer, type Proposal } from './due-proposer.ts';
+import { DueProposer, type Proposal, unknownDueMs } from './due-proposer.ts';
 
 /**
  * A scheduled run that is overdue by more than this counts as missed, as after an outage or a clock
@@ -30,7 +30,9 @@ export function createScheduler(
     getRows: () => getState(applyLoop.state.states, schedulesSlot).schedules,
     now: () => host.wallNow(),
     findDueMs: ({ timing, throughMs }) =>
-      nextOccurrence(timing, throughMs, calendar) ?? Number.POSITIVE_INFINITY,
+      nextOccurrence(timing, throughMs, calendar) ??
+      // Each stored pattern has had a run. If it has none here, its zone or syntax is unknown.
+      (nextOccurrence(timing, 0, calendar) === undefined ? unknownDueMs : Number.POSITIVE_INFINITY),
     // The schedules are still dated by the old clock, so the step would look like an outage.
     isHeld: () => clockSteps.isStepPending,
     prepare: item => prepareFire(item, host.wallNow(), calendar, clockSteps),

@@ -61,7 +61,7 @@ export class ScheduleLeader {
     const calendar = {
       next: (pattern: string, _: string, afterMs: number) => {
         this.cpuMs += 1;
-        return (Math.floor(afterMs / Number(pattern)) + 1) * Number(pattern);
+        return (Math.floor(afterMs / Number(pattern)) + 1) * Number(pattern) || undefined;
       },
     };
     const clockSteps = { isStepPending: false, lastStep: undefined };

@@ -233,6 +233,15 @@ export const schedulerCases: readonly Case[] = [
     },
   },
   {
+    title: 'a schedule that the leader cannot evaluate is a condition until it is replaced',
+    run: () => {
+      const leader = electAfter(0, [schedule('s', { isCron: true, everyMs: Number.NaN })]);
+      assert.match(listCauses(leader).join(), /^schedulesLate: .* cannot evaluate .* 1 schedule$/);
+      leader.write(schedule('s'));
+      assert.deepEqual(listCauses(leader), []);
+    },
+  },
+  {
     title: 'unattended BullMQ schedulers get their next jobs in few entries',
     run: () => {
       const ids = listIds(600);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { cronCalendar } from '../../../src/common/platform/calendar.ts';
+import { cronCalendar, isTimezone } from '../../../src/common/platform/calendar.ts';
 import { runToEnd } from '../../../src/common/steps.ts';
 import { findOccurrences, nextOccurrence } from '../../../src/machines/schedules/occurrences.ts';
 
@@ -97,4 +97,33 @@ test('an hourly cron pattern fires once per elapsed hour when DST starts and whe
       [1, 2, 3, 4, 5].map(hours => at(from) + hours * hourMs),
     );
   }
+});
+
+test('a UTC offset is a time zone on every version of Node.js', t => {
+  const afterMs = Date.UTC(2030, 0, 1);
+  const zones = { '+05:30': 'Asia/Kolkata', '-0930': 'Pacific/Marquesas', '+09': 'Asia/Tokyo' };
+  for (const [offset, zone] of Object.entries(zones)) {
+    t.true(isTimezone(offset));
+    t.is(
+      cronCalendar.next('0 1 * * MON', offset, afterMs),
+      cronCalendar.next('0 1 * * MON', zone, afterMs),
+    );
+  }
+  t.false(isTimezone('+24:00'));
+});
+
+test('a cron step may have only a start', t => {
+  const afterMs = Date.parse('2030-01-01T00:46Z');
+  for (const [pattern, expected] of [
+    ['0/15 * * * *', '2030-01-01T01:00Z'],
+    ['0 0/5 * * * *', '2030-01-01T00:50Z'],
+    ['1,7/20 * * * *', '2030-01-01T00:47Z'],
+    ['0 3/6 2/10 FEB/3 *', '2030-02-02T03:00Z'],
+    ['0 0 * * 1/2', '2030-01-02T00:00Z'],
+  ] as const)
+    t.is(cronCalendar.next(pattern, 'UTC', afterMs), Date.parse(expected), pattern);
+});
+
+test('a pattern whose last year has passed still has a run after 1970', t => {
+  t.is(cronCalendar.next('0 0 0 1 1 * 2025', 'UTC', 0), Date.UTC(2025, 0, 1));
 });
