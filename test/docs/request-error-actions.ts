@@ -66,6 +66,7 @@ export const requestErrorActions: Readonly<Record<RequestProblemCode, string>> =
   tooManyConnections:
     'Close unused connections, or raise `limits.httpConnectionsMax` or `limits.httpStreamsMax`.',
   tooLarge: 'Split the request, or shrink it to the [limit](limits.md) that `detail` names.',
+  notImplemented: 'Use `Transfer-Encoding: chunked`, and `Content-Encoding` to compress.',
   wrongContentType: 'Send the `Content-Type` or `Content-Encoding` that `hint` names.',
   wrongShape: 'Correct the field that `detail` names.',
 };

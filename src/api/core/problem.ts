@@ -68,6 +68,7 @@ export const requestProblems = {
   tooManyConnections: { status: 503, title: 'Too many connections' },
   tooLarge: { status: 413, title: 'Body too large' },
   wrongContentType: { status: 415, title: 'Wrong content type' },
+  notImplemented: { status: 501, title: 'Transfer encoding not supported' },
   wrongShape: { status: 422, title: 'Validation failed' },
 } as const;
 export type RequestProblemCode = keyof typeof requestProblems;

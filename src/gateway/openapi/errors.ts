@@ -44,6 +44,7 @@ const clusterCodes: readonly ProblemCode[] = [
 ];
 const bodyCodes: readonly ProblemCode[] = [
   ...(['badJson', 'wrongShape', 'tooLarge', 'wrongContentType', 'requestTimeout'] as const),
+  'notImplemented',
 ];
 const writeCodes: readonly ProblemCode[] = [
   ...(['keyConflict', 'idempotencyFull', 'invalidOperation', 'diskFull', 'quotaExceeded'] as const),

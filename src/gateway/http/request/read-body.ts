@@ -10,6 +10,7 @@ import { paceUpload } from '../../../common/memory/pace-upload.ts';
 import type { Exchange } from '../exchange.ts';
 import { holdForRequest } from '../request-buffers.ts';
 import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
+import { requireWholeBody } from './whole-body.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
 const discardLimitFactor = 8;
@@ -23,6 +24,7 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
   const { req: request, state } = ctx;
   const { maxBytes } = limit;
   if (state.callBody !== undefined) return admitBody(ctx, state.callBody, limit);
+  requireWholeBody(request.headers);
   const encoding = request.headers['content-encoding']?.toLowerCase() ?? 'identity';
   if (encoding !== 'identity' && encoding !== 'gzip') {
     throw new RequestProblem(
