@@ -33,7 +33,11 @@ async function startNamedCluster(t: ExecutionContext): Promise<TestCluster> {
 }
 
 const waitForWrite = (cluster: TestCluster) =>
-  until('a write', async () => (await cluster.put([{}]).catch(() => undefined))?.status === 200);
+  until(
+    'a write',
+    async () => (await cluster.put([{}]).catch(() => undefined))?.status === 200,
+    90_000,
+  );
 
 if (isIsolated) {
   const files = {

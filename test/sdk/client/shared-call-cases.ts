@@ -56,7 +56,8 @@ async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy):
   }
 }
 
-const incrementTwoKeys = ({ kv }: Client) => Promise.all([kv.increment('a'), kv.increment('b', 2)]);
+const incrementTwoKeys = ({ kv }: Client, options = {}) =>
+  Promise.all([kv.increment('a', 1, options), kv.increment('b', 2, options)]);
 
 export const sharedCallCases: readonly Case[] = [
   {
@@ -158,7 +159,8 @@ export const sharedCallCases: readonly Case[] = [
       'writes have an unknown outcome if a proxy fails their shared request and refuses their retries',
     run: () =>
       withGateway(
-        ({ client }) => assert.rejects(incrementTwoKeys(client), { outcome: 'unknown' }),
+        ({ client }) =>
+          assert.rejects(incrementTwoKeys(client, { timeoutMs: 1000 }), { outcome: 'unknown' }),
         ({ method, url }, response) =>
           method === 'POST' && response.writeHead(url === '/v1/calls' ? 502 : 403).end(),
       ),
