@@ -203,8 +203,8 @@ test.serial(
       t.is((await send(cluster.gatewayPort, input)).status, 200, String(input.body));
     const response = await fetch(`${cluster.url}/v1/entries`);
     t.is(
-      // Ignore the term, because an election can happen on a busy machine.
-      (await response.text()).replaceAll(/"term":\d+/g, '"term":1'),
+      // Ignore the time, and the term, because an election can happen on a busy machine.
+      (await response.text()).replaceAll(/"term":\d+,"time":"[^"]+"/g, '"term":1'),
       '{"entries":[' +
         [
           '{"big":12345678901234567890, "x" : 1e400}',
@@ -217,7 +217,7 @@ test.serial(
         ]
           .map((data, index) => `{"seq":${index + 1},"term":1,"data":${data}}`)
           .join(',') +
-        '],"next":null,"last":7,"first_kept":1}',
+        '],"next":null,"last":7,"first_kept":1,"history":"0"}',
     );
     t.is(({} as { admin?: boolean }).admin, undefined);
   },
