@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { dockerDirectory, dockerPath, imageStores } from '../../fixtures/docker.ts';
 import type { Podman } from '../../fixtures/podman.ts';
 import { until } from '../../fixtures/until.ts';
 import { createDirectory, run } from './support.ts';
@@ -11,7 +12,14 @@ const bootUnits = ['systemd-journald.service', 'systemd-journald.socket'];
 /** With cgroup v1, the systemd host also sees whole hierarchies, in which runc finds the wrong paths. */
 const startDocker = `
   for path in $(awk '$4 == "/" && / - cgroup / { print $5 }' /proc/self/mountinfo); do umount --lazy $path; done
-  exec dockerd 2> /engine/log`;
+  PATH=/docker:$PATH exec dockerd 2> /engine/log`;
+
+const engineSettings = {
+  // The second socket is for the tests. The first is for the server, and needs the group `docker`.
+  hosts: ['unix:///var/run/docker.sock', 'unix:///engine/docker.sock'],
+  'data-root': '/engine/root',
+  'exec-opts': ['native.cgroupdriver=cgroupfs'],
+};
 
 const hostFiles = {
   'etc/passwd': [
@@ -34,13 +42,6 @@ const hostFiles = {
   'etc/systemd/system/sysinit.target': `${earlyUnit}Wants=${bootUnits.join(' ')}\n`,
   'etc/systemd/system/multi-user.target': `${earlyUnit}Wants=sshd.service\n`,
   'etc/systemd/system/sshd.service': `[Service]\nRuntimeDirectory=sshd\nExecStart=${sshd}\n`,
-  'etc/docker/daemon.json': JSON.stringify({
-    // The second socket is for the tests. The first is for the server, and needs the group `docker`.
-    hosts: ['unix:///var/run/docker.sock', 'unix:///engine/docker.sock'],
-    'data-root': '/engine/root',
-    'storage-driver': 'overlay2',
-    'exec-opts': ['native.cgroupdriver=cgroupfs'],
-  }),
   'run/sshd/.keep': '',
 };
 
@@ -49,7 +50,10 @@ const hostFiles = {
  * a read-only /usr with this machine. Use them only inside a private network namespace, which acts
  * as their router and has no route to anywhere else.
  *
- * With `hasDocker`, each host also runs its own Docker Engine. Host 0 runs systemd. Host 2 is behind NAT, and cannot reach its own public address.
+ * With `hasDocker`, each host also runs its own Docker Engine: a current one with the containerd store,
+ * a current one with overlay2, and the system's.
+ *
+ * Host 0 runs systemd. Host 2 is behind NAT, and cannot reach its own public address.
  */
 export class SshHosts {
   readonly #directory = createDirectory();
@@ -84,7 +88,14 @@ export class SshHosts {
   docker(index: number, ...command: readonly string[]): Promise<string> {
     const socket = join(this.#directory, `engine${index}`, 'docker.sock');
     const flags = [`--config=${join(this.#directory, 'client')}`, `--host=unix://${socket}`];
-    return run('env', 'DOCKER_BUILDKIT=0', 'docker', ...flags, ...command);
+    return run(
+      'env',
+      'DOCKER_BUILDKIT=0',
+      ...(index === 2 ? [] : [`PATH=${dockerPath}`]),
+      'docker',
+      ...flags,
+      ...command,
+    );
   }
 
   async #startDocker(index: number): Promise<void> {
@@ -162,7 +173,12 @@ export class SshHosts {
     const name = `host${index}`;
     const root = join(this.#directory, name);
     const userKey = readFileSync(join(this.#directory, 'user.pub'), 'utf8');
-    const files = { ...hostFiles, 'etc/ssh/authorized_keys': userKey };
+    const store = index === 0 ? imageStores.containerd : imageStores.overlay2;
+    const files = {
+      ...hostFiles,
+      'etc/docker/daemon.json': JSON.stringify({ ...engineSettings, ...store }),
+      'etc/ssh/authorized_keys': userKey,
+    };
     for (const [path, text] of Object.entries(files)) {
       mkdirSync(dirname(join(root, path)), { recursive: true });
       writeFileSync(join(root, path), text);
@@ -180,6 +196,7 @@ export class SshHosts {
       // `docker exec` needs it, and only systemd creates it.
       '--tmpfs=/tmp:exec,mode=1777',
       `--volume=${engine}:/engine`,
+      ...(index === 2 ? [] : [`--volume=${dockerDirectory}:/docker:ro`]),
       '--volume=/etc/alternatives:/etc/alternatives:ro',
     ];
     const hasSystemd = index === 0;
