@@ -111,6 +111,8 @@ export const featureLevels = {
   restoreJump: 15,
   /** Races of steps follow the log, started jobs finish at limits, and operators can steer a step. */
   stepControl: 15,
+  /** A server that is about to stop moves its fenced instances first. */
+  vacateNode: 15,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -24,15 +24,15 @@ async function openEcho(port: number) {
   return { socket, echo };
 }
 
-/** Runs three replicas, and opens one connection after another until `stop` returns the errors. */
-async function startUnderLoad(t: ExecutionContext) {
+/** Runs a service, and opens one connection after another until `stop` returns the errors. */
+async function startUnderLoad(t: ExecutionContext, replicas = 3) {
   const fleet = await ServiceCluster.start(t);
   const [port = 0] = await freePorts(1);
   const command = [process.execPath, '-e', program];
-  const web = { command, ports: [`${port}:80`], restart: 'always', deploy: { replicas: 3 } };
+  const web = { command, ports: [`${port}:80`], restart: 'always', deploy: { replicas } };
   const file = { name: 'shop', 'x-service-type': 'Process', services: { web } };
   await fleet.sendCompose('n0', JSON.stringify(file));
-  const instances = await fleet.waitForHealthy(3);
+  const instances = await fleet.waitForHealthy(replicas);
   const errors: string[] = [];
   const load = { isRunning: true };
   const request = async (): Promise<void> => {
@@ -137,5 +137,18 @@ test.serial('the replicas spread again when a crashed server returns', async t =
   await until('a replacement', async () => (await countNodes()) === 2, timeoutMs);
   fleet.cluster.startServer('n1');
   await until('three servers', async () => (await countNodes()) === 3, timeoutMs);
+  t.deepEqual(await stop(), []);
+});
+
+test.serial('a single instance moves before its server stops, and fails no request', async t => {
+  const { fleet, stop } = await startUnderLoad(t, 1);
+  for (let round = 0; round < 2; round += 1) {
+    const [{ node = '', id = '' } = {}] = await fleet.waitForHealthy(1);
+    await restart(fleet, node, async () => {
+      // A restarted instance would keep its ID.
+      const others = (await fleet.instances()).filter(instance => instance.id !== id);
+      t.like(others, [{ state: 'healthy' }]);
+    });
+  }
   t.deepEqual(await stop(), []);
 });

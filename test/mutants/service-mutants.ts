@@ -18,6 +18,7 @@ const fleet = 'machines/services/fleet.ts';
 const placement = 'machines/services/scheduling/placement.ts';
 const balance = 'machines/services/scheduling/rebalance.ts';
 const spread = 'machines/services/scheduling/spread.ts';
+const vacate = 'machines/services/scheduling/vacate.ts';
 const lease = 'host/services/node-lease.ts';
 const agent = 'orchestrator/agent/agent.ts';
 const watchdog = 'orchestrator/watchdog/watchdog.ts';
@@ -47,6 +48,14 @@ export const serviceMutants: readonly Mutant[] = [
   serviceMutant(
     'spreading stops a replica before its replacement runs',
     inFile(spread, ".unit.order !== 'startFirst'", '.unit.order === undefined'),
+  ),
+  serviceMutant(
+    'a vacated node starts a second replacement',
+    inFile(vacate, ' && !replacedIds.has(id)', ''),
+  ),
+  serviceMutant(
+    'a vacated node moves an instance that must stop first',
+    inFile(vacate, ' || !canStartFirst(fleet, desiredUnit, replica)', ''),
   ),
   serviceMutant(
     'spreading undoes a requested move',

@@ -334,6 +334,7 @@ export const operationRows: OperationRows = {
   'services.report': load('services', {}, serversOnly),
   'services.begin': load('services', onNode, serversOnly),
   'services.leave': load('services', onNode, serversOnly),
+  'services.vacate': load('services', onNode, serversOnly),
   'services.standBy': load('services', onNode, serversOnly),
   'services.pinImages': load('services', {}, serversOnly),
   'services.updateImages': load('services', shop, likeRestart),

@@ -144,6 +144,7 @@ class AgentLifecycle {
 
   async #handleServerStop(server: ChannelFromAgent, stopsAll: boolean): Promise<void> {
     const { agent } = this.#running;
+    if (!stopsAll) await this.#running.vacate();
     await agent.standBy(wait, { stopsAll });
     if (stopsAll || !(agent.isBusy || this.#hasPublishedPorts)) {
       await this.#close();

@@ -7,6 +7,7 @@ import { loadConfiguration } from '../../config/load-configuration.ts';
 import { countRecentFailures } from '../../machines/services/failures.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { unitKey } from '../../machines/services/scheduling/placement.ts';
+import { moveFencedInstances } from '../../orchestrator/daemon/move-fenced-instances.ts';
 import { getEnabledDrivers, hasWork } from '../../orchestrator/daemon/select-drivers.ts';
 
 /*
@@ -44,6 +45,13 @@ export class RestartProbe {
       countRecentFailures(instance, Date.now()) === 0;
     const units = [...groupBy(await this.#listInstances(), unitKey)];
     return Object.fromEntries(units.map(([key, own]) => [key, countSettled(own, isExpected)]));
+  }
+
+  /** Moves the instances that would stop with the server, which by itself waits less long for them. */
+  async vacate(waitMs: number): Promise<{ warnings: string[] }> {
+    if (this.#workloads?.fence === 'keep') return { warnings: [] };
+    const problem = await moveFencedInstances(this.#client, this.#name, waitMs);
+    return { warnings: problem === undefined ? [] : [problem] };
   }
 
   /** Lists what is not back yet, and the drivers that the server cannot use. */

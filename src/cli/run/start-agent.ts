@@ -10,6 +10,7 @@ import { Agent } from '../../orchestrator/agent/agent.ts';
 import { ClusterAgentBackend } from '../../orchestrator/daemon/cluster-backend.ts';
 import { Predecessor } from '../../orchestrator/daemon/handover.ts';
 import { LiveAllowList } from '../../orchestrator/daemon/live-allow-list.ts';
+import { moveFencedInstances } from '../../orchestrator/daemon/move-fenced-instances.ts';
 import {
   createDrivers,
   DriverMonitor,
@@ -38,6 +39,8 @@ const queryTimeoutMs = 10_000;
 /** A new agent takes the traffic over after this time, even if it is not ready. */
 const takeOverTimeoutMs = 30_000;
 const takeOverPollMs = 50;
+/** With the time that the agent then needs to stop its instances, this fits the systemd unit's 60 s. */
+const vacateTimeoutMs = 20_000;
 
 export type RunningAgent = Awaited<ReturnType<typeof startAgent>>;
 
@@ -58,6 +61,12 @@ export async function startAgent(
     setAllowList(edited: Workloads['allow']): void {
       allowList.replace(edited);
       driverMonitor.probeAll();
+    },
+    /** Moves the instances that a planned stop of the server would interrupt. */
+    async vacate(): Promise<void> {
+      if (!agent.hasFencedInstances) return;
+      const problem = await moveFencedInstances(client, node, vacateTimeoutMs);
+      if (problem !== undefined) process.stderr.write(`${problem}\n`);
     },
     /** Tells the cluster that the instances are still served. */
     reportStandBy: () => backend.submit({ op: 'services.standBy', node }),

@@ -37,6 +37,7 @@ import { rebalance } from './scheduling/rebalance.ts';
 import { replaceInstance } from './scheduling/reconcile.ts';
 import { observeReport } from './scheduling/scheduling-rules.ts';
 import { recordDeliberateMove, spreadReplicas } from './scheduling/spread.ts';
+import { vacateNode } from './scheduling/vacate.ts';
 import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { changeFleet, estimateFleetChange } from './update.ts';
@@ -368,6 +369,31 @@ const standBy = stepwiseOperation({
   text: ({ node }) => `AGENT ${quoteToken(node)} STANDS BY`,
 });
 
+/** Starts replacements for the instances that a planned stop of their server would interrupt. */
+const vacate = stepwiseOperation({
+  code: 20,
+  since: featureLevels.vacateNode,
+  input: { node: nodeNameCodec },
+  output: {},
+  permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
+  cost: estimateFleetChange,
+  apply: (draft, { node }) =>
+    changeFleet(
+      draft,
+      () => ({}),
+      fleet =>
+        vacateNode(fleet, node, ({ instance, desiredUnit, to }) => {
+          const reason = getWording(fleet.level).nodeStopping(node);
+          replaceInstance(fleet, desiredUnit, instance, reason, { only: to });
+        }),
+    ),
+  text: ({ node }) => `AGENT ${quoteToken(node)} VACATES`,
+});
+
 /** Returns a copy with the defined properties of `change` applied. */
 const mergeDefined = <Base extends object>(
   base: Base,
@@ -435,4 +461,5 @@ export const nodeOperations = {
   begin: registerAgent,
   leave: deregisterAgent,
   standBy,
+  vacate,
 };

@@ -184,6 +184,11 @@ export class Agent {
     return !this.hasAdoptedAll || this.instances.length > 0;
   }
 
+  /** True if an instance is serving that would stop with the server. */
+  get hasFencedInstances(): boolean {
+    return [...this.#tasks.values()].some(task => task.state === 'healthy' && !task.mayOverlap);
+  }
+
   /**
    * True while an instance that the cluster has given up may still run here, and may be using its
    * volumes. With `deployment`, only the instances of that deployment count.

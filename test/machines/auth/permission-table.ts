@@ -172,7 +172,7 @@ export const permissionTable = {
     row('services.mark', `${admins} server`, ['cluster:admin']),
     row('keys.limit jobs.limit leases.expire leases.checkpoint schedules.fire', servers),
     row('services.renew services.report services.begin services.leave', servers),
-    row('services.standBy services.pinImages', servers),
+    row('services.standBy services.vacate services.pinImages', servers),
     row('services.claimVolumes services.beginCopy services.finishCopy', servers),
     row('services.reportVolumes', servers),
     row('services.removeVolumes services.removeWithVolumes', admins, ['services:deploy']),

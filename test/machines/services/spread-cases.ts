@@ -67,6 +67,30 @@ class Harness extends ServicesHarness {
 
 export const spreadCases: readonly Case[] = [
   {
+    title: 'a vacated server keeps its single instance until one replacement is healthy',
+    run: () => {
+      const log = Harness.spread(1);
+      for (const node of ['n0', 'n0', 'unknown']) log.do({ op: 'services.vacate', node });
+      const states = log.instances.map(({ state, node }) => `${state} ${node === 'n0'}`);
+      assert.deepEqual(states.sort(), ['healthy true', 'starting false']);
+      log.settle();
+      assert.deepEqual([log.counts[0], log.instances.length], [0, 1]);
+    },
+  },
+  {
+    title:
+      'a vacated server keeps an instance that stops first, keeps running or fits nowhere else',
+    run: () => {
+      const constraints = [{ label: 'node.name', value: 'n0', isEqual: true }];
+      for (const unit of [{ order: 'stopFirst' } as const, { mayOverlap: true }, { constraints }]) {
+        const log = Harness.spread(1, unit);
+        const before = log.instances;
+        log.do({ op: 'services.vacate', node: 'n0' });
+        assert.deepEqual(log.instances, before);
+      }
+    },
+  },
+  {
     title: 'crowded replicas spread evenly, one at a time, and each new one starts first',
     run: () => {
       const log = Harness.crowded(5);

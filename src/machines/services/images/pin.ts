@@ -15,7 +15,10 @@ export const imagePinFields = {
   /** Wall-clock time at which the first instance resolved the image's name. */
   pinnedAtMs: count(),
   digest: optional(imageDigestCodec),
-  /** The engines' IDs, first that of the first instance. They differ between CPUs and local builds. */
+  /**
+   * The engines' IDs and content hashes, first the ID of the first instance. They differ between CPUs
+   * and local builds.
+   */
   ids: list(imageIdCodec, { max: imageIdsMax }),
 };
 const imagePinCodec = fields(imagePinFields);

@@ -81,9 +81,18 @@ function findMovableUnit(fleet: FleetView, instance: Instance): DesiredUnit | un
   const { state = 'completed' } =
     findUnitUpdate(fleet.update(instance.deployment), instance.unit) ?? {};
   if (desiredUnit === undefined || state !== 'completed') return undefined;
-  if (withSafeOrder(fleet, desiredUnit).unit.order !== 'startFirst') return undefined;
-  const { requiredNode, waitReason } = getRestriction(fleet, desiredUnit, instance.replica);
-  return requiredNode === undefined && waitReason === undefined ? desiredUnit : undefined;
+  return canStartFirst(fleet, desiredUnit, instance.replica) ? desiredUnit : undefined;
+}
+
+/** Whether a replica's replacement may start now, on any node, while the replica still runs. */
+export function canStartFirst(
+  fleet: FleetView,
+  desiredUnit: DesiredUnit,
+  replica: number,
+): boolean {
+  if (withSafeOrder(fleet, desiredUnit).unit.order !== 'startFirst') return false;
+  const { requiredNode, waitReason } = getRestriction(fleet, desiredUnit, replica);
+  return requiredNode === undefined && waitReason === undefined;
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   recordDeliberateMove,
   spreadReplicas,
 } from '../../../machines/services/scheduling/spread.ts';
+import { vacateNode } from '../../../machines/services/scheduling/vacate.ts';
 import { isPinned } from '../../../machines/services/volumes/pinning.ts';
 import { type DesiredUnit, isInactive, type ServicesDraft } from './data.ts';
 import { startReplacement } from './reconcile.ts';
@@ -98,3 +99,13 @@ const isMovable = (
   !isPinned(services.view, instance) &&
   desiredUnit.version === instance.version &&
   desiredUnit.unit.order === 'startFirst';
+
+export function vacate(services: ServicesDraft, node: string): void {
+  const reason = services.wording.nodeStopping(node);
+  runToEnd(
+    vacateNode(services.view, node, ({ instance, to }) => {
+      const desired = services.findDesired(instance);
+      if (desired) startReplacement(services, desired, instance, other => other === to, reason);
+    }),
+  );
+}

@@ -27,7 +27,7 @@ import { createVolumeState } from '../../../machines/services/volumes/volume-tab
 import type { MachineModel } from '../model.ts';
 import { ModelAborted, type ModelDraft } from '../model-draft.ts';
 import { accessOperations } from './access.ts';
-import { spread } from './balance.ts';
+import { spread, vacate } from './balance.ts';
 import { isInactive, type ServicesData, ServicesDraft } from './data.ts';
 import { deploy, listPlacements } from './deploy.ts';
 import { nodeNames, randomServiceOperation } from './generators.ts';
@@ -264,6 +264,12 @@ export const servicesModel: MachineModel<'services'> = {
         if (node !== undefined) services.nodes.set(name, node);
         return {};
       }),
+    'services.vacate': (draft, { node }) =>
+      updateAndReconcile(
+        draft,
+        () => ({}),
+        services => vacate(services, node),
+      ),
     // The pins decide nothing that an operation returns.
     'services.pinImages': draft => updateAndReconcile(draft, () => ({})),
     'services.updateImages': (draft, { name, service, by }) =>
