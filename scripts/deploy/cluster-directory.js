@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash, randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { isIP, isIPv6 } from 'node:net';
-import { join, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 
 const configurationFile = 'cluster-configuration.json';
 const settingsFile = 'deployment.json';
@@ -95,6 +95,10 @@ export class ClusterDirectory {
       : certificate.checkHost(host.replace(/\.$/, '')));
   }
 
+  get machinePaths() {
+    return (this.settings.machine ?? []).map(path => resolve(this.path, path));
+  }
+
   get tlsPath() {
     return this.configuration.security.tls;
   }
@@ -116,8 +120,11 @@ export class ClusterDirectory {
       }
     }
     const merged = { id: randomUUID(), httpPort: defaultHttpPort, ...saved, ...options };
-    const { id, httpPort, bind, prefix, unprivileged } = merged;
-    return { id, httpPort, bind, prefix, unprivileged };
+    const { id, httpPort, bind, prefix, unprivileged, etcd, machine } = merged;
+    // A file within the directory is still found after the directory has moved.
+    const shorten = path => (path.startsWith(`${this.path}/`) ? relative(this.path, path) : path);
+    const features = { etcd: etcd || undefined, machine: (machine || undefined)?.map(shorten) };
+    return { id, httpPort, bind, prefix, unprivileged, ...features };
   }
 
   #assertOptionsMatch({ port }) {

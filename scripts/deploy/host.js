@@ -26,6 +26,10 @@ const logLines = '15';
 /** A server's metadata, or restored files that its next start moves into place. */
 const stateFilePattern = /^(metadata\.json|\.gossip-raft-(installing|staged-.*))$/;
 const commandPath = '/usr/local/bin/gossip-raft';
+const machineCheckTimeoutMs = 60_000;
+const machineCheck = `import('./dist/src/cli/machines/load-machines.js')
+  .then(({ loadMachines }) => loadMachines(process.argv.slice(1)))
+  .then(() => process.exit(0), ({ message }) => { console.error(message); process.exit(1); })`;
 
 /** Runs one step. Prints its result as the last line of stdout, or its error on stderr. */
 export async function serve(request) {
@@ -75,7 +79,7 @@ class Installation {
     this.#supervisor = new (hasSystemd ? SystemdUnit : BackgroundProcess)(this.#prefix);
   }
 
-  async inspect({ release, nodeVersionMin, dataDirectory }) {
+  async inspect({ release, nodeVersionMin, dataDirectory, bind, etcdPort }) {
     if (process.versions.node.localeCompare(nodeVersionMin, 'en', { numeric: true }) < 0) {
       throw new Error(`Node.js ${process.version} is too old; install ${nodeVersionMin} or later`);
     }
@@ -87,6 +91,9 @@ class Installation {
     const status = hasProcess ? await probeReadiness(launch) : {};
     // A server that crashes at every start has a process part of the time, but never listens.
     const isRunning = hasProcess && status.code !== 'ECONNREFUSED';
+    if (etcdPort !== undefined && etcdPort !== launch?.etcdPort) {
+      await assertCanListen(bind, etcdPort, '--etcd');
+    }
     return {
       launch,
       isRunning,
@@ -120,6 +127,22 @@ class Installation {
       throw new Error(`the server's account cannot run the release: ${cause.message}`, { cause });
     }
     fs.renameSync(staging, this.#path('releases', release));
+  }
+
+  /** Puts the files into the release, where their imports of `gossip-raft` resolve to that release. */
+  installMachines({ release, machines }) {
+    const cwd = this.#path('releases', release);
+    for (const [name, code] of Object.entries(machines))
+      replaceFile(join(cwd, 'machines', name), code, 0o644);
+    const args = ['-e', machineCheck, ...Object.keys(machines).map(name => `machines/${name}`)];
+    const options = {
+      ...this.#lookUpUser(),
+      cwd,
+      encoding: 'utf8',
+      timeout: machineCheckTimeoutMs,
+    };
+    const { status, error, stderr } = spawnSync(process.execPath, args, options);
+    if (status !== 0) throw error ?? new Error(stderr.trim());
   }
 
   /** `restoring` identifies the backup from which any data on this host comes, until `finishRestore`. */
@@ -196,10 +219,10 @@ exec ${quote(process.execPath)} ${quote(this.#path('current/dist/main.js'))} "$@
   }
 
   async start({ launch }) {
-    const { release, host, bind, httpPort } = launch;
+    const { release, host, bind, httpPort, etcdPort, machines = [] } = launch;
     await this.#supervisor.stop();
     // Otherwise another program could answer the health check.
-    await assertCanListen(bind, httpPort);
+    await assertCanListen(bind, httpPort, '--http-port');
     const kept = [release, this.#state.launch?.release];
     fs.rmSync(this.#path('current'), { force: true });
     fs.symlinkSync(join('releases', release), this.#path('current'));
@@ -209,11 +232,12 @@ exec ${quote(process.execPath)} ${quote(this.#path('current/dist/main.js'))} "$@
       ...[this.#path('current/dist/main.js'), 'server', this.#state.name],
       ...['--config', this.#path('cluster-configuration.json'), '--bind', bind],
       ...['--http', String(httpPort), '--host', bind, '--allowed-hosts', host],
+      ...(etcdPort === undefined ? [] : ['--etcd', String(etcdPort)]),
+      ...machines.flatMap(name => ['--machine', this.#path('current/machines', name)]),
     ];
     await this.#supervisor.start(args, this.#lookUpUser());
-    for (const name of fs.readdirSync(this.#path('releases'))) {
-      if (!kept.includes(name)) fs.rmSync(this.#path('releases', name), { recursive: true });
-    }
+    removeAllBut(this.#path('releases'), kept);
+    removeAllBut(this.#path('current/machines'), machines);
   }
 
   /** Waits until this server is ready and the cluster can survive `survives` failures. */
@@ -235,6 +259,11 @@ exec ${quote(process.execPath)} ${quote(this.#path('current/dist/main.js'))} "$@
   /** Counts the healthy replicas of each service. */
   countServices({ release }) {
     return this.#withProbe(release, probe => probe.countHealthy());
+  }
+
+  /** Moves the instances that would stop with the server. Release 0.6.0 cannot. */
+  vacate({ release, timeoutMs }) {
+    return this.#withProbe(release, async probe => probe.vacate?.(timeoutMs));
   }
 
   /** Waits for this server's agent, and for the replicas that `countServices` has found. */
@@ -321,6 +350,8 @@ RestartForceExitStatus=SIGHUP
 RestartSec=2
 # Only the server gets SIGTERM. Its agent keeps serving the services' traffic through a restart.
 KillMode=process
+# By default, systemd stops the server when the kernel kills one of its services for lack of memory.
+OOMPolicy=continue
 TimeoutStopSec=${stopTimeoutMs / 1000}
 LimitNOFILE=65536
 NoNewPrivileges=yes
@@ -425,10 +456,10 @@ function probeReadiness({ bind, httpPort: port }) {
     .catch(error => ({ code: error.code, detail: error.message }));
 }
 
-async function assertCanListen(host, port) {
+async function assertCanListen(host, port, flag) {
   const server = createServer().listen(port, host);
   await once(server, 'listening').catch(cause => {
-    throw new Error(`${cause.message}; check --http-port and --bind`, { cause });
+    throw new Error(`${cause.message}; check ${flag} and --bind`, { cause });
   });
   await once(server.close(), 'close');
 }
@@ -437,6 +468,12 @@ const run = (program, args, options) =>
   execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', ...options }).trim();
 
 export const quote = word => `'${word.replaceAll("'", `'\\''`)}'`;
+
+function removeAllBut(directory, kept) {
+  for (const name of fs.existsSync(directory) ? fs.readdirSync(directory) : []) {
+    if (!kept.includes(name)) fs.rmSync(join(directory, name), { recursive: true });
+  }
+}
 
 function readIfPresent(path) {
   try {

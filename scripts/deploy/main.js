@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { verifyBackup } from './backup.js';
 import { ClusterDirectory } from './cluster-directory.js';
+import { bundleMachines } from './machines.js';
 import { checkoutRoot, Release } from './release.js';
 import { deploy, stopServers } from './rollout.js';
 import { createLocalTargets, parseRemoteTargets } from './targets.js';
@@ -34,6 +35,18 @@ const createCommand = kind =>
     )
     .option('--port <port>', 'gRPC port of a new cluster (default: 7051)', integer(65_535))
     .option('--http-port <port>', 'port of the HTTP API (default: 8081)', integer(65_535))
+    .option(
+      '--etcd <port>',
+      "also serve etcd's v3 API on this port (default: off)",
+      integer(65_535),
+    )
+    .option('--no-etcd', "stop serving etcd's API")
+    .option(
+      '--machine <file>',
+      'copy and load the state machines that this module exports; may be repeated',
+      (file, files) => [...(files || []), resolve(file)],
+    )
+    .option('--no-machine', 'stop loading the files of earlier runs')
     .option('--from <dir>', 'deploy this built checkout (default: build the current one)')
     .option('--timeout <seconds>', 'time limit of each health check', integer(86_400), 120)
     .option('--insecure', 'deploy without TLS and tokens')
@@ -73,8 +86,9 @@ async function run(options, createTargets) {
   const targets = createTargets(cluster);
   const backup =
     options.restore === undefined ? undefined : await verifyBackup(options.restore, release);
-  if (options.stop) await stopServers(targets, options);
-  else await deploy({ release, cluster, targets, backup, options });
+  if (options.stop) return stopServers(targets, options);
+  const machines = await bundleMachines(cluster.machinePaths);
+  return deploy({ release, cluster, targets, backup, machines, options });
 }
 
 const [kind, ...args] = process.argv.slice(2);

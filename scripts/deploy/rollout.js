@@ -5,13 +5,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assertRestorable } from './backup.js';
 import { formatAddress } from './cluster-directory.js';
+import { UnreachableError } from './targets.js';
 
 const print = line => process.stdout.write(`${line}\n`);
 
 /** Installs the release, starts stopped servers and restarts outdated ones, one at a time. */
-export async function deploy({ release, cluster, targets, backup, options }) {
-  const servers = await inspectHosts(targets, release, cluster, backup);
-  const steps = planSteps(servers, release, cluster, { ...options, backup });
+export async function deploy({ release, cluster, targets, backup, machines, options }) {
+  const { servers, unreachable } = await inspectHosts(targets, release, cluster, backup);
+  const absences = [...unreachable, ...describeUnlisted(targets, cluster)];
+  const steps = planSteps(servers, release, cluster, { ...options, backup, machines, absences });
   if (cluster.configuration === undefined) print(`Create a cluster in ${cluster.path}`);
   if (!options.dryRun) cluster.save(targets);
   await runSteps(steps, options);
@@ -22,7 +24,16 @@ export async function deploy({ release, cluster, targets, backup, options }) {
         `Run "gossip-raft tls issue server ${name} --config ${cluster.configurationPath}", then deploy again.`,
     );
   }
+  if (absences.length === 0) return;
+  const notice = `${absences.join('\n')}\nOnly the other hosts get the changes. Deploy to every host as soon as you can.`;
+  if (unreachable.length > 0) throw new Error(notice);
+  print(`Warning: ${notice}`);
 }
+
+const describeUnlisted = (targets, { configuration }) =>
+  Object.entries(configuration?.nodes ?? {})
+    .filter(([name]) => !targets.some(target => target.name === name))
+    .map(([name, { host }]) => `${name} at ${host} is missing from the command`);
 
 export function stopServers(targets, options) {
   const steps = targets.map(target => ({ target, title: 'stop', run: () => target.call('stop') }));
@@ -40,40 +51,45 @@ async function inspectHosts(targets, { id, nodeVersionMin }, cluster, backup) {
     targets.map(async target => {
       // Throws if a credential is missing.
       if (cluster.configuration !== undefined) cluster.readServerFiles(target.name);
-      const server = { target, ...(await target.call('inspect', request)) };
+      const { bind, etcdPort } = target;
+      const server = { target, ...(await target.call('inspect', { ...request, bind, etcdPort })) };
       if (backup !== undefined) assertRestorable(server, backup);
       return server;
     }),
   );
   const problems = results.flatMap(({ reason }) => reason?.message ?? []);
-  if (problems.length > 0) throw new Error(`${problems.join('\n')}\nNothing was changed.`);
-  return results.map(({ value }) => value);
+  if (results.some(({ reason }) => reason !== undefined && !(reason instanceof UnreachableError))) {
+    throw new Error(`${problems.join('\n')}\nNothing was changed.`);
+  }
+  return { servers: results.flatMap(({ value }) => value ?? []), unreachable: problems };
+}
+
+/** Throws if a host is absent, unless the deployment can do without it. */
+function assertEnoughHosts(servers, outdated, { absences, backup }) {
+  if (absences.length === 0) return;
+  const refuse = reason => new Error(`${absences.join('\n')}\n${reason} Nothing was changed.`);
+  if (servers.length === 0) throw refuse('No host responds.');
+  if (backup !== undefined || !servers.some(({ hasData }) => hasData)) {
+    throw refuse('A new or restored cluster needs every host.');
+  }
+  if (outdated.length === 0) return;
+  const names = outdated.map(({ target }) => target.name).join(', ');
+  throw refuse(
+    `This deployment restarts ${names}, which needs every host. Bring the host back, or keep the ` +
+      `settings and pass --from with the running release (${outdated[0].launch.release}).`,
+  );
 }
 
 function planSteps(servers, release, cluster, options) {
-  const describeLaunch = ({ host, bind, httpPort }) => ({
+  const { machines, absences } = options;
+  const describeLaunch = ({ host, bind, httpPort, etcdPort }) => ({
     host,
     bind,
     httpPort,
+    ...(etcdPort && { etcdPort }),
+    ...(Object.keys(machines).length > 0 && { machines: Object.keys(machines) }),
     release: release.id,
     settingsHash: cluster.hashStartupSettings(),
-  });
-  const install = ({ target, platform }) => ({
-    target,
-    title: `install ${release.id}`,
-    run: () => {
-      const archive = release.archive(platform).toString('base64');
-      return target.call('install', { release: release.id, archive });
-    },
-  });
-  const configure = ({ target }) => ({
-    target,
-    title: cluster.isSecured ? 'copy the configuration and credentials' : 'copy the configuration',
-    run: () => {
-      const { dataDirectory } = cluster.configuration;
-      const files = cluster.readServerFiles(target.name);
-      return target.call('configure', { files, dataDirectory, restoring: options.backup?.id });
-    },
   });
   const start = ({ target, isRunning, hasSystemd }) => ({
     target,
@@ -82,7 +98,8 @@ function planSteps(servers, release, cluster, options) {
   });
   const timeoutMs = options.timeout * 1000;
   // Full fault tolerance means that every voter is back, so the next restart keeps the quorum.
-  const survives = Math.floor((servers.length - 1) / 2);
+  const tolerance = Math.floor((servers.length + absences.length - 1) / 2);
+  const survives = Math.max(0, tolerance - absences.length);
   const awaitHealth = ({ target }) => ({
     target,
     title: 'wait for health',
@@ -101,11 +118,11 @@ function planSteps(servers, release, cluster, options) {
         hasNewGroups || !isDeepStrictEqual(launch, describeLaunch(target)),
     )
     .sort((a, b) => a.isLeader - b.isLeader);
+  assertEnoughHosts(servers, outdated, options);
   const stopped = servers.filter(({ isRunning }) => !isRunning);
   const { restore, finish } = planRestore(servers, release, cluster, options.backup);
   return [
-    ...servers.filter(({ hasRelease }) => !hasRelease).map(install),
-    ...servers.map(configure),
+    ...planCopies(servers, release, cluster, options),
     ...restore,
     ...stopped.map(start),
     ...[...new Set([...stopped, ...servers])].map(awaitHealth),
@@ -114,6 +131,36 @@ function planSteps(servers, release, cluster, options) {
       .flatMap(server => withServices(server, [])),
     ...outdated.flatMap(server => withServices(server, [start(server), awaitHealth(server)])),
     ...finish,
+  ];
+}
+
+function planCopies(servers, release, cluster, { machines, backup }) {
+  const installMachines = ({ target }) => ({
+    target,
+    title: 'copy and check the state machines',
+    run: () => target.call('installMachines', { release: release.id, machines }),
+  });
+  const install = ({ target, platform }) => ({
+    target,
+    title: `install ${release.id}`,
+    run: () => {
+      const archive = release.archive(platform).toString('base64');
+      return target.call('install', { release: release.id, archive });
+    },
+  });
+  const configure = ({ target }) => ({
+    target,
+    title: cluster.isSecured ? 'copy the configuration and credentials' : 'copy the configuration',
+    run: () => {
+      const { dataDirectory } = cluster.configuration;
+      const files = cluster.readServerFiles(target.name);
+      return target.call('configure', { files, dataDirectory, restoring: backup?.id });
+    },
+  });
+  return [
+    ...servers.filter(({ hasRelease }) => !hasRelease).map(install),
+    ...(Object.keys(machines).length > 0 ? servers.map(installMachines) : []),
+    ...servers.map(configure),
   ];
 }
 
@@ -148,8 +195,12 @@ function withServiceChecks(target, steps, request) {
     before = await target.call('countServices', request);
   };
   const wait = () => target.call('awaitServices', { ...request, before });
+  const preparations = [
+    { target, title: 'count the healthy replicas', run: count },
+    { target, title: 'move the single instances', run: () => target.call('vacate', request) },
+  ];
   return [
-    ...(steps.length === 0 ? [] : [{ target, title: 'count the healthy replicas', run: count }]),
+    ...(steps.length === 0 ? [] : preparations),
     ...steps,
     { target, title: 'wait for the agent and the services', run: wait },
   ];
@@ -176,7 +227,9 @@ function printSummary(servers, release, cluster) {
   const scheme = cluster.isSecured ? 'https' : 'http';
   for (const { target, hasSystemd } of servers) {
     const note = hasSystemd ? '' : '  (no systemd unit: not restarted after a crash or reboot)';
-    print(`${target.name}  ${scheme}://${formatAddress(target.host, target.httpPort)}${note}`);
+    const toUrl = port => `${scheme}://${formatAddress(target.host, port)}`;
+    const etcd = target.etcdPort ? `  etcd: ${toUrl(target.etcdPort)}` : '';
+    print(`${target.name}  ${toUrl(target.httpPort)}${etcd}${note}`);
   }
   print(`Configuration: ${cluster.configurationPath}`);
   if (cluster.isSecured) {

@@ -31,16 +31,24 @@ const sshFailureCode = 255;
 /** Time limit of one step on a host, in addition to its health check. */
 const stepTimeoutMs = 30 * 60_000;
 
+export class UnreachableError extends Error {}
+
 /** One server, and the means to run the steps of host.js on its machine. */
 class Target {
   #command;
   #identity;
 
-  constructor({ name, host, port, httpPort, label, command, prefix }, { settings, isSecured }) {
+  constructor(
+    { name, host, port, httpPort, etcdPort, label, command, prefix },
+    { settings, isSecured },
+  ) {
+    if ([port, httpPort].includes(etcdPort)) {
+      throw new Error(`--etcd: ${name} already uses port ${etcdPort}; choose another`);
+    }
     const wildcard = isIPv6(host) ? '::' : '0.0.0.0';
     // An unsecured server must not listen on a public interface by accident.
     const bind = settings.bind ?? (isSecured ? wildcard : host);
-    Object.assign(this, { name, host, port, httpPort, label, bind });
+    Object.assign(this, { name, host, port, httpPort, etcdPort, label, bind });
     this.#command = command;
     this.#identity = { name, prefix, deploymentId: settings.id, isSystem: !settings.unprivileged };
   }
@@ -67,9 +75,13 @@ class Target {
     ]);
     // Login scripts may print lines before the result.
     if (code === 0) return JSON.parse(stdout.trim().split('\n').at(-1));
-    const problem = code === sshFailureCode ? 'is unreachable over ssh' : 'failed';
     const cause = child.killed ? 'timed out' : stderr.trim();
-    throw new Error(`${this.label} ${problem} at step "${step}": ${cause}`);
+    if (code === sshFailureCode) {
+      throw new UnreachableError(
+        `${this.label} is unreachable over ssh at step "${step}": ${cause}`,
+      );
+    }
+    throw new Error(`${this.label} failed at step "${step}": ${cause}`);
   }
 }
 
@@ -88,19 +100,21 @@ export function createLocalTargets(count, cluster) {
   return nodes.map(([name, node], index) => {
     const prefix = join(cluster.path, 'servers', name);
     // Numbering by name keeps the ports of the other servers when one is removed.
-    const httpPort = cluster.settings.httpPort + Number(/^n(\d+)$/.exec(name)?.[1] ?? index);
-    return new Target({ ...node, name, label: name, httpPort, prefix, command }, cluster);
+    const offset = Number(/^n(\d+)$/.exec(name)?.[1] ?? index);
+    const { httpPort, etcd } = cluster.settings;
+    const ports = { httpPort: httpPort + offset, etcdPort: etcd && etcd + offset };
+    return new Target({ ...node, ...ports, name, label: name, prefix, command }, cluster);
   });
 }
 
 /** Matches hosts to configured servers by address, so that their order does not matter. */
-export function parseRemoteTargets(args, cluster, { sshConfig, stop }) {
+export function parseRemoteTargets(args, cluster, { sshConfig }) {
   const hosts = args.map(parseHostArgument);
   const nodes = cluster.configuration
     ? Object.entries(cluster.configuration.nodes)
     : hosts.map(({ host }, index) => [`n${index}`, { host, port: cluster.port }]);
-  const { httpPort, prefix, unprivileged } = cluster.settings;
-  const targets = hosts.map(({ destination, host }, index) => {
+  const { httpPort, etcd: etcdPort, prefix, unprivileged } = cluster.settings;
+  return hosts.map(({ destination, host }, index) => {
     if (
       hosts.slice(0, index).some(seen => seen.host === host || seen.destination === destination)
     ) {
@@ -114,15 +128,8 @@ export function parseRemoteTargets(args, cluster, { sshConfig, stop }) {
     }
     const command = createSshCommand(destination, sshConfig, unprivileged);
     const label = `${name} (${destination})`;
-    return new Target({ ...node, name, label, httpPort, prefix, command }, cluster);
+    return new Target({ ...node, name, label, httpPort, etcdPort, prefix, command }, cluster);
   });
-  const missing = nodes.find(([name]) => !targets.some(target => target.name === name));
-  if (missing !== undefined && !stop) {
-    throw new Error(
-      `${missing[0]} at ${missing[1].host} is missing; list every host of the cluster`,
-    );
-  }
-  return targets;
 }
 
 function parseHostArgument(argument) {

@@ -4,7 +4,13 @@ import test, { type ExecutionContext } from 'ava';
 import { runCli } from '../../fixtures/cli-runner.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
-import { createAdminClient, createDirectory, editConfiguration, run } from './support.ts';
+import {
+  createAdminClient,
+  createDirectory,
+  editConfiguration,
+  run,
+  writeCounterMachine,
+} from './support.ts';
 
 async function prepare(t: ExecutionContext) {
   const directory = createDirectory();
@@ -82,5 +88,34 @@ test.serial(
     await until('doctor to accept the certificate', async () =>
       /^ok +certificates/m.test(await doctor()),
     );
+  },
+);
+
+test.serial(
+  '--etcd and --machine are remembered, and a faulty value restarts no server',
+  async t => {
+    const { directory, deploy, httpPort, ports } = await prepare(t);
+    const [etcdPort] = await freePorts(1);
+    const [client, origin] = [createAdminClient(directory), `https://127.0.0.1:${httpPort}`];
+    const readVersion = () => client.request(`https://127.0.0.1:${etcdPort}/version`);
+    const file = writeCounterMachine(directory, 1);
+    await deploy('1', ...ports, `--etcd=${etcdPort}`, '--machine', file);
+    t.is(await client.count(origin), 1);
+    await t.throwsAsync(deploy(`--etcd=${httpPort}`), { message: /already uses port/ });
+    await t.throwsAsync(deploy('--machine', 'none.mjs'), { message: /none.mjs does not exist/ });
+    writeFileSync(file, 'export default {');
+    await t.throwsAsync(deploy(), { message: /cannot bundle.*counter.mjs:1:/s });
+    writeFileSync(file, 'export const other = 1;');
+    await t.throwsAsync(deploy(), { message: /has no default export/ });
+    writeCounterMachine(directory, 1);
+    t.notRegex(await deploy(), /start the process/);
+
+    writeCounterMachine(directory, 10);
+    await deploy();
+    t.is(await client.count(origin), 11);
+    t.true((await readVersion()).ok);
+    rmSync(file);
+    await deploy('--no-etcd', '--no-machine');
+    await t.throwsAsync(readVersion(), { code: 'ECONNREFUSED' });
   },
 );

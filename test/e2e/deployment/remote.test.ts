@@ -16,6 +16,7 @@ import {
   createRelease,
   rerunIsolated,
   run,
+  writeCounterMachine,
 } from './support.ts';
 
 if (isIsolated) {
@@ -47,6 +48,7 @@ if (isIsolated) {
       await t.throwsAsync(run(script, ...flags, 'guest@10.77.0.2', ...targets.slice(1)), {
         message: /n0 .*allow sudo.*n2 \(root@10.77.2.2\) is unreachable.*Nothing was changed/s,
       });
+      await t.throwsAsync(deploy(), { message: /A new or restored cluster needs every host/ });
       await hosts.setReachable(2, true);
       t.false(existsSync(directory));
       t.deepEqual(await onAll('test -e /opt/gossip-raft; echo $?'), ['1', '1', '1']);
@@ -89,9 +91,63 @@ if (isIsolated) {
       await t.throwsAsync(deploy('--insecure'), { message: /is secured/ });
       await t.throwsAsync(deploy('--prefix', '/srv/raft'), { message: /--prefix differs/ });
       await t.throwsAsync(deploy('10.77.0.2:22'), { message: /invalid host/ });
-      await t.throwsAsync(run(script, ...flags, ...targets.slice(1)), { message: /n0 .* missing/ });
     },
   );
+
+  test.serial(
+    'while a host is dead, a certificate reaches the others, but nothing restarts',
+    async t => {
+      const pidsBefore = await listPids();
+      const deployOthers = (...args: string[]) =>
+        run(script, ...flags, ...targets.slice(0, 2), ...args);
+      const expectNewCertificate = async (copy: () => Promise<unknown>) => {
+        const config = join(directory, 'cluster-configuration.json');
+        await run(
+          process.execPath,
+          'dist/main.js',
+          'tls',
+          'issue',
+          'server',
+          'n1',
+          '--config',
+          config,
+        );
+        await copy();
+        const issued = readFileSync(join(directory, 'tls/servers/n1.pem'), 'utf8');
+        t.is(await hosts.exec(1, 'cat /opt/gossip-raft/tls/servers/n1.pem'), issued.trim());
+      };
+      await hosts.exec(2, `kill -KILL ${pidsBefore[2]}`);
+      await hosts.setReachable(2, false);
+      await expectNewCertificate(() =>
+        t.throwsAsync(deploy(), { message: /n2 .* is unreachable.*Only the other hosts/s }),
+      );
+      await expectNewCertificate(async () =>
+        t.regex(await deployOthers(), /Warning: n2 .* missing/),
+      );
+      for (const attempt of [deploy, deployOthers])
+        await t.throwsAsync(attempt('--from', nextRelease), {
+          message: /n2 .*needs every host.*Nothing was changed/s,
+        });
+      await hosts.setReachable(2, true);
+      await deploy();
+      t.deepEqual((await listPids()).slice(0, 2), pidsBefore.slice(0, 2));
+    },
+  );
+
+  test.serial('systemd keeps the server when the kernel kills one of its services', async t => {
+    t.is(
+      await hosts.exec(0, 'systemctl show --property=OOMPolicy gossip-raft'),
+      'OOMPolicy=continue',
+    );
+  });
+
+  test.serial('--etcd and --machine take effect on every host', async t => {
+    await deploy('--etcd', '2379', '--machine', writeCounterMachine(directory, 1));
+    for (const [index, address] of hosts.addresses.entries()) {
+      t.is(await client.count(origin(index)), index + 1);
+      t.regex(await (await client.request(`https://${address}:2379/version`)).text(), /etcdserver/);
+    }
+  });
 
   test.serial(
     'deploy_remote.sh removes and re-adds a server after configuration edits without restarting the other servers',

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { checkIsolation, testIsolated } from '../../fixtures/namespaces.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
 import { fetchWithCa } from '../../fixtures/test-security.ts';
+import { until } from '../../fixtures/until.ts';
 
 /** Runs a program and returns its output. Rejects with its stderr if it fails. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
@@ -25,7 +26,7 @@ export async function rerunIsolated(
   missing?: string,
 ) {
   testUnless(missing ?? (await checkIsolation(programs)))(title, async t => {
-    t.timeout(15 * 60_000);
+    t.timeout(25 * 60_000);
     const output = await testIsolated(`test/e2e/deployment/${file}`);
     t.log(output);
     t.regex(output, /\d+ tests? passed/);
@@ -46,12 +47,32 @@ export function createAdminClient(directory: string) {
       (await request(`${origin}/v1/kv/${key}`, { method: 'PUT', body })).ok,
     get: async (origin: string, key: string): Promise<string> =>
       (await request(`${origin}/v1/kv/${key}`)).text(),
+    /** Calls the machine of `writeCounterMachine`, once the cluster has installed it. */
+    count: (origin: string): Promise<number> =>
+      until('the counter', async () => {
+        const response = await request(`${origin}/v1/machines/counter/commands/add`, {
+          method: 'POST',
+        });
+        return response.ok && ((await response.json()) as { result: number }).result;
+      }),
     isHealthy: (origin: string): Promise<boolean> =>
       request(`${origin}/v1/cluster`).then(
         async response => ((await response.json()) as { health?: string }).health === 'GREEN',
         () => false,
       ),
   };
+}
+
+/** Writes a machine that adds `step`, which it imports from a CommonJS file. Returns its path. */
+export function writeCounterMachine(directory: string, step: number): string {
+  const path = join(directory, 'my counter.mjs');
+  const source = `import { defineMachine } from 'gossip-raft/machine';
+    import step from './step.cjs';
+    const commands = { add: state => (state.count += step) };
+    export default defineMachine({ name: 'counter', version: 1, initial: { count: 0 }, commands });`;
+  writeFileSync(join(directory, 'step.cjs'), `require('node:os'); module.exports = ${step};`);
+  writeFileSync(path, source);
+  return path;
 }
 
 /** Copies the build and inserts a statement that runs whenever a server starts. */
