@@ -7,6 +7,7 @@ import { DockerDriver } from '../../src/orchestrator/drivers/container/docker-dr
 import { readFileTail } from '../../src/orchestrator/logs/log-files.ts';
 import type { InstanceSpec, RunningInstance } from '../../src/orchestrator/spec/driver.ts';
 import type { AllowList } from '../../src/orchestrator/spec/requirements.ts';
+import type { TestEngine } from '../fixtures/engines.ts';
 import type { Podman } from '../fixtures/podman.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -18,8 +19,8 @@ export type ContainerCase = {
 const cycles = 20;
 
 /** Creates a Docker driver, configured as in an agent, and a helper that starts a unit with it. */
-export function createDriver(t: ExecutionContext, podman: Podman, allow: AllowList = {}) {
-  process.env['DOCKER_HOST'] = `unix://${podman.socketPath}`;
+export function createDriver(t: ExecutionContext, engine: TestEngine, allow: AllowList = {}) {
+  process.env['DOCKER_HOST'] = `unix://${engine.socketPath}`;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-agent-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const open = (): DockerDriver =>

@@ -16,7 +16,7 @@ export type Stage = (typeof stages)[number];
 
 /** Tests that need a container engine, Kubernetes, Docker Compose or systemd. */
 const containers = [
-  'e2e/container-exec.',
+  'e2e/container-',
   'e2e/containers.',
   'e2e/deployment/',
   'e2e/discovery/',
@@ -38,7 +38,7 @@ const exclusive = [
   'e2e/benchmark.',
   'e2e/clocks.',
   'e2e/console/',
-  'e2e/container-exec.',
+  'e2e/container-',
   'e2e/containers.',
   'e2e/continuous-backup/',
   'e2e/deployment/',

@@ -15,6 +15,7 @@ import { VolumeInventory } from '../volumes/volume-inventory.ts';
 import { type VolumeBackend, VolumeManager } from '../volumes/volume-manager.ts';
 import type { ClusterAgentBackend } from './cluster-backend.ts';
 import { getEnabledDrivers } from './select-drivers.ts';
+import { startImageHolds } from './start-image-holds.ts';
 
 type VolumeOptions = {
   readonly owner: ResourceOwner;
@@ -75,14 +76,14 @@ export function startVolumes<Name>(
     for (const task of [manager, ...enabled]) task.poll().catch(() => undefined);
   };
   const timer = setInterval(wake, pollIntervalMs).unref();
+  const pinOptions = { owner, allow: workloads.allow, getEngine, backend };
+  const stopHolds = startImageHolds(client, pinOptions, () =>
+    getEnabledDrivers(workloads).includes('docker'),
+  );
   // The image is chosen first, because it can declare volumes.
   const wrap = (driver: Driver): Driver =>
     driver === docker
-      ? withPinnedImages(manager.wrapDriver(driver, true), {
-          allow: workloads.allow,
-          getEngine,
-          backend,
-        })
+      ? withPinnedImages(manager.wrapDriver(driver, true), pinOptions)
       : manager.wrapDriver(driver, false);
   return {
     drivers: new Map(Array.from(drivers, ([name, driver]) => [name, wrap(driver)])),
@@ -93,6 +94,7 @@ export function startVolumes<Name>(
     wake,
     close: () => {
       clearInterval(timer);
+      stopHolds();
       manager.close();
     },
   };

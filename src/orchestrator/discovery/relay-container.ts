@@ -7,10 +7,11 @@ import { packageRoot } from '../../common/platform/package.ts';
 import type { NetworkMember } from '../../machines/services/networks.ts';
 import { type ContainerEngine, isNotFoundError } from '../drivers/container/container-engine.ts';
 import { buildResourceName, type ResourceOwner } from '../drivers/container/container-labels.ts';
+import { ensureRelayImage } from '../drivers/container/empty-image.ts';
 import { getSharedNetworkName } from '../drivers/container/network-provider.ts';
 import { type DialRemote, RelayLink } from './relay-link.ts';
 import { relayProtocolVersion } from './relay-protocol.ts';
-import { buildRelayRequest, ensureRelayImage, relayProgramName } from './relay-runtime.ts';
+import { buildRelayRequest, relayProgramName } from './relay-runtime.ts';
 import { buildDiscoveryLabels, discoveryLabels } from './shared-networks.ts';
 
 export type RelayContext = {

@@ -33,6 +33,9 @@ export class ServiceHealth {
   #isProbing = false;
   #hasBeenHealthy = false;
   #failedSinceMs: number | undefined;
+  #failureCount = 0;
+  /** Whether one of the consecutive failures took longer than the interval. */
+  #hasSlowFailure = false;
   #lastResult: string | undefined;
 
   /** `probe` resolves with '' if healthy, undefined if unknown, or else the failure reason. */
@@ -70,10 +73,16 @@ export class ServiceHealth {
     if (problem === '') {
       this.#hasBeenHealthy = true;
       this.#failedSinceMs = undefined;
+      this.#failureCount = 0;
+      this.#hasSlowFailure = false;
       this.#lastResult = '';
       return;
     }
     this.#failedSinceMs ??= this.#lastProbeAtMs;
+    this.#failureCount += 1;
+    this.#hasSlowFailure ||= this.#now() - this.#lastProbeAtMs > intervalMs;
+    // A probe that hangs for several intervals is still one failure.
+    if (this.#hasSlowFailure && this.#failureCount < retries) return;
     const isFailurePersistent = this.#hasBeenHealthy
       ? this.#lastProbeAtMs - this.#failedSinceMs >= (retries - 1) * intervalMs
       : this.#now() - this.#startedAtMs >= startMs + retries * intervalMs;

@@ -1,5 +1,6 @@
 import { lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
+import { parseImageName } from './image-name.ts';
 
 /* Allow-list checks for commands, images and host paths. Anything not listed is denied. */
 
@@ -9,16 +10,13 @@ export const matchesCommand = (program: string, allowedEntry: string): boolean =
 
 /** Matches an image against the allow list. An entry without a tag allows every tag. */
 export function isImageAllowed(image: string, allowedImages: readonly string[]): boolean {
-  const normalizedImage = withoutRegistry(image);
-  const [repository = ''] = normalizedImage.split('@');
-  const untaggedImage = repository.replace(/:[^/:]*$/, '');
+  const { repository, suffix } = parseImageName(image);
   return allowedImages
-    .map(withoutRegistry)
-    .some(entry => entry === normalizedImage || entry === untaggedImage);
+    .map(parseImageName)
+    .some(
+      entry => entry.repository === repository && ['', suffix || ':latest'].includes(entry.suffix),
+    );
 }
-
-/** Engines treat `nginx` and `docker.io/library/nginx` as the same image. */
-const withoutRegistry = (image: string): string => image.replace(/^docker\.io\/(library\/)?/, '');
 
 /** Whether the exact path is on the allow list. A listed directory does not allow its contents. */
 export const isPathListed = (path: string, allowedPaths: readonly string[]): boolean =>

@@ -3,13 +3,13 @@ import { dirname } from 'node:path';
 import { type Duplex, PassThrough } from 'node:stream';
 import { promisify } from 'node:util';
 import type { ContainerCreateOptions } from 'dockerode';
-import { bindReadOnly, ensureRelayImage, relayImage } from '../discovery/relay-runtime.ts';
 import {
   type ContainerEngine,
   getEngineMessage,
   isNotFoundError,
 } from '../drivers/container/container-engine.ts';
 import { buildResourceName, type ResourceOwner } from '../drivers/container/container-labels.ts';
+import { bindReadOnly, ensureRelayImage, relayImage } from '../drivers/container/empty-image.ts';
 import { frameTypes, readFrames } from '../exec/frames.ts';
 import { errorOutputMaxLength, type RunTar, toTarError } from './tar-archives.ts';
 

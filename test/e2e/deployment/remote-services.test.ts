@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
+import { missingDocker } from '../../fixtures/docker.ts';
 import { isIsolated } from '../../fixtures/namespaces.ts';
 import { Podman } from '../../fixtures/podman.ts';
 import { extractRelease, missingRelease } from '../../fixtures/release-build.ts';
@@ -50,6 +51,36 @@ async function buildPreviousRelease(): Promise<string> {
     'node scripts/generate-proto.js && node_modules/.bin/tsc --noCheck && node scripts/bundle.js';
   await run('sh', '-c', `cd "$0" && ${build}`, root);
   return root;
+}
+
+async function request(url: string): Promise<string> {
+  const options = { agent: false, signal: AbortSignal.timeout(20_000) };
+  const [response] = await once(get(url, options), 'response');
+  const body = await text(response);
+  if (response.statusCode !== 200 || body === '') throw new Error(`HTTP ${response.statusCode}`);
+  return body;
+}
+
+/** Keeps calling `send` for each host while `action` runs, and collects the results. */
+async function repeatDuring(
+  action: () => Promise<unknown>,
+  send: (index: number, count: number) => Promise<string>,
+) {
+  const result = { stored: [] as string[], errors: [] as string[], isRunning: true };
+  const loops = indexes.map(async index => {
+    for (let count = 0; result.isRunning; count += 1) {
+      await send(index, count).then(
+        value => result.stored.push(value),
+        error => result.errors.push(`${new Date().toISOString()} n${index}: ${error.message}`),
+      );
+      await sleep(200);
+    }
+  });
+  await action().finally(() => {
+    result.isRunning = false;
+  });
+  await Promise.all(loops);
+  return result;
 }
 
 if (isIsolated) {
@@ -99,33 +130,15 @@ if (isIsolated) {
       },
       timeoutMs,
     );
-  const requestNotes = async (index: number, note = ''): Promise<string> => {
-    const url = `http://${hosts.addresses[index % 3]}:8080/cgi-bin/notes?${note}`;
-    const [response] = await once(
-      get(url, { agent: false, signal: AbortSignal.timeout(20_000) }),
-      'response',
-    );
-    const body = await text(response);
-    if (response.statusCode !== 200 || body === '') throw new Error(`HTTP ${response.statusCode}`);
-    return body;
-  };
+  const requestNotes = (index: number, note = ''): Promise<string> =>
+    request(`http://${hosts.addresses[index % 3]}:8080/cgi-bin/notes?${note}`);
   /** Stores a note through each host in turn while `action` runs. */
   const underLoad = async (label: string, action: () => Promise<unknown>) => {
-    const result = { stored: [] as string[], errors: [] as string[], isRunning: true };
-    const loops = indexes.map(async index => {
-      for (let count = 0; result.isRunning; count += 1) {
-        const note = `${label}-${index}-${count}`;
-        await requestNotes(index, note).then(
-          () => result.stored.push(note),
-          error => result.errors.push(`${new Date().toISOString()} ${note}: ${error.message}`),
-        );
-        await sleep(200);
-      }
+    const result = await repeatDuring(action, async (index, count) => {
+      const note = `${label}-${index}-${count}`;
+      await requestNotes(index, note);
+      return note;
     });
-    await action().finally(() => {
-      result.isRunning = false;
-    });
-    await Promise.all(loops);
     const notes = new Set((await requestNotes(0)).split('\n'));
     return { ...result, lost: result.stored.filter(note => !notes.has(note)) };
   };
@@ -160,7 +173,9 @@ if (isIsolated) {
   });
   test.after.always(async () => {
     for (const index of indexes)
-      await hosts.exec(index, 'docker ps -aq | xargs -r docker rm -f').catch(() => '');
+      await hosts
+        .exec(index, 'PATH=/docker:$PATH; docker ps -aq | xargs -r docker rm -f')
+        .catch(() => '');
     await podman.run('rm', '--all', '--force').finally(() => podman.stop());
   });
 
@@ -262,6 +277,26 @@ if (isIsolated) {
     await cli('service', 'remove', 'live', '--volumes');
   });
 
+  test.serial('a server without root kills a health check at its timeout', async t => {
+    t.timeout(timeoutMs);
+    // The first run hangs, and the others pass once it has ended.
+    const check =
+      'if read pid < /dev/shm/pid; then test ! -e /proc/$$pid; else echo $$$$ > /dev/shm/pid; exec sleep 600; fi';
+    const healthcheck = { test: check, interval: '2s', timeout: '3s', retries: 20 };
+    const app = {
+      image: 'localhost/notes',
+      restart: 'always',
+      healthcheck,
+      deploy: { replicas: 3 },
+    };
+    await deployFile({ name: 'hung', services: { app } });
+    t.deepEqual(
+      (await listInstances('hung')).map(({ state }) => state),
+      Array(3).fill('healthy'),
+    );
+    await cli('service', 'remove', 'hung');
+  });
+
   test.serial('a container reaches its own cluster with a token and the CA as secrets', async t => {
     t.timeout(timeoutMs);
     await cli('role', 'put', 'shop', 'keys:read:shop/', 'keys:write:shop/');
@@ -322,6 +357,6 @@ if (isIsolated) {
     'deploy_remote.sh maintains three Docker hosts without interrupting their services',
     'remote-services.test.ts',
     [...programs, ...requiredPrograms],
-    missingRelease('0.5.0'),
+    missingRelease('0.5.0') ?? missingDocker(),
   );
 }

@@ -4,7 +4,7 @@ import type Docker from 'dockerode';
 
 /** Socket idle timeout for engine requests. Log streams that time out are reopened. */
 const idleTimeoutMs = 30_000;
-/** Idle timeout for pulls. An engine sends nothing while it unpacks a large layer. */
+/** Idle timeout for pulls and health checks. An engine sends nothing while it unpacks a large layer. */
 const slowIdleTimeoutMs = 30 * 60 * 1000;
 /** The API version to use if the engine supports it. */
 const preferredApiVersion = '1.44';
@@ -89,7 +89,7 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
         version: `${isPodman ? 'podman' : 'Docker'} ${Version}`,
         api: connect(apiVersion),
         slowApi: connect(apiVersion, slowIdleTimeoutMs),
-        getFromPodman: path => get(connect(podmanApiVersion), `/libpod${path}`),
+        getFromPodman: path => get(connect(podmanApiVersion, slowIdleTimeoutMs), `/libpod${path}`),
       };
     } catch {
       // The socket is stale; try the next one.

@@ -1,14 +1,19 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Operation } from '../../../machines/runtime/registry.ts';
-import { type ImagePin, imageDigestMaxBytes } from '../../../machines/services/images/pin.ts';
+import { type ImagePin, imageIdsMax } from '../../../machines/services/images/pin.ts';
+import { isImageAllowed } from '../../spec/allow-list.ts';
 import type { Driver, InstanceSpec } from '../../spec/driver.ts';
 import { type AllowList, assertAllowed } from '../../spec/requirements.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
 import type { ContainerEngine } from './container-engine.ts';
+import type { ResourceOwner } from './container-labels.ts';
+import { getTaggedAtMs, holdImage, listHolds } from './image-holds.ts';
+import { contentIdPrefix, findDigest, listImageIds } from './image-identity.ts';
 import { ensureImage, findImage, type Image, type ImageContext } from './images.ts';
 
-type PinOptions = {
+export type PinOptions = {
+  readonly owner: ResourceOwner;
   readonly allow: AllowList;
   /** Returns undefined if containers run through `docker compose`, which pins nothing. */
   readonly getEngine: () => Promise<ContainerEngine | undefined>;
@@ -19,7 +24,11 @@ type PinOptions = {
   };
 };
 
+export type DeployedImage = ImagePin & { readonly deployment: string; readonly name: string };
+
 const retryDelayMs = 500;
+/** One round for the pin, which another agent may win, and one for each of the image's IDs. */
+const roundsMax = 3;
 
 /** Wraps the container driver so that every instance of a version runs the images of the first. */
 export const withPinnedImages = (driver: Driver, options: PinOptions): Driver => ({
@@ -31,7 +40,7 @@ export const withPinnedImages = (driver: Driver, options: PinOptions): Driver =>
 
 async function pinImages(
   spec: InstanceSpec,
-  { allow, getEngine, backend }: PinOptions,
+  { owner, allow, getEngine, backend }: PinOptions,
   signal: AbortSignal,
 ): Promise<InstanceSpec> {
   const { deployment, version } = spec;
@@ -51,13 +60,52 @@ async function pinImages(
     );
   };
   let images = await resolve();
-  // Another agent may record its image first. The second round then adds this engine's ID for that one.
-  for (let round = 0; round < 2 && images.some(({ isRecorded }) => !isRecorded); round += 1) {
-    const operation = { op: 'services.pinImages', deployment, version, images } as const;
+  for (let round = 0; round < roundsMax; round += 1) {
+    const reports = images.flatMap(({ unrecorded }) => unrecorded.slice(0, 1));
+    if (reports.length === 0) break;
+    const operation = { op: 'services.pinImages', deployment, version, images: reports } as const;
     if ((await retry(() => backend.submit(operation), signal)) === undefined) break;
     images = await resolve();
   }
-  return { ...spec, imageIds: new Map(images.map(({ service, id }) => [service, id])) };
+  // The instance can run without the hold, and `reconcileHolds` tries again.
+  for (const { image } of images) await holdImage(engine, owner, image).catch(() => undefined);
+  return { ...spec, imageIds: new Map(images.map(({ service, image }) => [service, image.Id])) };
+}
+
+/**
+ * Holds the local image of every pin, also of services that run elsewhere and may move here, and
+ * releases all others. `listDeployed` must not return a stale state.
+ */
+export async function reconcileHolds(
+  { owner, allow, getEngine, backend }: PinOptions,
+  listDeployed: () => Promise<readonly DeployedImage[]>,
+): Promise<void> {
+  const engine = await getEngine();
+  if (engine === undefined) return;
+  // A start pins before it holds, so the pins that are read next cover all of these holds.
+  const holds = await listHolds(engine, owner);
+  const neededIds = new Set<string>();
+  for (const pin of await listDeployed()) {
+    const { deployment, version, name } = pin;
+    if (pin.ids.length === 0) continue;
+    const exact = await findExactImage(engine, name, pin);
+    const image = exact ?? (await findOwnBuild(engine, name, pin));
+    if (image === undefined) continue;
+    neededIds.add(image.Id);
+    if (!isImageAllowed(name, allow.images ?? [])) continue;
+    await holdImage(engine, owner, image);
+    // Once its tag has moved, the image is found only by this engine's ID.
+    const images = exact === undefined ? [] : listUnrecorded(exact, pin);
+    if (images.length > 0)
+      await backend.submit({ op: 'services.pinImages', deployment, version, images });
+  }
+  for (const { tag } of holds.filter(({ id }) => !neededIds.has(id))) {
+    // The engine refuses to remove the last tag of an image that a container still uses.
+    await engine.api
+      .getImage(tag)
+      .remove()
+      .catch(() => undefined);
+  }
 }
 
 async function resolveImage(
@@ -68,27 +116,41 @@ async function resolveImage(
   const image = await (pin
     ? findPinnedImage(service, pin, context)
     : ensureImage(service, context));
-  return {
-    service: service.name,
-    id: image.Id,
-    digest: findDigest(image, service.image ?? ''),
-    isAlternative: pin !== undefined,
-    isRecorded: pin?.ids.includes(image.Id) === true,
-  };
+  const digest = findDigest(image, service.image ?? '');
+  const first = { service: service.name, id: image.Id, digest, isAlternative: false };
+  return { service: service.name, image, unrecorded: pin ? listUnrecorded(image, pin) : [first] };
+}
+
+const listUnrecorded = (image: Image, { service, ids }: ImagePin) =>
+  listImageIds(image)
+    .filter(id => !ids.includes(id) && ids.length < imageIdsMax)
+    .map(id => ({ service, id, digest: undefined, isAlternative: true }));
+
+async function findExactImage(engine: ContainerEngine, name: string, { ids }: ImagePin) {
+  const tagged = await findImage(engine, name);
+  if (tagged !== undefined && listImageIds(tagged).some(id => ids.includes(id))) return tagged;
+  for (const id of ids.filter(entry => !entry.startsWith(contentIdPrefix))) {
+    const image = await findImage(engine, id);
+    if (image !== undefined) return image;
+  }
+  return undefined;
+}
+
+/** An image that was built on each server has another ID on each. Its tag is older than the release. */
+async function findOwnBuild(engine: ContainerEngine, name: string, { pinnedAtMs }: ImagePin) {
+  const tagged = await findImage(engine, name);
+  return tagged !== undefined && getTaggedAtMs(tagged) <= pinnedAtMs ? tagged : undefined;
 }
 
 async function findPinnedImage(
   service: ServiceSpec,
-  { ids, digest, pinnedAtMs }: ImagePin,
+  pin: ImagePin,
   context: ImageContext,
 ): Promise<Image> {
   const { image: name = '', pullPolicy } = service;
-  const tagged = await findImage(context.engine, name);
-  if (tagged !== undefined && ids.includes(tagged.Id)) return tagged;
-  for (const id of ids) {
-    const image = await findImage(context.engine, id);
-    if (image !== undefined) return image;
-  }
+  const { ids, digest } = pin;
+  const exact = await findExactImage(context.engine, name, pin);
+  if (exact !== undefined) return exact;
   let pullProblem = '';
   try {
     const policy = pullPolicy === 'never' ? 'never' : 'missing';
@@ -98,26 +160,14 @@ async function findPinnedImage(
     context.signal.throwIfAborted();
     pullProblem = `\n${(error as Error).message}`;
   }
-  // An image that was built on each server has another ID on each. Its tag is older than the release.
-  if (tagged !== undefined && getTaggedAtMs(tagged) <= pinnedAtMs) return tagged;
+  const ownBuild = await findOwnBuild(context.engine, name, pin);
+  if (ownBuild !== undefined) return ownBuild;
+  const tagged = await findImage(context.engine, name);
   const found = tagged === undefined ? 'is not on this server' : 'has since changed on this server';
   throw new Error(
     `the image ${name} of this release (${ids[0]}) ${found}: load that image here, or run ` +
       `"service restart --update-images" to use the current one${pullProblem}`,
   );
-}
-
-/** Podman does not record when a tag was set. */
-function getTaggedAtMs({ Created, Metadata }: Image & { Metadata?: { LastTagTime?: string } }) {
-  return Math.max(Date.parse(Created) || 0, Date.parse(Metadata?.LastTagTime ?? '') || 0);
-}
-
-/** Returns the image's digest in the repository of `name`. Another repository may not be allowed. */
-function findDigest({ RepoDigests }: Image, name: string): string | undefined {
-  const repository = name.replace(/@.*$/, '').replace(/:[^/]*$/, '');
-  const reference = RepoDigests?.find(entry => `/${entry}`.includes(`/${repository}@`));
-  const digest = reference && `${repository}${reference.slice(reference.indexOf('@'))}`;
-  return digest && Buffer.byteLength(digest) <= imageDigestMaxBytes ? digest : undefined;
 }
 
 /** Repeats a request while there is no leader. Returns undefined below the feature level of pins. */

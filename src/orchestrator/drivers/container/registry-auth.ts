@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { dockerHub, normalizeRegistry, parseImageName } from '../../spec/image-name.ts';
 import { runCommand } from './run-command.ts';
 
 /*
@@ -9,7 +10,6 @@ import { runCommand } from './run-command.ts';
  * Docker daemon has none of its own: its client sends them with every pull.
  */
 
-const dockerHub = 'docker.io';
 /** The name under which `docker login` saves the credentials for Docker Hub. */
 const dockerHubAddress = 'https://index.docker.io/v1/';
 
@@ -36,7 +36,7 @@ export async function findRegistryAuth(
   image: string,
   environment: NodeJS.ProcessEnv,
 ): Promise<AuthConfig | undefined> {
-  const repository = qualifyRepository(image);
+  const { repository } = parseImageName(image);
   const [registry = ''] = repository.split('/');
   const serveraddress = registry === dockerHub ? dockerHubAddress : registry;
   for (const path of listAuthFiles(environment)) {
@@ -49,16 +49,6 @@ export async function findRegistryAuth(
   }
   return undefined;
 }
-
-/** Returns `REGISTRY/PATH`. The first component is a registry only if it looks like a host. */
-function qualifyRepository(image: string): string {
-  const repository = image.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
-  const hasRegistry = /^(localhost|[^/]*[.:][^/]*)\//.test(repository);
-  return normalizeRegistry(hasRegistry ? repository : `${dockerHub}/${repository}`);
-}
-
-const normalizeRegistry = (name: string): string =>
-  name.replace(/^(index|registry-1)\.docker\.io(?=\/|$)/, dockerHub);
 
 /** Lists the files in Podman's order of precedence, which ends with Docker's file. */
 function listAuthFiles(environment: NodeJS.ProcessEnv): string[] {

@@ -152,3 +152,18 @@ test('ServiceHealth reports a failing health check only after the start period h
   await checkAt(9000, 'no');
   t.deepEqual(results, [undefined, undefined, 'no', '', '', '', '', 'no']);
 });
+
+test('ServiceHealth counts a probe that hangs for many intervals as one failure', async t => {
+  let nowMs = 0;
+  const problems = ['hung', '', 'hung', 'hung', 'hung'];
+  const probe = async () => {
+    nowMs += 30_000;
+    return problems.shift();
+  };
+  const health = new ServiceHealth(
+    { intervalMs: 1000, retries: 3, startMs: 0 },
+    probe,
+    () => nowMs,
+  );
+  for (const expected of [undefined, '', '', '', 'hung']) t.is(await health.check(), expected);
+});

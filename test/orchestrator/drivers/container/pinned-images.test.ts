@@ -3,7 +3,10 @@ import test from 'ava';
 import { ClusterError } from '../../../../src/common/errors/cluster-error.ts';
 import type { ImagePin } from '../../../../src/machines/services/images/pin.ts';
 import type { ContainerEngine } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
+import { findDigest } from '../../../../src/orchestrator/drivers/container/image-identity.ts';
+import type { Image } from '../../../../src/orchestrator/drivers/container/images.ts';
 import { withPinnedImages } from '../../../../src/orchestrator/drivers/container/pinned-images.ts';
+import { isImageAllowed } from '../../../../src/orchestrator/spec/allow-list.ts';
 import type { Driver, InstanceSpec } from '../../../../src/orchestrator/spec/driver.ts';
 
 const pinnedAtMs = Date.parse('2027-01-10');
@@ -38,6 +41,7 @@ async function start({ local, registry, pins, error }: Scene) {
   };
   const echo = { start: async (spec: InstanceSpec) => spec } as unknown as Driver;
   const driver = withPinnedImages(echo, {
+    owner: { cluster: 'test', node: 'n0', folder: '' },
     allow: { images: ['app'], pull: registry !== undefined },
     getEngine: async () => engine as unknown as ContainerEngine,
     backend: {
@@ -95,4 +99,24 @@ test('below the feature level, the tag decides', async t => {
   t.like(await start({ local: moved, pins: [[]], error: new ClusterError('level', '') }), {
     id: 'moved',
   });
+});
+
+test('all spellings of an image have its digest, and match each other in the allow list', t => {
+  const names = [
+    'app',
+    'library/app',
+    'docker.io/app',
+    'docker.io/library/app',
+    'index.docker.io/library/app',
+  ];
+  for (const name of names) {
+    for (const other of names) {
+      const RepoDigests = ['fork/app@sha256:f1', `${other}@sha256:d1`];
+      t.is(findDigest({ RepoDigests } as Image, `${name}:1`), `${name}@sha256:d1`);
+      t.true(isImageAllowed(name, [`${other}:latest`]));
+      t.false(isImageAllowed(`${name}:1`, [`${other}:latest`]));
+    }
+    for (const other of ['fork/app', 'localhost/app', 'example.com:5000/library/app'])
+      t.false(isImageAllowed(other, [name]));
+  }
 });
