@@ -1,3 +1,4 @@
+import { continuousBackupCases } from '../../cli/backup/continuous/cases.ts';
 import { editGuardCases } from '../../cli/run/edit-guard-cases.ts';
 import { admissionCases } from '../../host/core/admission-cases.ts';
 import { boundedReadCases } from '../../host/core/bounded-read-cases.ts';
@@ -63,4 +64,5 @@ export const checkers: readonly Checker[] = [
       ...upgradingCases,
     ],
   },
+  { name: 'continuous backup', modules: ['cli', 'machines'], cases: () => continuousBackupCases },
 ];
