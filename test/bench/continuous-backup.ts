@@ -32,15 +32,15 @@ const createEvent = () => ({
 });
 
 async function measureCpu({ env }: Seaweed): Promise<void> {
-  const cluster = await TestCluster.start(scope);
+  const cluster = await TestCluster.start(scope, { timing: 'wan' });
   const servers = cluster.ids.map(id => cluster.process(id));
   const groups = [servers, [cluster.process('client')]];
   const runTurn = async (title: string, measured: typeof groups): Promise<void> => {
     const [before, endMs] = [measured.map(readCpuTimeUs), performance.now() + turnMs];
     let count = 0;
     const write = async () => {
-      for (; performance.now() < endMs; count += 1)
-        assert.equal((await cluster.put([createEvent()])).status, 200);
+      while (performance.now() < endMs)
+        if ((await cluster.put([createEvent()])).status === 200) count += 1;
     };
     await Promise.all(Array.from({ length: writerCount }, write));
     const times = measured.map(

@@ -1,4 +1,4 @@
-import { existsSync, fstatSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, fstatSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { RequestProblem } from '../../api/core/problem.ts';
@@ -25,8 +25,13 @@ export type BackupOptions = ClientOptions & {
 };
 
 /** `gossip-raft backup FILE`: writes a point-in-time backup to a file, or with `-` to stdout. */
-export const createBackup = (file: string, options: BackupOptions): Promise<void> =>
-  saveBackup(file, options, save => withBackupSource(options, save));
+export async function createBackup(file: string, options: BackupOptions): Promise<void> {
+  if (file !== '-' && existsSync(file) && statSync(file).isDirectory())
+    throw new StartupError(
+      `${resolve(file)} already exists as a directory; pass ${file}/ for a continuous backup, or a file name`,
+    );
+  await saveBackup(file, options, save => withBackupSource(options, save));
+}
 
 /** Writes the backup that `read` supplies, and prints its summary. */
 export async function saveBackup(

@@ -66,6 +66,7 @@ test.serial(
     await cluster.put([{ n: 4 }]);
     t.is(await backup.stop(), 0);
     t.notRegex(backup.output(), /gap/);
+    t.regex((await run('backup', `${target}${id}/`)).text, /folder of one cluster/);
     const flags = ['--data-dir', join(cluster.folder, 'second')];
     t.regex((await run('restore', target, ...flags)).text, /holds 2 clusters/);
     t.regex((await run('restore', `${target}${id}/`, ...flags)).text, /200 keys and 3 entries/);
@@ -165,6 +166,8 @@ test.serial("the manual's steps put deleted keys back into the live cluster", as
 test('wrong arguments are refused with the correction', async t => {
   const failures = {
     'backup file --follow': /--follow needs .* final slash/,
+    'backup src': /pass src\/ for/,
+    'restore absent/ --out folder/': /needs a file name/,
     'backup gs://bucket/': /cannot start with gs:/,
     'backup absent/ --keep 7': /Add the unit/,
     'backup absent/ --follow --max-age 5s': /at least 15s/,

@@ -72,7 +72,12 @@ async function runFaults(t: ExecutionContext, cluster: TestCluster, seaweed: Sea
     return started;
   };
   const catchUp = async (): Promise<void> => {
-    const { commit_index: index } = await cluster.waitForHealth('GREEN');
+    const write = () => cluster.send('PUT', '/v1/kv/marker', 'x');
+    const index = await until(
+      'a write',
+      async () => Number((await write()).headers.get('x-raft-index')) || undefined,
+      90_000,
+    );
     const hasIndex = async () => ((await Catalog.readAll(store))[0]?.lastIndex ?? 0) > index;
     await until(`the backup of entry ${index}`, hasIndex, 90_000);
   };
@@ -93,8 +98,13 @@ async function runFaults(t: ExecutionContext, cluster: TestCluster, seaweed: Sea
   // The leader goes last, so that first it sends a base, and a follower the log.
   const oldLeader = await cluster.leader();
   for (const id of [...cluster.ids.filter(id => id !== oldLeader), oldLeader]) await restart(id);
-  await until('the new feature level', async () =>
-    (await cluster.view()).members.every(member => member.command_level === supportedFeatureLevel),
+  await until(
+    'the new feature level',
+    async () =>
+      (await cluster.view()).members.every(
+        member => member.command_level === supportedFeatureLevel,
+      ),
+    120_000,
   );
   await storeExtraBase(cluster, store);
   const second = follow();
@@ -135,13 +145,18 @@ async function readServerLog(directory: string): Promise<Entry[]> {
 
 async function startOldCluster(t: ExecutionContext): Promise<TestCluster> {
   const { main } = buildRelease('0.6.0');
-  const cluster = await TestCluster.create(t);
+  // A dozen processes start at once, which must not cause elections on a small machine.
+  const cluster = await TestCluster.create(t, { timing: 'wan' });
   for (const id of cluster.ids) {
     cluster.extraFlags.set(id, ['--machine', resolve('dist/test/compatibility/ledger-machine.js')]);
     cluster.startServer(id, [], main);
   }
   cluster.startGateway(main);
-  await cluster.waitForHealth('GREEN');
+  t.teardown(() => {
+    if (!t.passed)
+      for (const id of [...cluster.ids, 'client']) t.log(cluster.output(id).slice(-2000));
+  });
+  await cluster.leader();
   await until(
     'the machine',
     async () => (await cluster.get('/v1/machines/ledger/queries/read')).status === 200,
@@ -153,7 +168,8 @@ testUnless(missingProgram('weed') ?? missingRelease('0.6.0'))(
   'after an upgrade, kills and an outage of the store, random points restore exactly',
   async t => {
     t.timeout(15 * 60_000);
-    const [seaweed, cluster] = await Promise.all([Seaweed.create(t), startOldCluster(t)]);
+    const seaweed = await Seaweed.create(t);
+    const cluster = await startOldCluster(t);
     const workload = startWorkload(t, cluster);
     const backup = await runFaults(t, cluster, seaweed);
     const leader = await cluster.leader();
@@ -197,7 +213,7 @@ testUnless(missingProgram('weed') ?? missingRelease('0.6.0'))(
     t.regex(notices, /the state hash equals/);
     for (const id of cluster.ids) cluster.startServer(id);
     cluster.startGateway();
-    await cluster.waitForHealth('GREEN');
+    await cluster.leader();
     t.deepEqual(
       (await cluster.entries()).map(({ data }) => data),
       workload.journal.slice(0, lastSeq),

@@ -20,6 +20,7 @@ async function checkConformance(t: ExecutionContext, store: ObjectStore): Promis
   const keys = Array.from({ length: 1005 }, (_, number) => `ab/${number}`);
   await pLimit(8).map(['a/1', 'a/1', ...keys], key => store.put(key, Buffer.from(key)));
   t.deepEqual(await store.list('a/'), [{ key: 'a/1', sizeBytes: 3 }]);
+  t.is((await store.list('ab/99')).length, 11);
   t.deepEqual(await store.get('a/1'), Buffer.from('a/1'));
   await store.remove('a/1');
   t.deepEqual((await store.list('')).map(({ key }) => key).sort(byText), keys.sort(byText));

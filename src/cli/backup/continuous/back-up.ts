@@ -44,8 +44,8 @@ export async function backUpToTarget(target: string, options: TargetOptions): Pr
     await recordCompletion(source, options.maxAge);
     printResult(
       options,
-      { target: `${store.name}${clusterId}/`, index, size_bytes: uploadedBytes },
-      `${store.name}${clusterId}/: up to date as of log entry ${index}, ${formatBytes(uploadedBytes)} uploaded`,
+      { target: store.name, cluster_id: clusterId, index, size_bytes: uploadedBytes },
+      `${store.name}: cluster ${clusterId} is up to date as of log entry ${index}, ${formatBytes(uploadedBytes)} uploaded`,
     );
   } catch (error) {
     throw error instanceof CorruptFileError ? new StartupError(error.message) : error;
@@ -64,5 +64,5 @@ const createLog =
 
 async function failAfterStopLimit(): Promise<never> {
   await wait(stopMaxMs);
-  throw stoppedEarlyError();
+  throw stoppedEarlyError(`no result within ${stopMaxMs / 1000} s`);
 }

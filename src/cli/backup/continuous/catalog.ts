@@ -82,7 +82,7 @@ export class Catalog {
   listLosses(): string[] {
     const losses = this.#select('base').flatMap(base => {
       const part = this.#findMissingPart(base);
-      return part === undefined ? [] : [`the base at log entry ${base.index} lacks ${part}`];
+      return part === undefined ? [] : [`${base.key} is damaged: it lacks ${part}`];
     });
     const bases = this.#select('base').map(({ index }) => index);
     if (bases.length === 0) return ['every base is missing'];

@@ -14,8 +14,10 @@ export class FolderStore implements ObjectStore {
 
   async list(prefix: string): Promise<ListedObject[]> {
     let objects: ListedObject[] = [];
-    for (const name of (await this.#read(prefix, path => readdir(path))) ?? []) {
-      const key = prefix + name;
+    const folder = prefix.slice(0, prefix.indexOf('/') + 1);
+    for (const name of (await this.#read(folder, path => readdir(path))) ?? []) {
+      const key = folder + name;
+      if (!key.startsWith(prefix)) continue;
       const status = await this.#read(key, path => stat(path));
       if (status?.isFile()) objects.push({ key, sizeBytes: status.size });
       // Keys have one folder at most. Only root can read a volume's lost+found.

@@ -18,6 +18,8 @@ const defaultTiming = {
   uploadMs: 5000,
   /** The backup age is reset at this interval, if the target is no further behind than that. */
   recordMs: 10_000,
+  /** While it uploads, the backup checks this often that the target still has a base. */
+  checkMs: 20_000,
 };
 const logBackoff = { firstMs: 100, maxMs: 2000 };
 /** A start can cost the store a listing, and the leader a copy of its state. */
@@ -43,17 +45,15 @@ export async function followCluster(options: FollowOptions): Promise<void> {
       retries = -1;
     } catch (error) {
       if (isFatal(error)) throw error;
-      if (options.signal.aborted) throw stoppedEarlyError(error);
+      if (options.signal.aborted) throw stoppedEarlyError((error as Error).message);
       options.report(`cannot start the backup: ${(error as Error).message}; retrying`);
       await pause(computeBackoffMs(retries, startBackoff), options.signal);
     }
   }
 }
 
-export const stoppedEarlyError = (cause?: unknown): StartupError =>
-  new StartupError('stopped before the target was up to date; the next run continues it', {
-    cause,
-  });
+export const stoppedEarlyError = (reason: string): StartupError =>
+  new StartupError(`stopped before the target was up to date (${reason}); run the backup again`);
 
 const isWrongSetting = (error: unknown): boolean =>
   error instanceof StoreError
@@ -101,6 +101,7 @@ class RangeFollower {
       await this.#upload(buffer);
       await pulling;
       await buffer.upload();
+      if (await target.wasEmptied()) throw new StartupError(`${store.name} has lost its bases`);
     } finally {
       this.#end.abort();
       await Promise.all([pulling, ...loops]);
@@ -160,9 +161,16 @@ class RangeFollower {
   #maintain(target: TargetWriter, buffer: LogBuffer): Promise<void> {
     const intervalMs = Math.min(hourMs, getBaseIntervalMs(this.#options.keepMs));
     const backoff = { firstMs: this.#timing.uploadMs, maxMs: intervalMs };
+    let [dueAtMs, checkedIndex] = [0, 0];
     return this.#repeat('store a base or delete old objects', backoff, async () => {
-      await target.prune(await target.renewBase(buffer.storedIndex));
-      return intervalMs;
+      const { storedIndex } = buffer;
+      const isDue = performance.now() >= dueAtMs;
+      if (isDue || (storedIndex > checkedIndex && (await target.wasEmptied()))) {
+        await target.prune(await target.renewBase(storedIndex));
+        dueAtMs = performance.now() + intervalMs;
+      }
+      checkedIndex = storedIndex;
+      return Math.min(intervalMs, this.#timing.checkMs);
     });
   }
 

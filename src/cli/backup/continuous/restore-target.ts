@@ -9,7 +9,7 @@ import { saveBackup } from '../backup.ts';
 import { writeTemporaryFile } from '../backup-input.ts';
 import { type RestoreOptions, restoreBackup } from '../restore-backup.ts';
 import { describeRanges, formatTime } from './catalog.ts';
-import { openStore } from './open-store.ts';
+import { isTarget, openStore } from './open-store.ts';
 import { type ReaderOptions, readPoint, requireCatalogs } from './read-point.ts';
 import { verifyCatalog } from './verify.ts';
 
@@ -30,7 +30,8 @@ export async function restoreTarget(target: string, options: TargetOptions): Pro
   const reader = { store, machines, report: printNotice };
   if (options.dryRun === true) return verifyTarget(reader, options);
   // After a damaged object the output starts over, which a pipe cannot do.
-  if (options.out === '-') throw new StartupError('--out needs a file name, not standard output');
+  if (options.out === '-' || isTarget(options.out ?? ''))
+    throw new StartupError('--out needs a file name, not standard output or a folder');
   if (options.out !== undefined)
     return saveBackup(resolve(options.out), options, save => readPoint(reader, point, save));
   await restoreBackup(target, options, async (_, directory) => ({
@@ -67,7 +68,8 @@ async function verifyTarget(reader: ReaderOptions, options: TargetOptions): Prom
   }
   if (!isDamaged) return;
   printNotice(
-    `gossip-raft: ${store.name} is damaged; delete any damaged objects, then run "gossip-raft backup" on it`,
+    `gossip-raft: ${store.name} is damaged; delete the objects named as damaged, and run "gossip-raft backup" on it. ` +
+      'Missing log entries are reported until --keep has deleted their period',
   );
   process.exitCode = 1;
 }

@@ -6,7 +6,7 @@ export type ListedObject = { readonly key: string; readonly sizeBytes: number };
 export type ObjectStore = {
   /** The target as users write it, with a final slash. */
   readonly name: string;
-  /** Lists the objects below a prefix, which is empty or ends with a slash, in any order. */
+  /** Lists the objects whose keys start with a prefix, which is empty or has a folder, in any order. */
   list(prefix: string): Promise<ListedObject[]>;
   /** Returns undefined if the object does not exist. */
   get(key: string): Promise<Buffer | undefined>;

@@ -7,7 +7,7 @@ import { Catalog, findChain, formatTime } from './catalog.ts';
 import { LogBuffer } from './log-buffer.ts';
 import { concurrentRequestsMax, ObjectWriter } from './objects.ts';
 import type { Source } from './source.ts';
-import type { ListedObject, ObjectStore } from './store.ts';
+import { type ListedObject, type ObjectStore, StoreError } from './store.ts';
 import { storeBase } from './store-base.ts';
 
 export type WriterOptions = {
@@ -61,6 +61,7 @@ export class TargetWriter {
    */
   async resume(onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {
     const catalog = await this.#readCatalog();
+    if (catalog.objects.length === 0) await this.#refuseClusterFolder();
     const buffer = await this.#continueLog(catalog);
     if (buffer === undefined) return this.#storeBase(catalog, onBuffer);
     onBuffer?.(buffer);
@@ -77,6 +78,12 @@ export class TargetWriter {
     else if (!this.#isBaseDue(catalog)) return catalog;
     await this.#storeBase(catalog);
     return this.#readCatalog();
+  }
+
+  /** Whether the target has lost all its bases. This costs one request, unlike a full listing. */
+  async wasEmptied(): Promise<boolean> {
+    const { store, clusterId } = this.objects;
+    return (await store.list(`${clusterId}/base-`)).length === 0;
   }
 
   async prune(catalog: Catalog): Promise<void> {
@@ -103,6 +110,14 @@ export class TargetWriter {
 
   #readCatalog(): Promise<Catalog> {
     return Catalog.read(this.objects.store, `${this.objects.clusterId}/`);
+  }
+
+  /** A restore accepts one cluster's folder as its target, which a nested cluster would make ambiguous. */
+  async #refuseClusterFolder(): Promise<void> {
+    const { store } = this.#options;
+    if ((await Catalog.readAll(store)).every(({ folder }) => folder !== '')) return;
+    const parent = store.name.replace(/[^/]+\/$/, '');
+    throw new StoreError(`${store.name} is the folder of one cluster; back up to ${parent}`, false);
   }
 
   async #continueLog({ ranges, folder }: Catalog): Promise<LogBuffer | undefined> {

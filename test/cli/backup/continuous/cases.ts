@@ -33,7 +33,7 @@ const listIntervals = (intervals: readonly { first: number; last: number }[]): s
 
 async function whileFollowing(log: BackedUpLog, run: () => Promise<void>): Promise<void> {
   const stopper = new AbortController();
-  const timing = { pullMs: 1, uploadMs: 2, recordMs: 20 };
+  const timing = { pullMs: 1, uploadMs: 2, recordMs: 20, checkMs: 5 };
   const following = followCluster({ ...log.options, signal: stopper.signal, maxAgeMs: 1, timing });
   try {
     await until('the first report', () => log.recordCount > 0);
@@ -194,6 +194,19 @@ export const continuousBackupCases: readonly Case[] = [
         assert.equal(log.store.requestCount, requestCount);
         log.write();
       });
+      await log.expectRestore({});
+    },
+  },
+  {
+    title: 'a target that is emptied while the backup follows gets a new base',
+    async run() {
+      const log = new BackedUpLog().write();
+      await whileFollowing(log, async () => {
+        log.store.objects.clear();
+        log.write();
+        await until('a new base', async () => (await log.readCatalog()).bases.length === 1);
+      });
+      assert.match(log.reports.join(), /objects are missing/);
       await log.expectRestore({});
     },
   },
