@@ -1,5 +1,5 @@
 import { assert } from '../../common/assert.ts';
-import { startRound } from '../election/rounds.ts';
+import { confirmRounds, startRound } from '../election/rounds.ts';
 import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
 import type { Replica } from '../state/replica.ts';
 import { respond, type StepContext } from '../state/step-context.ts';
@@ -33,6 +33,8 @@ export function startReadRound(replica: Replica, step: StepContext): void {
   if (!startRound(replica, step)) return;
   replica.readRounds += 1;
   broadcastHeartbeat(replica, step);
+  // A sole voter is its own quorum, and gets no reply that would confirm the round.
+  confirmRounds(replica);
 }
 
 /**

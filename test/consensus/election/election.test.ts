@@ -192,6 +192,14 @@ test('a sole voter keeps its term through a pause of its process', t => {
   t.is(server.leadership?.confirmedAt, monotonicMs(30_000));
 });
 
+test('a sole voter confirms a quorum read at once', t => {
+  const members = threeServers.members.map(member => ({ ...member, isVoter: member.id === 'n0' }));
+  const server = replica({ terms: [1], config: { ...threeServers, members } });
+  fireElectionTimer(server, 1500);
+  persistAll(server, 1500);
+  t.regex(JSON.stringify(stepAt(server, 1501, { type: 'read', id: 7 })), /"readable"/);
+});
+
 test('a busy leader does not count its own delays against its followers, up to a limit', t => {
   const countTimeouts = (intervals: number): number => {
     const server = replica({ terms: [1] });
