@@ -143,7 +143,7 @@ export const etcdRows: Readonly<Record<string, Row<Messages>>> = {
   'Lock/Lock': load('keys', ({ keysLease }) => [{ ...election, lease: keysLease }], {
     ...consumes,
     deadlineMs: 1500,
-    refusal: 'unanswered',
+    refusal: 'context deadline exceeded',
   }),
   'Election/Campaign': coveredBy('etcd Lock/Lock'),
 };

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Profiler } from 'node:inspector';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { stripVTControlCharacters } from 'node:util';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { createClusterClient } from '../../../src/client/create-client.ts';
 import { mebibyte } from '../../../src/common/types.ts';
@@ -165,7 +166,8 @@ export class NeighbourCluster implements Store {
   /** Returns the warnings that the servers have logged since a time, which explain an election. */
   listWarnings(since: Date): string[] {
     return this.#cluster.ids
-      .flatMap(id => this.#cluster.output(id).match(/^\S+Z (?:warn|error) .*$/gm) ?? [])
+      .map(id => stripVTControlCharacters(this.#cluster.output(id)))
+      .flatMap(output => output.match(/^\S+Z (?:warn|error) .*$/gm) ?? [])
       .filter(line => line >= since.toISOString())
       .sort();
   }
