@@ -5,6 +5,7 @@ import { NodeMonitor } from '../../src/host/services/node-monitor.ts';
 /** A leader with one service instance, whose log applies nothing until the test says so. */
 function startMonitor() {
   let [nowMs, poll] = [0, (): void => undefined];
+  const leader = { pollDelayMs: 0, elect: (): void => undefined };
   const onApplied: (() => void)[] = [];
   const states = { services: { instances: { size: 1 } } };
   const applyLoop = {
@@ -16,11 +17,15 @@ function startMonitor() {
     host: { now: () => nowMs, view: () => view },
     applyLoop,
     timers: {
-      after: (_: number, run: () => void) => {
+      after: (delayMs: number, run: () => void) => {
+        leader.pollDelayMs = delayMs;
         poll = run;
       },
     },
     requests: {
+      onElected: (run: () => void) => {
+        leader.elect = run;
+      },
       propose: (_: unknown, reply: (result: object) => void) =>
         reply({ type: 'appended', position: { term: 1, index: 12 + onApplied.length } }),
       appliedAt: (_: unknown, run: () => void) => onApplied.push(run),
@@ -32,7 +37,7 @@ function startMonitor() {
     poll();
     return onApplied.length;
   };
-  return { applyLoop, onApplied, passSecond };
+  return { leader, applyLoop, onApplied, passSecond };
 }
 
 test('the leader skips a renewal only while an earlier one is half applied', t => {
@@ -48,4 +53,11 @@ test('the leader skips a renewal only while an earlier one is half applied', t =
   for (const run of onApplied) run();
   applyLoop.state.appliedIndex = 14;
   t.is(passSecond(), 4);
+});
+
+test('a new leader renews at once, and then every second', t => {
+  const { leader, passSecond } = startMonitor();
+  leader.elect();
+  t.is(leader.pollDelayMs, 0);
+  t.deepEqual([passSecond(), leader.pollDelayMs], [1, 1000]);
 });

@@ -25,21 +25,32 @@ export class NodeMonitor {
   /** The log indexes of this leader's renewals that are not applied yet. */
   readonly #pendingIndexes = new Set<number>();
   #cancelTimer: (() => void) | undefined;
+  #unsubscribe: (() => void) | undefined;
 
   constructor(context: HostContext) {
     this.#context = context;
   }
 
   start(): void {
+    this.#unsubscribe = this.#context.requests.onElected(() => this.#onElected());
     this.#schedulePoll();
   }
 
   stop(): void {
+    this.#unsubscribe?.();
     this.#cancelTimer?.();
   }
 
-  #schedulePoll(): void {
-    this.#cancelTimer = this.#context.timers.after(renewIntervalMs, () => {
+  /** The election has used up a part of every node's lease, so the first renewal must not wait. */
+  #onElected(): void {
+    const { instances } = this.#context.applyLoop.state.states[servicesSlot.name] as ServicesState;
+    if (instances.size === 0) return;
+    this.#cancelTimer?.();
+    this.#schedulePoll(0);
+  }
+
+  #schedulePoll(delayMs = renewIntervalMs): void {
+    this.#cancelTimer = this.#context.timers.after(delayMs, () => {
       this.#poll();
       this.#schedulePoll();
     });
