@@ -105,6 +105,8 @@ export const featureLevels = {
 
   /** The journal's checksum takes four bytes at a time. */
   wordChecksum: 15,
+  /** The journal records from which entry on a read need not validate its batches. */
+  validBatches: 15,
   /** Streams and consumers of the journal. */
   journalStreams: 15,
   /** After a restore, counters continue from the leader's clock, and the journal in a new history. */

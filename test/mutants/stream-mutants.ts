@@ -25,6 +25,10 @@ export const streamMutants: readonly Mutant[] = [
     inFile('machines/journal/consumers.ts', 'history, next - 1)', 'undefined, 0)'),
   ),
   mutant(
+    'streams: a grouped read trusts a batch from before level 15',
+    inFile('host/core/journal-page.ts', 'firstSeq >= validFrom', 'firstSeq'),
+  ),
+  mutant(
     'streams: a reader continues past a restore',
     inFile('host/core/journal-queries.ts', 'request.history, reachedSeq', 'undefined, reachedSeq'),
   ),

@@ -10,6 +10,7 @@ import { mebibyte } from '../../common/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { type BatchPart, batchChunkBytes, readLargeBatch } from './journal-batch-reader.ts';
 import {
+  getJournalState,
   type JournalEntry,
   type JournalSources,
   readBatches,
@@ -57,7 +58,7 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
   for await (const batch of limit === 0 ? [] : batches) {
     const wholeMaxBytes = batch.count <= limit ? wholeBatchMaxBytes : batchChunkBytes;
     if (batch.data.length > wholeMaxBytes) await page.addInParts(sources, batch);
-    else page.addWhole(batch);
+    else page.addWhole(batch, getJournalState(sources.state).validFrom);
     if (page.isFull) break;
   }
   return { entries: page.entries, next: page.isFull ? page.next : undefined, firstKept };
@@ -93,12 +94,12 @@ class PageBuilder {
     return this.#step < 0 ? this.#highSeq : this.#lowSeq;
   }
 
-  addWhole(batch: ArchivedBatch): void {
+  addWhole(batch: ArchivedBatch, validFrom: number): void {
     // A view of a small batch would keep the whole block or log entry around it in memory.
     const data = isFiltered(this.#selection) ? Buffer.from(batch.data) : batch.data;
     const { firstSeq, count } = batch;
     const fits = firstSeq >= this.#lowSeq && firstSeq + count - 1 <= this.#lastToFit(firstSeq);
-    if (this.#isGrouped && fits && isWellFormed(batch))
+    if (this.#isGrouped && fits && isWellFormed(batch, validFrom))
       this.#push(batch, firstSeq, trimJson(data).subarray(1, -1), count);
     else this.#add(batch, { offset: 0, payloads: readStoredBatch(data), isWhole: true });
   }
@@ -151,9 +152,9 @@ class PageBuilder {
   }
 }
 
-/** Only releases up to 0.3.0 stored unchecked JSON, and they had no streams. */
-function isWellFormed({ stream, data, count }: ArchivedBatch): boolean {
-  if (stream !== undefined) return true;
+/** Releases up to 0.3.0 stored unchecked JSON. */
+function isWellFormed({ firstSeq, data, count }: ArchivedBatch, validFrom: number): boolean {
+  if (validFrom > 0 && firstSeq >= validFrom) return true;
   const scan = scanJson(data);
   return scan.isValid && scan.isArray && scan.elementCount === count;
 }

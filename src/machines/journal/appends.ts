@@ -103,7 +103,8 @@ function* appendBatch(
     if (start > 0) yield;
     checksum = extend(checksum, data, start, start + checksumStepBytes);
   }
-  draft.set(journalSlot, { ...state, lastSeq: last, checksum });
+  const validFrom = draft.level < featureLevels.validBatches ? 0 : state.validFrom || first;
+  draft.set(journalSlot, { ...state, lastSeq: last, checksum, validFrom });
   draft.onCommit(() => {
     const { term, index, item, wallMs } = draft.at;
     state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, { wallMs, stream });

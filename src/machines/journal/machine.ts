@@ -119,11 +119,13 @@ const hashCodec: Codec<BatchIdHash> = {
   ],
 };
 
-const lowerBoundSection = persisted({
-  row: count({ min: 1 }),
-  capture: (seq: number) => (seq === 1 ? [] : [seq]),
-  restore: rows => rows.at(-1) ?? 1,
-});
+/** The section is empty while the number has its initial value, so that older servers can read it. */
+const persistedOnceChanged = (row: Codec<number>, initial: number) =>
+  persisted({
+    row,
+    capture: (value: number) => (value === initial ? [] : [value]),
+    restore: rows => rows.at(-1) ?? initial,
+  });
 
 /** The journal state machine: an append-only sequence of JSON objects. */
 export const journal = machine(journalSlot, {
@@ -151,17 +153,13 @@ export const journal = machine(journalSlot, {
   leasesEnded: noLeases,
   parts: {
     lastSeq: persistedValue(count(), 0),
-    // The next two sections are empty below level 9, so that older servers can read the snapshot.
-    firstSeq: lowerBoundSection,
-    checksum: persisted({
-      row: uint32Codec,
-      capture: (checksum: number) => (checksum === initialChecksum ? [] : [checksum]),
-      restore: rows => rows.at(-1) ?? initialChecksum,
-    }),
+    firstSeq: persistedOnceChanged(count({ min: 1 }), 1),
+    checksum: persistedOnceChanged(uint32Codec, initialChecksum),
+    validFrom: persistedOnceChanged(count(), 0),
     histories: historiesSection,
     streams: persistedMap(streamCodec, ({ name }) => name),
     streamBytes: derived(({ streams }: JournalState) => sumBytes(streams.values(), weighStream)),
-    forgottenBefore: lowerBoundSection,
+    forgottenBefore: persistedOnceChanged(count({ min: 1 }), 1),
     consumers: persistedMap(consumerCodec, ({ name }) => name),
     places: persisted({
       row: positionCodec,

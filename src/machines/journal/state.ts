@@ -27,6 +27,8 @@ export type JournalState = StreamTable & {
   readonly lastSeq: number;
   /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
   readonly checksum: number;
+  /** From this entry on, all batches are well-formed. 0 until the first append at feature level 15. */
+  readonly validFrom: number;
   /** The log position of each retained batch. */
   readonly places: PositionTable;
   readonly byBatchId: BatchTable;
@@ -46,6 +48,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     firstSeq: 1,
     lastSeq: 0,
     checksum: initialChecksum,
+    validFrom: 0,
     places: new PositionTable(),
     byBatchId: new BatchTable(indexedBatchesMax),
     histories: [],

@@ -110,6 +110,25 @@ async function checkRandomRead(random: Random, server: JournalFixture, model: Mo
 
 export const streamCases: readonly Case[] = [
   {
+    title: 'a grouped read validates the batches from before level 15, and no others',
+    async run() {
+      const server = await JournalFixture.create();
+      // Only a leader up to 0.3.0 appends this. A read that validates it changes it.
+      const malformed = put(undefined, { data: Buffer.from('[{a}]') });
+      const listValidated = async () =>
+        (await read(server, { isGrouped: true })).entries.map(
+          ({ data }) => Buffer.from(data).toString() !== '{a}',
+        );
+      server.run(malformed);
+      server.raiseLevel();
+      assert.deepEqual(await listValidated(), [true]);
+      server.run(malformed, malformed);
+      await server.save();
+      await server.restart();
+      assert.deepEqual(await listValidated(), [true, false, false]);
+    },
+  },
+  {
     title:
       'a conditional append needs the last number of its stream, also after a snapshot and a trim',
     async run() {
