@@ -17,7 +17,7 @@ import {
 } from './client-systems.ts';
 import { hasCloudDelays, rerunWithCloudDelays } from './delays.ts';
 import { loadJetStream, startJetStream } from './jetstream.ts';
-import { type Group, loadClients, type Row, withWarmUp } from './row.ts';
+import { type Group, loadClients, type Row } from './row.ts';
 import { parseArguments, runGroups, selectRows } from './run-groups.ts';
 
 /**
@@ -49,9 +49,9 @@ export async function benchClient(...args: string[]): Promise<void> {
   else await runGroups(hasCloudDelays ? 'client-cloud' : 'client', selection);
 }
 
-const schedule = { warmUpMs: 1000, turnsPerRun: 3, turnMs: 500 };
-/** The first row of a group waits for V8 to optimize the new servers. */
-const compilationMs = 6000;
+const schedule = { warmUpMs: 0, turnsPerRun: 3, turnMs: 700 };
+/** V8 optimizes code after a number of calls, so a warm-up counts them. It ends after this time. */
+const warmUpMaxMs = 12_000;
 const [batchSize, batchCallers, historySize, nameCount] = [1000, 4, 100_000, 1000];
 
 /** Each has about 190 bytes. */
@@ -70,10 +70,19 @@ const pickName = (): string => keyName(randomInt(nameCount));
 
 type Call = () => Promise<unknown>;
 
+async function warmUp(call: Call, callers: number, count: number): Promise<void> {
+  const endsAtMs = performance.now() + warmUpMaxMs;
+  let startedCount = 0;
+  const loop = async (): Promise<void> => {
+    while (startedCount++ < count && performance.now() < endsAtMs) await call();
+  };
+  await Promise.all(Array.from({ length: callers }, loop));
+}
+
 /** Repeats a call that handles `size` items. `open` returns false if the system lacks the call. */
 const createRow = <System extends ClientSystem>(
   name: string,
-  { callers = loadClients, size = 1 },
+  { callers = loadClients, size = 1, warmUpCalls = 10_000 },
   open: (system: System) => Promise<Call> | Call | false,
 ): Row<System> => ({
   name,
@@ -82,6 +91,7 @@ const createRow = <System extends ClientSystem>(
   async prepare(system) {
     const call = await open(system);
     if (call === false) return undefined;
+    await warmUp(call, callers, warmUpCalls);
     return durationMs =>
       measure(system, async () => size * (await repeat(durationMs, callers, call)));
   },
@@ -99,19 +109,18 @@ async function requireHistory(system: EventSystem): Promise<number> {
   return first;
 }
 
-const batches = { callers: batchCallers, size: batchSize };
+const newServers = { warmUpCalls: 30_000 };
+const lone = { callers: 1, warmUpCalls: 2000 };
+const batches = { callers: batchCallers, size: batchSize, warmUpCalls: 100 };
 
 const eventRows: readonly Row<EventSystem>[] = [
-  withWarmUp(
-    createRow('Single appends, 64 callers', {}, system => () => system.append([event])),
-    compilationMs,
-  ),
+  createRow('Single appends, 64 callers', newServers, system => () => system.append([event])),
   createRow(
     'Single appends to streams, 64 callers',
     {},
     system => system.hasStreams && (() => system.append([event], pickName())),
   ),
-  createRow('Single appends, one caller', { callers: 1 }, system => () => system.append([event])),
+  createRow('Single appends, one caller', lone, system => () => system.append([event])),
   createRow('Batches of 1,000, in entries', batches, async system => {
     // The batches of this row and the next then make the history old.
     await requireHistory(system);
@@ -122,12 +131,12 @@ const eventRows: readonly Row<EventSystem>[] = [
     batches,
     system => system.hasStreams && (() => system.append(events, pickName())),
   ),
-  createRow('Replay', { callers: 1, size: historySize }, async system => {
+  createRow('Replay', { callers: 1, size: historySize, warmUpCalls: 2 }, async system => {
     const first = await requireHistory(system);
     return async () =>
       assert.equal(await system.replay(first, first + historySize - 1), historySize);
   }),
-  createRow('One old entry', { callers: 1 }, async system => {
+  createRow('One old entry', lone, async system => {
     const first = await requireHistory(system);
     return async () => assert.ok(await system.read(first + randomInt(historySize)));
   }),
@@ -135,9 +144,10 @@ const eventRows: readonly Row<EventSystem>[] = [
 ];
 
 const keyRows: readonly Row<KeySystem>[] = [
-  withWarmUp(
-    createRow<KeySystem>('kv.put, 64 callers', {}, system => () => system.put(pickName(), value)),
-    compilationMs,
+  createRow<KeySystem>(
+    'kv.put, 64 callers',
+    newServers,
+    system => () => system.put(pickName(), value),
   ),
   createRow<KeySystem>('kv.get, 64 callers', {}, async system => {
     await Promise.all(
