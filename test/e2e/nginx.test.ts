@@ -140,3 +140,19 @@ test('large bodies, backups and writes of browsers pass through nginx', async t 
   const headers = { origin: new URL(url).origin, 'content-type': 'application/json' };
   t.is((await fetch(`${url}/v1/kv/a`, { method: 'PUT', headers, body: '1' })).status, 201);
 });
+
+test('a proxy that drops the query causes errors, and no wrong result', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const location = 'location ~ ^/raft/(.*) { proxy_pass http://127.0.0.1:8000/$1; }';
+  const url = await startNginx(t, cluster, location);
+  const client = createClient({ endpoints: [url] });
+  t.teardown(() => client.close());
+  await client.kv.put('a', '1');
+  const refusal = { code: 'badParameter', message: /a proxy has removed the query/ };
+  await t.throwsAsync(client.kv.get('b'), refusal);
+  await t.throwsAsync(client.log.read({ stream: 'orders' }), refusal);
+  await t.throwsAsync(client.kv.watch({ key: 'b' }).next(), refusal);
+  const { code, stderr } = await runCli(['log', '--stream', 'orders', '--url', url]);
+  t.not(code, 0);
+  t.regex(stderr, refusal.message);
+});

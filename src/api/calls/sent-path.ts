@@ -7,6 +7,13 @@ export const sentPathHeader = 'x-raft-path';
 /** A repeated path of more characters could exceed a limit on headers. */
 const sentPathMaxLength = 6000;
 
-/** Returns the header for a path, without its query, that a proxy could alter. */
-export const protectPath = (path: string): Record<string, string> | undefined =>
-  path.includes('%') && path.length <= sentPathMaxLength ? { [sentPathHeader]: path } : undefined;
+/** Says that the URL had a query. Without that, a read of one key would return another. */
+export const hasQueryHeader = 'x-raft-has-query';
+
+/** Returns the headers with which a gateway notices that a proxy has altered a URL. */
+export function protectUrl(pathAndQuery: string): Record<string, string> {
+  const [path = '', query] = pathAndQuery.split('?', 2);
+  const headers: Record<string, string> = query ? { [hasQueryHeader]: '1' } : {};
+  if (path.includes('%') && path.length <= sentPathMaxLength) headers[sentPathHeader] = path;
+  return headers;
+}

@@ -67,12 +67,17 @@ export function paceUpload(
 
 /**
  * Discards the rest of a body in turns, if there is any. Closing while the client is still sending
- * would reset the connection and lose the response.
+ * would reset the connection and lose the response, so it does that only beyond `maxBytes`.
  */
-export function discardUpload(source: Upload): void {
+export function discardUpload(source: Upload, maxBytes = Number.POSITIVE_INFINITY): void {
   if (source.complete || source.destroyed) return;
   // This marks the request as read. Node.js discards an unread one without pausing it.
   source.read(source.readableLength);
   const pacer = new ReadPacer(source, 'discarded');
-  source.on('data', ({ length }: Buffer) => pacer.count(length)).resume();
+  let bytes = 0;
+  source.resume().on('data', ({ length }: Buffer) => {
+    bytes += length;
+    if (bytes > maxBytes) source.destroy();
+    else pacer.count(length);
+  });
 }

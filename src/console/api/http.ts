@@ -5,7 +5,7 @@ import {
   type RouteRequest,
   routeRequest,
 } from '../../api/calls/route-request.ts';
-import { protectPath } from '../../api/calls/sent-path.ts';
+import { protectUrl } from '../../api/calls/sent-path.ts';
 import { signOut, token } from '../state/session.ts';
 import { Store } from '../state/store.ts';
 
@@ -50,7 +50,7 @@ export async function send(
   const headers = {
     Accept: accept,
     'X-Gossip-Raft': '1',
-    ...protectPath(path.replace(/\?.*/, '')),
+    ...protectUrl(path),
     ...(body === undefined ? {} : { 'Content-Type': 'application/json' }),
     ...(lastEventId === undefined ? {} : { 'Last-Event-ID': lastEventId }),
     ...(sentToken === undefined ? {} : { Authorization: `Bearer ${sentToken}` }),

@@ -32,6 +32,8 @@ export type GatewayState = {
   heldMs?: number;
   /** Set for a call of `POST /v1/calls`, which must neither read from nor write to the connection. */
   callBody?: Buffer;
+  /** How much more of a refused body is read before the connection is closed. */
+  discardMaxBytes?: number;
   /** The error that was sent as the response. */
   problem?: Problem;
   /** Set once the concurrency limiter admits a write. */

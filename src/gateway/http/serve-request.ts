@@ -12,7 +12,7 @@ import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
 import { getArrivalTimeMs, isShed } from './guards/request-scheduler.ts';
-import { requireRestoredPath } from './guards/restore-path.ts';
+import { requireIntactUrl } from './guards/restore-path.ts';
 import { type GatewayState, queueTimeoutError } from './request-state.ts';
 
 const retryAfterSeconds = 1;
@@ -38,7 +38,7 @@ export async function serveRequest(
   try {
     // DNS rebinding gains nothing once every request needs a token.
     checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
-    requireRestoredPath(ctx.req);
+    requireIntactUrl(ctx.req);
     if (isShed(ctx.req)) shed(ctx, context);
     else await route.run();
   } catch (error) {
@@ -49,7 +49,7 @@ export async function serveRequest(
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
     sendProblem(ctx, problem);
   }
-  discardUpload(ctx.req);
+  discardUpload(ctx.req, ctx.state.discardMaxBytes);
   const routeName = route.routeName();
   const arrivedAtMs = getArrivalTimeMs(ctx.req);
   context.metrics.requests.record(

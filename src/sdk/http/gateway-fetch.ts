@@ -1,7 +1,7 @@
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { posix } from 'node:path';
-import { protectPath } from '../../api/calls/sent-path.ts';
+import { protectUrl } from '../../api/calls/sent-path.ts';
 import { lookup, nameResolver } from '../../common/dns/lookup.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
@@ -42,13 +42,13 @@ const redirectsMax = 5;
 export function createGatewayFetch({ token, ca }: AccessOptions): GatewayFetch {
   const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` };
   return async (address, request) => {
-    const { origin, pathname } = new URL(address);
     let url = new URL(address);
+    const { origin, pathname, search } = url;
     for (let redirects = 0; ; redirects += 1) {
       // A redirect must not take the token to another host, or off TLS.
       const headers = {
         ...request.headers,
-        ...protectPath(url.pathname),
+        ...protectUrl(url.pathname + search),
         ...(url.origin === origin && authorization),
       };
       const response = await send(url, { ...request, headers }, ca);

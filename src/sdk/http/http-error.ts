@@ -50,7 +50,7 @@ export function explainWrongPath<Failure>(url: string, error: Failure): Failure 
   const { origin, pathname } = new URL(url);
   // A proxy that serves the gateway below this path would have removed it.
   if (pathname === '/' || !error.message.includes(` matches ${pathname}/v1/`)) return error;
-  const message = `the gateway has no API below ${url}; remove the path and use ${origin}`;
+  const message = `the gateway has no API below ${url}; remove the path and use ${origin}, or make your proxy remove it`;
   return new ClusterError('notUnderstood', message);
 }
 

@@ -1,11 +1,11 @@
 import type { IncomingMessage } from 'node:http';
 import test from 'ava';
-import { requireRestoredPath, restorePath } from '../../../src/gateway/http/guards/restore-path.ts';
+import { requireIntactUrl, restorePath } from '../../../src/gateway/http/guards/restore-path.ts';
 
 function restore(sent: string, url: string): string | undefined {
   const request = { url, headers: { 'x-raft-path': sent } } as unknown as IncomingMessage;
   restorePath(request);
-  requireRestoredPath(request);
+  requireIntactUrl(request);
   return request.url;
 }
 

@@ -18,7 +18,7 @@ for (const path of ['/ui', '/v1']) {
     t.like(await new Queue(url, 'paths').get(id), { state: 'ready' });
     t.is(await connect(url + path, url).kv.get('absent'), undefined);
 
-    const message = `the gateway has no API below ${url}${path}; remove the path and use ${url}`;
+    const message = `the gateway has no API below ${url}${path}; remove the path and use ${url}, or make your proxy remove it`;
     await t.throwsAsync(connect(url + path).kv.put('key', 1), { code: 'notUnderstood', message });
     const { code, text } = await createCliRunner(getCluster).run('status', '--url', url + path);
     t.is(code, 1);

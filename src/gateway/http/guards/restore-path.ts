@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { posix } from 'node:path';
 import { unescape as decode } from 'node:querystring';
-import { sentPathHeader } from '../../../api/calls/sent-path.ts';
+import { hasQueryHeader, sentPathHeader } from '../../../api/calls/sent-path.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
 
 /**
@@ -21,8 +21,15 @@ export function restorePath(request: IncomingMessage): void {
   request.headers[sentPathHeader] = undefined;
 }
 
-/** Rejects a request whose path `restorePath` could not restore. */
-export function requireRestoredPath({ headers, url }: IncomingMessage): void {
+/** Rejects a request that has lost its query, or whose path `restorePath` could not restore. */
+export function requireIntactUrl({ headers, url = '' }: IncomingMessage): void {
+  if (headers[hasQueryHeader] !== undefined && !/\?./.test(url)) {
+    throw new RequestProblem(
+      'badParameter',
+      `a proxy has removed the query from ${url}`,
+      'Make the proxy pass it on. In nginx, a proxy_pass with variables must end in $is_args$args.',
+    );
+  }
   const sent = headers[sentPathHeader];
   if (sent === undefined) return;
   throw new RequestProblem(

@@ -42,7 +42,8 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
         (await readToEnd(request, ctx, { limit: maxBytes, length })));
     return admitBody(ctx, bytes, limit);
   } catch (error) {
-    limitRest(request, discardLimitFactor * maxBytes);
+    state.discardMaxBytes = discardLimitFactor * maxBytes;
+    request.resume();
     throw toBodyError(error, limit);
   }
 }
@@ -59,16 +60,6 @@ function readBuffered(request: IncomingMessage, maxBytes: number): Buffer | unde
   if (!request.complete || request.destroyed || request.readableLength > maxBytes) return undefined;
   // From Node.js 26 on, `read()` without a size returns only the first chunk.
   return request.read(request.readableLength) ?? Buffer.alloc(0);
-}
-
-/** Disconnects once `limitBytes` of the rest of the body have been discarded. */
-function limitRest(request: IncomingMessage, limitBytes: number): void {
-  let bytes = 0;
-  request.on('data', (chunk: Buffer) => {
-    bytes += chunk.length;
-    if (bytes > limitBytes) request.destroy();
-  });
-  request.resume();
 }
 
 async function readToEnd(
