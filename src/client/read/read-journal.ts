@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { isFiltered } from '../../common/journal-filter.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import type { JournalPage } from './journal-page.ts';
@@ -69,12 +70,21 @@ export const readJournalAt = (
 ): Promise<JournalPage> =>
   selectEntries(bindQuery(calls, range), range, { consistency: 'local', server }, timeoutMs);
 
-const readFromLeader = (
+/** The end of the journal in each client's latest page. */
+const lastSeqs = new WeakMap<ServerCalls, number>();
+
+/** Entries never change, so only a page that may reach the journal's end needs a quorum. */
+async function readFromLeader(
   calls: ServerCalls,
   range: JournalRequest,
   timeoutMs: number,
-): Promise<JournalPage> =>
-  selectEntries(bindQuery(calls, range), range, { consistency: 'quorum' }, timeoutMs);
+): Promise<JournalPage> {
+  const isOld = !isFiltered(range) && range.from + range.limit <= (lastSeqs.get(calls) ?? 0);
+  const consistency = isOld ? 'lease' : 'quorum';
+  const page = await selectEntries(bindQuery(calls, range), range, { consistency }, timeoutMs);
+  lastSeqs.set(calls, page.lastSeq);
+  return page;
+}
 
 const bindQuery = (calls: ServerCalls, { token }: JournalRequest): QuerySender => ({
   query: (name, query, options, timeoutMs) =>

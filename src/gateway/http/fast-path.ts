@@ -13,6 +13,7 @@ import { serveRequest } from './serve-request.ts';
 const fastRoutes: readonly string[] = [
   'post /put_all',
   'post /put_key',
+  'get /v1/entries',
   'get /v1/kv/*key',
   'put /v1/kv/*key',
   'post /v1/txn',

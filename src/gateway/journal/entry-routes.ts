@@ -1,13 +1,15 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { journalGroup } from '../../api/routes/journal.ts';
 import { listConsumers, listStreams, readEntryPage } from '../../requests/journal-reads.ts';
+import { setRoleHeader } from '../http/role-header.ts';
 import { type Route, route } from '../http/route.ts';
 
 /** Routes to read entries, streams and consumers, and to check whether a batch committed. */
 export const entriesRoutes: readonly Route[] = [
-  route(journalGroup, 'GET /v1/entries', async (ctx, { client }, { query, deadlineMs }) => {
-    const page = await readEntryPage(client, query, deadlineMs);
-    ctx.type = 'application/json';
+  route(journalGroup, 'GET /v1/entries', async (ctx, context, { query, deadlineMs }) => {
+    const page = await readEntryPage(context.client, query, deadlineMs);
+    setRoleHeader(ctx, context);
+    ctx.type = 'application/json; charset=utf-8';
     ctx.body = page;
   }),
   route(journalGroup, 'GET /v1/streams', async (ctx, { client }, { query, deadlineMs }) => {

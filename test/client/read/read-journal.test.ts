@@ -132,6 +132,18 @@ test.serial(
   },
 );
 
+test.serial('a page needs a quorum unless it ends before a known entry', async t => {
+  const leader = createFakeServer({ id: 'n0', leads: true, read: fullPage });
+  const client = await connectToFakeServers(t, [leader]);
+  for (const [range, consistency] of [
+    [{ from: 1, limit: 1 }, 'quorum'],
+    [{ from: 1, limit: lastSeq - 1 }, 'lease'],
+    [{ from: 1, limit: lastSeq }, 'quorum'],
+    [{ from: 1, limit: 1, stream: 'a' }, 'quorum'],
+  ] as const)
+    t.like(await client.readEntries(range, 5000), { consistency });
+});
+
 test.serial('readEntriesAt rejects a journal page with a gap in its sequence numbers', async t => {
   const client = await connectToFakeServers(t, [
     createFakeServer({ id: 'n0', leads: true, read: fullPage }),

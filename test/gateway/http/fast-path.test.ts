@@ -43,6 +43,7 @@ const cases: readonly Case[] = [
   ['POST', '/put_all?fast=1', json, object],
   ['POST', '/put_all/', json, object],
   ['GET', '/put_all'],
+  ['GET', '/v1/entries?limit=many'],
   ['POST', '/put_key', json, '{"hello":"world"}'],
   ['POST', '/put_key', json, object],
   ['GET', key],
