@@ -5,15 +5,16 @@ import { freePorts } from '../fixtures/free-ports.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/** Reads how many transactions a gateway has served. */
-async function countWrites(url: string): Promise<number> {
+/** Reads how many requests of a route a gateway has served. */
+async function countRequests(url: string, route = '/v1/txn'): Promise<number> {
   const lines = (await (await fetch(`${url}/metrics`)).text()).split('\n');
   return lines
-    .filter(line => /^gossip_raft_http_request_seconds_count\{.*"\/v1\/txn"/.test(line))
+    .filter(line => line.startsWith('gossip_raft_http_request_seconds_count{'))
+    .filter(line => line.includes(`"${route}"`))
     .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
 }
 
-test("a client's writes reach the leader's gateway, also after that leader is killed", async t => {
+test("a client's journal reads and writes reach the leader's gateway, also after that leader is killed", async t => {
   const cluster = await startCluster();
   t.teardown(() => cluster.stop());
   const getLeaderUrl = async () =>
@@ -26,13 +27,17 @@ test("a client's writes reach the leader's gateway, also after that leader is ki
   let count = 0;
   const writeUntilAt = (url: string) =>
     until(`five writes in a row at ${url}`, async () => {
-      const before = await countWrites(url);
+      const before = await countRequests(url);
       for (let left = 5; left > 0; left -= 1) {
         count += 1;
         t.is(await client.kv.increment('count'), count);
       }
-      return (await countWrites(url)) === before + 5;
+      return (await countRequests(url)) === before + 5;
     });
+  await until("a read at the leader's gateway", async () => {
+    await client.log.read();
+    return (await countRequests(firstUrl, '/v1/entries')) > 0;
+  });
   await writeUntilAt(firstUrl);
   await cluster.killLeader();
   await writeUntilAt(await getLeaderUrl());

@@ -1,12 +1,12 @@
 import type { ResponseBody } from '../../api/calls/route-request.ts';
 import { unlessRejected } from '../../api/core/problem.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { onAbort } from '../../common/platform/abort.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { LeaseKeeper } from '../../sdk/client/lease-keeper.ts';
 import { sendOperation } from '../../sdk/client/transaction.ts';
 import type { ClientSession } from '../../sdk/client/transport.ts';
-import { onAbort } from '../../sdk/session/signals.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { printResult } from '../support/print.ts';

@@ -234,14 +234,12 @@ export const unreachableError = (server: string, cause?: string): ClusterError =
 /**
  * Whether a retry may succeed. For example, a lagging leader will soon apply the required index.
  */
-const isRetryable = ({ reason }: Refused): boolean =>
-  reason === 'REFUSAL_NOT_LEADER' ||
-  // After a restore, the directory soon adopts the new cluster ID.
-  reason === 'REFUSAL_WRONG_CLUSTER' ||
-  reason === 'REFUSAL_TRANSFERRING' ||
-  reason === 'REFUSAL_EMPTYING' ||
-  reason === 'REFUSAL_UNVERIFIED' ||
-  reason === 'REFUSAL_TOO_STALE';
+const isRetryable = (refused: Refused): boolean =>
+  isWrongServer(refused) ||
+  refused.reason === 'REFUSAL_TRANSFERRING' ||
+  refused.reason === 'REFUSAL_EMPTYING' ||
+  refused.reason === 'REFUSAL_UNVERIFIED' ||
+  refused.reason === 'REFUSAL_TOO_STALE';
 
 /** Whether the request reached a non-leader or a server of another cluster. */
 export const isWrongServer = (refused: Refused | null | undefined): boolean =>

@@ -5,7 +5,7 @@ import {
   hasOnlyDelays,
   wakingEvents,
 } from '../../api/bullmq/requests.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import type { EventPoller, WatchingClient } from './event-poller.ts';
 
@@ -111,16 +111,11 @@ export class WaitingFetches {
 }
 
 /** Resolves to the rest of `waitMs` once the waiter is woken, the time is up or `signal` aborts. */
-function standBy(waiter: Waiter, waitMs: number, signal: AbortSignal): Promise<number> {
+async function standBy(waiter: Waiter, waitMs: number, signal: AbortSignal): Promise<number> {
   const endsAtMs = performance.now() + waitMs;
-  return new Promise(resolve => {
-    const wake = (): void => {
-      realTimers.clearTimeout(timer);
-      signal.removeEventListener('abort', wake);
-      resolve(Math.max(0, Math.ceil(endsAtMs - performance.now())));
-    };
-    const timer = realTimers.setTimeout(wake, signal.aborted ? 0 : waitMs);
-    signal.addEventListener('abort', wake);
-    waiter.wake = wake;
-  });
+  const scope = new AbortScope(signal);
+  waiter.wake = () => scope.abort(null);
+  await sleep(waitMs, scope.signal);
+  scope.detach();
+  return Math.max(0, Math.ceil(endsAtMs - performance.now()));
 }

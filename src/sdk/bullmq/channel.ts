@@ -10,12 +10,12 @@ import {
   type WaitedFetch,
 } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { onAbort, sleep } from '../../common/platform/abort.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isTransient } from '../session/retry.ts';
 import type { RequestOptions, Session } from '../session/session.ts';
-import { onAbort, sleep } from '../session/signals.ts';
 import { isRefusal } from './errors.ts';
 import { type BullTransport, retryWaitMs, type WaitingFetch } from './transport.ts';
 import { sendWaitingFetch } from './waiting-fetch.ts';

@@ -5,8 +5,8 @@ import {
   pollMaxMs,
   wakingEvents,
 } from '../../api/bullmq/requests.ts';
+import { sleep } from '../../common/platform/abort.ts';
 import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
-import { sleep } from '../session/signals.ts';
 import type { BackendCalls } from './backend-calls.ts';
 import { isRefusal } from './errors.ts';
 import { toCount } from './jobs.ts';

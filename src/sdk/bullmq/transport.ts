@@ -5,9 +5,9 @@ import {
   type WaitedFetch,
 } from '../../api/bullmq/requests.ts';
 import { routeRequest } from '../../api/calls/route-request.ts';
+import { AbortScope } from '../../common/platform/abort.ts';
 import type { Attempt, Endpoints } from '../session/attempt.ts';
 import { GatewayPool } from '../session/gateway-pool.ts';
-import { AbortScope } from '../session/signals.ts';
 
 export type WaitingFetch = {
   readonly call: string;

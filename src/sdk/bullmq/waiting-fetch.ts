@@ -1,10 +1,10 @@
 import type { FetchWait, WaitedFetch } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { onAbort } from '../../common/platform/abort.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { Attempt } from '../session/attempt.ts';
 import { isTransient } from '../session/retry.ts';
 import type { Session } from '../session/session.ts';
-import { onAbort } from '../session/signals.ts';
 import { type BullTransport, retryWaitMs, type WaitingFetch } from './transport.ts';
 
 /** How long an interrupted fetch may take to learn whether it has claimed a job. */

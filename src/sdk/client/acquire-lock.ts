@@ -1,6 +1,6 @@
 import { RequestProblem } from '../../api/core/problem.ts';
+import { AbortScope } from '../../common/platform/abort.ts';
 import { timerMaxMs } from '../../common/types.ts';
-import { AbortScope } from '../session/signals.ts';
 import type { StreamCall } from '../session/subscription.ts';
 import { callFields } from './call-options.ts';
 import { type Check, type FieldChecks, milliseconds } from './checks.ts';

@@ -79,8 +79,8 @@ type Holders = ReturnType<typeof followHolders>;
 async function* decodeHolders(
   first: Awaited<ReturnType<Holders['next']>>,
   later: Holders,
-): AsyncGenerator<LockHolder | undefined, void> {
+): AsyncGenerator<[LockHolder | undefined], void> {
   if (first.done) return;
-  yield first.value && decodeHolder(first.value);
-  for await (const holder of later) yield holder && decodeHolder(holder);
+  yield [first.value && decodeHolder(first.value)];
+  for await (const holder of later) yield [holder && decodeHolder(holder)];
 }

@@ -1,5 +1,5 @@
 import type { StreamFilter } from '../../common/journal-filter.ts';
-import { AbortScope, sleep } from '../session/signals.ts';
+import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { followEntries, type TailPosition } from './journal-entries.ts';
 import type { ClientSession } from './transport.ts';
 

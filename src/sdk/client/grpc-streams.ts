@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { onAbort } from '../../common/platform/abort.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
-import { onAbort } from '../session/signals.ts';
 import type { Batch, Batches } from '../session/subscription.ts';
 
 /** The watch pauses while this many messages, each up to a few MiB, are unread. */

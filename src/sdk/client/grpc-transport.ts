@@ -27,6 +27,7 @@ import {
   uncheckedClient,
 } from '../../client/cluster-client.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
+import { unlessAborted } from '../../common/platform/abort.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
@@ -51,7 +52,6 @@ import { collectLoadReports } from '../../requests/services/load-reports.ts';
 import { readDeploymentDetails } from '../../requests/services/read-deployments.ts';
 import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import type { Attempt } from '../session/attempt.ts';
-import { unlessAborted } from '../session/signals.ts';
 import type { Batches } from '../session/subscription.ts';
 import { readWatch } from './grpc-streams.ts';
 import type {

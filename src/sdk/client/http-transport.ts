@@ -28,8 +28,9 @@ export function createHttpTransport(pool: GatewayPool): Transport {
     retriesItself: pool.retriesItself,
     transact: (text, attempt) => call('POST /v1/txn', { text, expects: 'succeeded' }, attempt),
     listKeys: (query, attempt) => call('GET /v1/kv', { query, expects: 'keys' }, attempt),
+    // Any other gateway would copy each page from the leader.
     readEntries: (query, attempt) =>
-      call('GET /v1/entries', { query, expects: 'entries' }, attempt),
+      call('GET /v1/entries', { query, expects: 'entries' }, { ...attempt, prefersLeader: true }),
     listStreams: (query, attempt) =>
       call('GET /v1/streams', { query, expects: 'streams' }, attempt),
     listConsumers: (query, attempt) =>

@@ -225,9 +225,8 @@ export class Journal {
 async function* decodeBatches<Data>(
   backlog: AsyncIterable<readonly LogEntry<Data>[]>,
   batches: AsyncIterable<TailBatch>,
-): AsyncGenerator<LogEntry<Data>> {
-  for await (const entries of backlog) for (const entry of entries) yield entry;
-  for await (const { changes } of batches) {
-    for (const json of changes) yield decodeEntry<Data>(JSON.parse(json));
-  }
+): AsyncGenerator<readonly LogEntry<Data>[]> {
+  yield* backlog;
+  for await (const { changes } of batches)
+    yield changes.map(json => decodeEntry<Data>(JSON.parse(json)));
 }

@@ -83,11 +83,11 @@ export function watchKeys<Type>(
 
 async function* prependExisting<Type>(
   pages: AsyncIterable<KeyPageBody>,
-  changes: AsyncIterable<KeyChange<Type>>,
+  changes: AsyncIterable<KeyChange<Type>[]>,
   format: ValueFormat<Type>,
-): AsyncGenerator<KeyChange<Type>, void> {
+): AsyncGenerator<KeyChange<Type>[], void> {
   const extra = { type: 'put', previous: undefined } as const;
-  for await (const { keys } of pages) yield* keys.map(body => decodeItem(body, format, extra));
+  for await (const { keys } of pages) yield keys.map(body => decodeItem(body, format, extra));
   yield* changes;
 }
 

@@ -1,7 +1,7 @@
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
+import { AbortScope, onAbort, sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { isError } from '../is-error.ts';
 import { timeoutMaxMs } from '../session/call-options.ts';
-import { AbortScope, onAbort, sleep, unlessAborted } from '../session/signals.ts';
 import type { CallOptions } from './call-options.ts';
 import { milliseconds, optional } from './checks.ts';
 import { LeaseLostError } from './errors.ts';

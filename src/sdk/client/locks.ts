@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
+import { AbortScope } from '../../common/platform/abort.ts';
 import { isError } from '../is-error.ts';
 import { getLockOwner } from '../lock-owner.ts';
-import { AbortScope } from '../session/signals.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
 import { callback, object, optional, pathName } from './checks.ts';

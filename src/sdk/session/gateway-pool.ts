@@ -3,6 +3,7 @@ import { readGatewayRole } from '../../api/core/gateway-role.ts';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { repeatAloneStatus } from '../../api/core/shared-calls.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { AbortScope } from '../../common/platform/abort.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
@@ -17,7 +18,6 @@ import { LeaderTracker } from './leader-tracker.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { type Member, SharedRequest } from './shared-request.ts';
 import { SharingPolicy } from './sharing-policy.ts';
-import { AbortScope } from './signals.ts';
 
 export type GatewayRequest<Body = unknown> = {
   /** The route, such as `POST /v1/txn`. */
@@ -74,10 +74,10 @@ export class GatewayPool implements Endpoints {
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
   readonly #leader: LeaderTracker;
-  readonly #writes = new CallCollector<PendingCall>(calls =>
+  readonly #toLeader = new CallCollector<PendingCall>(calls =>
     this.#sendGroup(calls, this.#leader.url),
   );
-  readonly #reads = new CallCollector<PendingCall>(calls => this.#sendGroup(calls, undefined));
+  readonly #toCurrent = new CallCollector<PendingCall>(calls => this.#sendGroup(calls, undefined));
   readonly #sharing = new SharingPolicy();
   #index = 0;
   /** Aborts when the pool moves on, so that streams do not wait for a hung gateway. */
@@ -103,7 +103,7 @@ export class GatewayPool implements Endpoints {
       const call = { request, attempt, resolve, reject };
       const length = this.#sharing.measure(request, attempt);
       if (length === undefined) void this.#sendAlone(call);
-      else (attempt.prefersLeader ? this.#writes : this.#reads).add(call, length);
+      else (attempt.prefersLeader ? this.#toLeader : this.#toCurrent).add(call, length);
     });
   }
 
@@ -157,7 +157,7 @@ export class GatewayPool implements Endpoints {
         }
         if (status >= 300 || !(request.expects in Object(result)))
           return onError(toResponseError({ url }, status, JSON.stringify(result)));
-        if (attempt.prefersLeader) this.#leader.recordWrite(url, role);
+        if (attempt.prefersLeader) this.#leader.recordRole(url, role);
         pending.resolve(result);
       },
     };
@@ -196,7 +196,7 @@ export class GatewayPool implements Endpoints {
       const response = await exchange(url, httpAttempt);
       const parsed = parseResponse(sent, response, expects);
       recordGateway(url);
-      if (attempt.prefersLeader) this.#leader.recordWrite(url, readGatewayRole(response.headers));
+      if (attempt.prefersLeader) this.#leader.recordRole(url, readGatewayRole(response.headers));
       this.#sharing.recordResponse(url, response.headers);
       return { body: parsed, text: response.text };
     } catch (error) {

@@ -3,21 +3,21 @@ import { type BackoffLimits, computeBackoffMs } from '../../common/platform/back
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { GatewayFetch } from '../http/gateway-fetch.ts';
 
-/** A program that makes one or two writes would gain nothing from a search. */
-const forwardedWritesMin = 3;
+/** A program that makes one or two calls would gain nothing from a search. */
+const forwardedCallsMin = 3;
 const probeTimeoutMs = 1000;
 /** Limits the searches of a client whose endpoints do not include the leader's gateway. */
 const searchBackoff: BackoffLimits = { firstMs: 500, maxMs: 30_000 };
 
 /**
  * Finds the endpoint whose gateway runs in the leader's process. It asks the endpoints in the
- * background, so no write waits for a search or is sent to an endpoint that has not responded.
+ * background, so no call waits for a search or is sent to an endpoint that has not responded.
  */
 export class LeaderTracker {
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
   #url: string | undefined;
-  /** The cluster that the last write reached. An endpoint of another one is never chosen. */
+  /** The cluster that the last call reached. An endpoint of another one is never chosen. */
   #clusterId: string | undefined;
   #forwardedCount = 0;
   #searchCount = 0;
@@ -33,8 +33,8 @@ export class LeaderTracker {
     return this.#url;
   }
 
-  /** Records the role that an endpoint has reported with a successful write. */
-  recordWrite(url: string, role: GatewayRole | undefined): void {
+  /** Records the role that an endpoint has reported with a successful call. */
+  recordRole(url: string, role: GatewayRole | undefined): void {
     if (role === undefined || this.#urls.length === 1) return;
     this.#clusterId = role.clusterId;
     if (role.isLeader) {
@@ -44,7 +44,7 @@ export class LeaderTracker {
     }
     this.forget(url);
     this.#forwardedCount += 1;
-    if (this.#url !== undefined || this.#forwardedCount < forwardedWritesMin) return;
+    if (this.#url !== undefined || this.#forwardedCount < forwardedCallsMin) return;
     if (this.#search !== undefined || performance.now() < this.#searchAtMs) return;
     this.#searchAtMs = performance.now() + computeBackoffMs(this.#searchCount, searchBackoff);
     this.#searchCount += 1;

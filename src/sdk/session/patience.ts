@@ -1,8 +1,8 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { sleep } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
 import { timeoutMaxMs } from './call-options.ts';
 import type { RequestOptions } from './session.ts';
-import { sleep } from './signals.ts';
 
 /* A worker's calls wait for the cluster, because an error would fail or repeat the worker's job. */
 

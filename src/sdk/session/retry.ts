@@ -1,8 +1,8 @@
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
+import { sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../common/platform/backoff.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
-import { sleep, unlessAborted } from './signals.ts';
 
 /** Settings of a request that is not limited by its deadline alone. Times are in milliseconds. */
 export type RetryOptions = {

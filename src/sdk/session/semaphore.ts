@@ -1,5 +1,5 @@
+import { onAbort } from '../../common/platform/abort.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
-import { onAbort } from './signals.ts';
 
 /** A first-in, first-out semaphore whose waits can be cancelled. */
 export class Semaphore {

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Endpoints } from './attempt.ts';
@@ -15,7 +16,6 @@ import {
   sendWithRetries,
 } from './retry.ts';
 import { Semaphore } from './semaphore.ts';
-import { AbortScope, sleep, unlessAborted } from './signals.ts';
 
 export type SessionOptions = {
   readonly timeoutMs: number;

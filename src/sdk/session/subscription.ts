@@ -1,7 +1,7 @@
+import { AbortScope } from '../../common/platform/abort.ts';
 import type { Endpoints } from './attempt.ts';
 import type { CallOptions } from './call-options.ts';
 import type { Session } from './session.ts';
-import { AbortScope } from './signals.ts';
 
 /**
  * A stream for one `for await` loop. It reconnects by itself, however long the outage lasts. The
@@ -24,11 +24,14 @@ export type StreamOptions = {
 /** The options for the requests of a stream. Their signal aborts when the stream ends. */
 export type StreamCall = CallOptions & { readonly signal: AbortSignal };
 
-/** Calls `start` at once. The items that it returns are read only as fast as the caller asks. */
+/**
+ * Calls `start` at once. The items that it returns are read only as fast as the caller asks. They
+ * come in arrays, because each generator that an item passes costs several promises.
+ */
 export function subscribe<Item>(
   session: Pick<Session, 'closing'>,
   { signal: callerSignal, timeoutMs }: StreamOptions,
-  start: (call: StreamCall) => Promise<AsyncIterable<Item>>,
+  start: (call: StreamCall) => Promise<AsyncIterable<readonly Item[]>>,
 ): Subscription<Item> {
   const scope = new AbortScope(callerSignal, session.closing);
   const { signal } = scope;
@@ -39,9 +42,11 @@ export function subscribe<Item>(
 
   async function* read(): AsyncGenerator<Item, undefined> {
     try {
-      for await (const item of await started) {
-        signal.throwIfAborted();
-        yield item;
+      for await (const group of await started) {
+        for (const item of group) {
+          signal.throwIfAborted();
+          yield item;
+        }
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -79,10 +84,10 @@ export async function* followChanges<Transport extends Endpoints, Change, Item>(
     readonly open: (transport: Transport, after: number) => Batches<Change>;
     readonly decode: (change: Change) => Item;
   },
-): AsyncGenerator<Item, void> {
+): AsyncGenerator<[Item], void> {
   let cursor = feed.start;
   for await (const batch of session.follow(call, transport => feed.open(transport, cursor))) {
-    for (const change of batch.changes) yield feed.decode(change);
+    for (const change of batch.changes) yield [feed.decode(change)];
     cursor = Math.max(cursor, batch.through);
   }
 }

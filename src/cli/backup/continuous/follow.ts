@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
+import { AbortScope, sleep } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { hourMs } from '../../../common/units.ts';
 import type { LogBuffer } from './log-buffer.ts';
@@ -47,7 +48,7 @@ export async function followCluster(options: FollowOptions): Promise<void> {
       if (isFatal(error)) throw error;
       if (options.signal.aborted) throw stoppedEarlyError((error as Error).message);
       options.report(`cannot start the backup: ${(error as Error).message}; retrying`);
-      await pause(computeBackoffMs(retries, startBackoff), options.signal);
+      await sleep(computeBackoffMs(retries, startBackoff), options.signal);
     }
   }
 }
@@ -61,9 +62,6 @@ const isWrongSetting = (error: unknown): boolean =>
     : error instanceof ClusterError &&
       ['unauthenticated', 'permissionDenied', 'notUnderstood', 'refused'].includes(error.code);
 
-const pause = (ms: number, signal: AbortSignal): Promise<void> =>
-  wait(ms, undefined, { signal }).catch(() => undefined);
-
 /**
  * Extends one restorable range until the cluster's log no longer continues it. Pulling, uploading,
  * reporting and making bases are separate loops, so that none waits for another.
@@ -71,25 +69,24 @@ const pause = (ms: number, signal: AbortSignal): Promise<void> =>
 class RangeFollower {
   readonly #options: FollowOptions;
   readonly #timing: typeof defaultTiming;
-  readonly #end = new AbortController();
-  readonly #signal: AbortSignal;
+  readonly #end: AbortScope;
   /** The monotonic time at which the cluster had no change that the target lacks now. */
   #storedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: FollowOptions) {
     this.#options = options;
     this.#timing = options.timing ?? defaultTiming;
-    this.#signal = AbortSignal.any([options.signal, this.#end.signal]);
+    this.#end = new AbortScope(options.signal);
   }
 
   async run(onStarted: () => void): Promise<void> {
     const { source, store, report } = this.#options;
-    const { clusterId } = await source.readLog();
-    // A base must finish even if the log breaks off meanwhile, or a slow store would never get one.
-    const target = new TargetWriter(this.#options, clusterId);
     let pulling: Promise<void> | undefined;
     const loops: Promise<void>[] = [];
     try {
+      const { clusterId } = await source.readLog();
+      // A base must finish even if the log breaks off meanwhile, or a slow store would never get one.
+      const target = new TargetWriter(this.#options, clusterId);
       const buffer = await target.resume(started => {
         pulling = this.#pull(started);
       });
@@ -182,18 +179,18 @@ class RangeFollower {
   ): Promise<void> {
     const { report } = this.#options;
     let [retries, lastProblem] = [0, ''];
-    while (!this.#signal.aborted) {
+    while (!this.#end.signal.aborted) {
       try {
         const pauseMs = await step();
         if (retries > 0) report(`can ${action} again`);
         [retries, lastProblem] = [0, ''];
-        await pause(pauseMs, this.#signal);
+        await sleep(pauseMs, this.#end.signal);
       } catch (error) {
-        if (this.#signal.aborted) return;
+        if (this.#end.signal.aborted) return;
         const { message } = error as Error;
         if (message !== lastProblem) report(`cannot ${action}: ${message}; retrying`);
         lastProblem = message;
-        await pause(computeBackoffMs(retries, backoff), this.#signal);
+        await sleep(computeBackoffMs(retries, backoff), this.#end.signal);
         retries += 1;
       }
     }

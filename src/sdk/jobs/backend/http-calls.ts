@@ -5,11 +5,11 @@ import {
   routeRequest,
 } from '../../../api/calls/route-request.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { onAbort } from '../../../common/platform/abort.ts';
 import { createHttpTransport } from '../../client/http-transport.ts';
 import type { ClientSession } from '../../client/transport.ts';
 import { GatewayPool, type GatewayRequest } from '../../session/gateway-pool.ts';
 import { type RequestOptions, Session } from '../../session/session.ts';
-import { onAbort } from '../../session/signals.ts';
 import { type BackendOptions, defaultRequestTimeoutMs } from './backend.ts';
 
 /** `requestTimeoutMs` may be infinite, so attempts need a limit of their own. */

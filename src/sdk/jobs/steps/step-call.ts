@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { AbortScope, unlessAborted } from '../../session/signals.ts';
+import { AbortScope, unlessAborted } from '../../../common/platform/abort.ts';
 import type { DeliveredJob } from '../backend/backend.ts';
 import {
   fillVoidElements,

@@ -5,6 +5,7 @@ import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import type { StepBody } from '../../../api/jobs/steps.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
+import { sleep } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { isError } from '../../is-error.ts';
 import {
@@ -15,7 +16,6 @@ import {
   repeatWhile,
 } from '../../session/patience.ts';
 import { isTransient } from '../../session/retry.ts';
-import { sleep } from '../../session/signals.ts';
 import { runInTrace } from '../../trace-context.ts';
 import { jsonValueSchema } from '../argument-schemas.ts';
 import type { DeliveredJob, SettleResult } from '../backend/backend.ts';

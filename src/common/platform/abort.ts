@@ -1,4 +1,4 @@
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { realTimers } from './real-timers.ts';
 
 /* AbortSignal helpers. `AbortSignal.any` is avoided: in Node.js 20, it leaks on long-lived signals. */
 
