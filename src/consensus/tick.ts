@@ -1,3 +1,4 @@
+import { mebibyte } from '../common/types.ts';
 import { requestVotes, startPreVote } from './election/election.ts';
 import { abandonExpiredTransfer } from './election/leadership-transfer.ts';
 import { expirePreVote } from './election/pre-vote.ts';
@@ -109,13 +110,19 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   keepPullAlive(replica, step);
 }
 
+const writeMsPerMebibyte = 100;
+
 /**
- * Marks the disk as stalled while a write takes over half an election timeout. A leader with a
- * stalled disk starts no heartbeat rounds, so that followers replace it.
+ * Marks the disk as stalled while a write takes over half an election timeout, or longer if it is
+ * large. A leader with a stalled disk starts no heartbeat rounds, so that followers replace it.
  */
 function detectDiskStall(replica: Replica, step: StepContext): void {
-  const oldestWrite = replica.disk.unpersisted[0];
-  const timeoutMs = replica.timings.electionTimeoutMs / 2;
+  const { unpersisted } = replica.disk;
+  const [oldestWrite] = unpersisted;
+  // The oldest append may be written together with any other. Their sum would grow during a stall.
+  const largestBytes = unpersisted.reduce((max, { bytes }) => Math.max(max, bytes), 0);
+  const transferMs = writeMsPerMebibyte * Math.floor(largestBytes / mebibyte);
+  const timeoutMs = replica.timings.electionTimeoutMs / 2 + transferMs;
   const isStalled = oldestWrite !== undefined && step.now - oldestWrite.appendedAt > timeoutMs;
   if (isStalled === replica.disk.isStalled) return;
   replica.disk.isStalled = isStalled;

@@ -22,7 +22,8 @@ export function append(replica: Replica, step: StepContext, newEntries: readonly
 
   const { log } = replica;
   appendToLog(log, entries, replica.limits.tailMaxBytes);
-  replica.disk.unpersisted.push({ lastIndex: log.lastIndex, appendedAt: step.now });
+  const bytes = totalEntryBytes(entries);
+  replica.disk.unpersisted.push({ lastIndex: log.lastIndex, bytes, appendedAt: step.now });
   step.effects.push({ type: 'append', entries, logGeneration: log.generation });
 }
 

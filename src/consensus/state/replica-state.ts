@@ -290,7 +290,7 @@ export type DeferredPull = { readonly request: PullEntries; readonly expiresAt: 
 /** Tracks pending log writes to detect a stalled disk. */
 export type DiskState = {
   /** Appends that are not durable yet, oldest first. A pause of the process moves `appendedAt`. */
-  unpersisted: { readonly lastIndex: LogIndex; appendedAt: MonotonicMs }[];
+  unpersisted: { readonly lastIndex: LogIndex; readonly bytes: number; appendedAt: MonotonicMs }[];
   isStalled: boolean;
   /** The log generation of the latest completed write. Earlier removals are durable. */
   persistedGeneration: number;

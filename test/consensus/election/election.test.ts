@@ -4,6 +4,7 @@ import {
   at,
   fact,
   fireElectionTimer,
+  limits,
   makeLeader,
   monotonicMs,
   nodeId,
@@ -272,6 +273,20 @@ test('a leader whose log write stalls stops starting heartbeat rounds and emits 
       .filter(type => type === 'diskStalled'),
     ['diskStalled'],
   );
+});
+
+test('the largest pending write gets 100 ms per MiB before the disk counts as stalled', t => {
+  const server = { ...replica({ terms: [1] }), limits: { ...limits, uncommittedMaxBytes: 1e7 } };
+  makeLeader(server, 1000);
+  stepAt(server, 1000, { type: 'tick' });
+  for (const [id, mebibytes] of [0, 3, 2].entries()) {
+    const proposals = [{ id, payload: new Uint8Array(1 + mebibytes * 2 ** 20) }];
+    stepAt(server, 1010, { type: 'propose', proposals, wallMs: 5 as never });
+  }
+  for (let nowMs = 1100; nowMs <= 1800; nowMs += 100) stepAt(server, nowMs, { type: 'tick' });
+  t.false(server.disk.isStalled);
+  stepAt(server, 1900, { type: 'tick' });
+  t.true(server.disk.isStalled);
 });
 
 test('a follower whose election timeout passed during a process pause restarts the timer instead of starting an election', t => {
