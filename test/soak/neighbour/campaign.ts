@@ -211,17 +211,26 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
 
   const ordered = Object.keys(scenes).flatMap(scene => rows.filter(row => row.scene === scene));
   const results: PhaseResult[] = [];
+  const { term: firstTerm } = await cluster.readStatus();
   for (const [index, row] of ordered.entries()) {
     if (row.scene !== ordered[index - 1]?.scene && !earlyScenes.has(row.scene))
       await build(row.scene);
     results.push(...(await runRow({ cluster, facts, takeReport, idleP99Ms }, row)));
   }
+  const electionCount = (await cluster.readStatus()).term - firstTerm;
   if (values.profile) await explainPauses(cluster, results);
-  for (const result of results)
-    for (const delay of findDelays(result)) console.log(`${kind}, ${result.title}: ${delay}`);
-  for (const result of results)
-    problems.push(...findProblems(result).map(problem => `${kind}, ${result.title}: ${problem}`));
-  return problems;
+  return [...problems, ...summarize(kind, results, electionCount)];
+}
+
+/** Prints the delays of a cluster's run, and returns its problems. */
+function summarize(kind: string, results: readonly PhaseResult[], electionCount: number): string[] {
+  const list = (find: typeof findProblems): string[] =>
+    results.flatMap(result => find(result).map(text => `${kind}, ${result.title}: ${text}`));
+  for (const delay of list(findDelays)) console.log(delay);
+  const otherCount = results.reduce((rest, { elections }) => rest - elections, electionCount);
+  return list(findProblems).concat(
+    otherCount > 0 ? `${kind}: ${otherCount} elections between the phases` : [],
+  );
 }
 
 checkChoices('cluster', values.cluster, ['unsecured', 'secured']);

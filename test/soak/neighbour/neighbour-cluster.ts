@@ -68,7 +68,8 @@ export class NeighbourCluster implements Store {
     const testCluster = await TestCluster.create(scope, {
       count,
       timing: 'default',
-      limits: { memoryQuotaBytes: quotaBytes, transactionMaxCost: 20_000 },
+      // On slow cores, the largest custom command needs more than the default time.
+      limits: { memoryQuotaBytes: quotaBytes, transactionMaxCost: 20_000, machineTimeoutMs: 500 },
       // The rows write gigabytes, which would otherwise stay on disk.
       retention: { entriesMaxBytes: 256 * mebibyte },
       ...(isSecured && { security: 'require' }),
