@@ -1,4 +1,6 @@
+import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { type JsonContainer, scanJsonInSteps } from '../../common/codec/scan-json.ts';
+import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { followEntries, type TailPosition } from '../../sdk/client/journal-entries.ts';
@@ -33,7 +35,7 @@ export async function readPage(
 ): Promise<TextPage> {
   const text = await api.callForText('GET /v1/entries', { query, expects: 'first_kept' }, options);
   const bytes = Buffer.from(text);
-  // The entries are the only containers at depth 3.
+  // The items are the only containers at depth 3.
   const spans: JsonContainer[] = [];
   runToEnd(scanJsonInSteps(bytes, { depth: 3, onContainer: span => spans.push(span) }));
   const rest =
@@ -41,8 +43,21 @@ export async function readPage(
     bytes.toString('utf8', spans.at(-1)?.end ?? 0);
   return {
     ...JSON.parse(rest),
-    entries: spans.map(({ start, end }) => bytes.toString('utf8', start, end)),
+    entries: spans.flatMap(({ start, end }) => ungroup(bytes.subarray(start, end))),
   };
+}
+
+const dataName = ',"data":';
+
+/** Returns the entries of an item, which can be a whole batch if the page is `grouped`. */
+function ungroup(item: Buffer): string[] {
+  const dataOffset = item.indexOf(dataName);
+  const head = item.toString('utf8', 0, dataOffset);
+  const [, seq, shared] = /^\{"seq":(\d+)(.*),"count":\d+$/s.exec(head) ?? [];
+  if (seq === undefined) return [item.toString()];
+  return splitJsonArray(item.subarray(dataOffset + dataName.length, -1)).map(
+    (data, index) => `{"seq":${Number(seq) + index}${shared}${dataName}${decodeUtf8Bytes(data)}}`,
+  );
 }
 
 export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<TextPage> =>
@@ -51,7 +66,7 @@ export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<
 /** Every release sends `seq` as the first member of an entry, and `data` as the last. */
 export const getSeq = (entry: string): number => Number.parseInt(entry.slice('{"seq":'.length), 10);
 export const getData = (entry: string): string =>
-  entry.slice(entry.indexOf(',"data":') + ',"data":'.length, -1);
+  entry.slice(entry.indexOf(dataName) + dataName.length, -1);
 
 /** Yields each entry from a position once. Reconnects for as long as it takes. */
 export async function* tailEntries(

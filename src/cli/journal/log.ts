@@ -66,6 +66,8 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
     ...filter,
     order: reverse ? 'descend' : undefined,
     limit: Math.min(pageLimit, limit),
+    // A gateway that knows histories also knows this parameter.
+    grouped: bounds.history === undefined ? undefined : true,
   };
   // With --follow, the existing entries outlast an outage too.
   const patience = follow ? { timeoutMs: timerMaxMs } : {};

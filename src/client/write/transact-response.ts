@@ -39,7 +39,7 @@ export function toTransactResponse({
       return { result, leader, term, index, isReplay: false, windowMs: undefined };
     case 'remembered': {
       const { type: _, ...storedResponse } = result;
-      return { ...storedResponse, leader };
+      return { leader, ...storedResponse };
     }
     case 'keyReused':
       throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');

@@ -6,7 +6,7 @@ import type { Timers } from './environment.ts';
 /** A read splits and validates a batch in chunks of up to about this size, and only those that it needs. */
 export const batchChunkBytes = 64 * 1024;
 /** A smaller batch has smaller chunks, so that a read of one entry splits little else. */
-const chunksPerBatchMin = 16;
+const chunksPerBatchMin = 48;
 /** How many large batches have their chunks remembered. The list of one takes a few kilobytes. */
 const indexedBatchesMax = 512;
 const [arrayStart, arrayEnd] = [Buffer.from('['), Buffer.from(']')];

@@ -1,7 +1,10 @@
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import type { Idempotency } from '../../../machines/runtime/command.ts';
 import type { Exchange } from '../exchange.ts';
 import { readIdempotencyKey } from './parameters.ts';
+
+/** Copying a body of this size costs less than creating a hash object. */
+const copiedMaxBytes = 2048;
 
 /**
  * Returns the write's idempotency key, if any, with a fingerprint of the request. A retry gets the
@@ -18,6 +21,9 @@ export function readIdempotency(
   // Content-Type affects the write because it is stored with the value.
   const headers = [...headerNames, 'Content-Type'].map(name => ctx.get(name));
   const requestSummary = JSON.stringify([ctx.method, ctx.path, ctx.querystring, ...headers]);
-  const fingerprint = createHash('sha256').update(requestSummary).update(body).digest('base64url');
+  const fingerprint =
+    body.length <= copiedMaxBytes
+      ? hash('sha256', Buffer.concat([Buffer.from(requestSummary), body]), 'base64url')
+      : createHash('sha256').update(requestSummary).update(body).digest('base64url');
   return { key, fingerprint };
 }
