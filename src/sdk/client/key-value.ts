@@ -175,8 +175,14 @@ export class KeyValueStore<Type = Value> {
   }
 
   /** Deletes a range atomically. Returns the number of deleted keys. */
-  async deleteRange(options: KeyRange & FencedWriteOptions): Promise<number> {
-    checkDeleteRange(options, 'kv.deleteRange: options');
+  async deleteRange(
+    range: KeyRange & FencedWriteOptions,
+    writeOptions: FencedWriteOptions = {},
+  ): Promise<number> {
+    checkDeleteRange(range, 'kv.deleteRange: options');
+    // Every other write takes its options last, and a fence there must not be ignored.
+    checkFencedWriteOptions(writeOptions, 'kv.deleteRange: writeOptions');
+    const options = { ...range, ...writeOptions };
     const { encode, decode } = operations.deleteRange;
     return await sendOperation(this.#session, encode(options), options, decode);
   }

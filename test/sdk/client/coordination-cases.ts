@@ -87,6 +87,8 @@ export const coordinationCases: readonly ConformanceCase[] = [
       await untilWaiting(context, 0);
       await Promise.all([lock.release(), lock.release()]);
       await assert.rejects(client.kv.put(name, '', { fence: lock }), { code: 'staleToken' });
+      const deletion = client.kv.deleteRange({ prefix: name }, { fence: lock });
+      await assert.rejects(deletion, { code: 'staleToken' });
       const fenced = { compare: [{ key: name, exists: true }], failure: [] };
       await assert.rejects(client.transaction(fenced, { fence: lock }), { code: 'staleToken' });
     },
