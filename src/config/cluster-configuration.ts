@@ -183,9 +183,14 @@ const limitsSchema = z.strictObject(
     jobsMaxBytes: positiveInteger('bytes').default(512 * mebibyte),
     /**
      * Keys, jobs and other items that one transaction may touch, which bounds how long other writes
-     * wait for it. The leader's value applies. Unlimited by default; 20,000 is recommended.
+     * wait for it. The leader's value applies. Unlimited by default; at least 2,000, and 20,000 is
+     * recommended.
      */
-    transactionMaxCost: positiveInteger('items').optional(),
+    transactionMaxCost: z
+      .int({ error: 'expected an integer without quotes, such as 20000' })
+      // Less would refuse fenced writes and workers' reports, which users cannot split.
+      .min(2000, { error: 'expected at least 2000, or omit the field for no limit' })
+      .optional(),
     /**
      * Memory quota for all replicated state; the smallest value among the members applies. Defaults
      * to a quarter of the heap or an eighth of the container's memory, whichever is less.

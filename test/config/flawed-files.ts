@@ -34,6 +34,11 @@ export const flawedFiles: readonly FlawedFile[] = [
       /line 3, column 31: the field nodes\.n2\.port: 127\.0\.0\.1:17051 is already used by n0/,
   },
   {
+    title: 'a cost limit that would refuse fenced writes',
+    text: `{"nodes": {${n0}}, "limits": {"transactionMaxCost": 1}}`,
+    expected: /limits\.transactionMaxCost: expected at least 2000, or omit the field/,
+  },
+  {
     title: 'a missing comma',
     text: `{"nodes": {\n  ${n0}\n  ${n1}\n}}`,
     expected: /is not JSON \(line 3, column 3: comma expected\)/,

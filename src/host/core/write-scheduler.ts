@@ -74,7 +74,7 @@ export class WriteScheduler {
       const detail =
         `the transaction touches about ${cost} keys, jobs or other items, and ` +
         `limits.transactionMaxCost allows ${this.#maxCost}; split it into at least ` +
-        `${Math.ceil(cost / this.#maxCost)} transactions with fewer operations, fewer jobs or narrower ranges`;
+        `${Math.ceil(cost / this.#maxCost)} transactions with fewer operations, fewer jobs or narrower ranges, or raise the limit`;
       return { reason: 'tooCostly', detail, indexes: [index] };
     }
     return undefined;
