@@ -235,6 +235,25 @@ if (isIsolated) {
     },
   );
 
+  test.serial('a rolling restart moves a single instance first, and fails no request', async t => {
+    t.timeout(3 * timeoutMs);
+    const web = { ...shop.services.web, ports: ['0.0.0.0:8090:80'], deploy: {}, depends_on: [] };
+    const command = ['sh', '-c', 'echo up > /dev/shm/index.html; exec httpd -f -h /dev/shm'];
+    await deployFile({ name: 'single', services: { web: { ...web, command } } });
+    editConfiguration(file => Object.assign(file, { allowedHosts: ['single.example.com'] }));
+    const { stored, errors } = await repeatDuring(
+      async () => {
+        const output = await deploy(createRelease("console.log('next release')"));
+        t.is(output.match(/: restart the/g)?.length, 3);
+        t.notRegex(output, /warning/);
+      },
+      index => request(`http://${hosts.addresses[index]}:8090/`),
+    );
+    t.log(`${errors.length} of ${stored.length + errors.length} requests failed`);
+    t.deepEqual(errors, []);
+    await cli('service', 'remove', 'single');
+  });
+
   test.serial('a restart and a rollback keep the image of a tag that has moved', async t => {
     t.timeout(3 * timeoutMs);
     const tag = (image: string) =>
