@@ -4,6 +4,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import { readHashFigure } from '../../fixtures/hash-figures.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
+import { followWithBackup } from './continuous-backup.ts';
 import { type FaultContext, faults } from './faults.ts';
 import { fillTables } from './fill-tables.ts';
 import { Recorder } from './recorder.ts';
@@ -77,6 +78,7 @@ async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promis
 async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void> {
   const client = soak.createClient();
   if (requiresFlatness) await fillTables(client);
+  const checkBackup = await followWithBackup(scope, soak, recorder);
   const stopper = new AbortController();
   const running = workloads.map(run =>
     run({ soak, client, recorder, signal: stopper.signal }).catch(error =>
@@ -91,6 +93,7 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   await client.close();
   resources.report(recorder, requiresFlatness);
   await checkHashes(soak, recorder);
+  await checkBackup();
 }
 
 const scope = new TeardownScope();

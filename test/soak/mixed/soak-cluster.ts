@@ -17,7 +17,7 @@ export const members = [...voters, 'n3', 'n4'];
 export const checkpointMaxMs = 600_000;
 
 const diskMiB = 192;
-const machineFile = resolve('dist/test/compatibility/ledger-machine.js');
+export const machineFile = resolve('dist/test/compatibility/ledger-machine.js');
 
 /** A secured cluster of three voters and two non-voters, each with its own disk and clock. */
 export class SoakCluster {

@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import ledger from '../../compatibility/ledger-machine.ts';
 import { until } from '../../fixtures/until.ts';
+import { startConsumers } from './consumers.ts';
 import { runBullJobs, runJobs, runSteps } from './job-workloads.ts';
 import { ExactCounter, type Recorder } from './recorder.ts';
 import { repeat, type Workload } from './workload.ts';
@@ -53,7 +54,8 @@ const overwriteKeys: Workload = async ({ client, recorder, signal }) => {
   });
 };
 
-const appendAndTail: Workload = async ({ client, recorder, signal }) => {
+const appendAndTail: Workload = async context => {
+  const { client, recorder, signal } = context;
   const counter = new ExactCounter('journal appends', recorder);
   counter.value = (await client.log.read({ limit: 1 })).last;
   const tail = client.log.tail({ from: counter.value + 1 });
@@ -64,9 +66,12 @@ const appendAndTail: Workload = async ({ client, recorder, signal }) => {
     recorder,
     counter.value,
   );
-  const append = async () => (await client.log.append([{ padding }])).last;
+  const awaitConsumed = await startConsumers(context, counter.value);
+  const append = async () =>
+    (await client.log.append([{ padding }], { stream: `events/${counter.value % 10}` })).last;
   await repeat(signal, 25, () => counter.increment(append));
   await awaitLast(counter.value);
+  await awaitConsumed(counter.value);
 };
 
 const callMachine: Workload = async ({ client, recorder, signal }) => {

@@ -1,0 +1,61 @@
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { type Client, createClient } from '../../../src/sdk/client.ts';
+import ledger from '../../compatibility/ledger-machine.ts';
+import { startBackup } from '../../fixtures/backup-process.ts';
+import { runCli } from '../../fixtures/cli-runner.ts';
+import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+import type { Recorder } from './recorder.ts';
+import { machineFile, type SoakCluster } from './soak-cluster.ts';
+
+/** Starts a continuous backup. Returns a function that ends it, restores it and compares the data. */
+export async function followWithBackup(
+  scope: TeardownScope,
+  soak: SoakCluster,
+  recorder: Recorder,
+): Promise<() => Promise<void>> {
+  const { folder, url, security } = soak.cluster;
+  const target = join(folder, 'backups/');
+  const access = ['--url', url, '--ca', security.caFile, '--token-file', security.tokenFile];
+  const backup = startBackup([target, '--follow', '--keep', '10m', ...access]);
+  scope.teardown(() => backup.stop('SIGKILL'));
+  await backup.waitFor(/following/);
+  return async () => {
+    recorder.check((await backup.stop()) === 0, `the backup failed: ${backup.output()}`);
+    recorder.log(`the backup had ${backup.output().match(/^.*\bgap\b/gm)?.length ?? 0} gaps`);
+    const expected = await readData(soak.createClient());
+    const restored = await readData(await restore(scope, target));
+    for (const [name, data] of Object.entries(expected))
+      recorder.check(isDeepStrictEqual(restored[name], data), `the restored ${name} differ`);
+    recorder.log('the backup is restored and compared');
+  };
+}
+
+async function restore(scope: TeardownScope, target: string): Promise<Client> {
+  const copy = await TestCluster.create(scope, { count: 1 });
+  await copy.setSecurityMode('off');
+  for (const flags of [['--dry-run'], []]) {
+    const args = ['restore', target, '--config', 'n0.json', ...flags];
+    const { code, stderr } = await runCli(args, { cwd: copy.folder });
+    if (code !== 0) throw new Error(`${args.join(' ')} failed: ${stderr}`);
+  }
+  copy.extraFlags.set('n0', ['--machine', machineFile]);
+  copy.startServer('n0');
+  copy.startGateway();
+  await copy.leader();
+  return createClient({ endpoints: [copy.url] });
+}
+
+/** Reads the data that no timer changes, and closes the client. */
+async function readData(client: Client): Promise<Record<string, unknown>> {
+  const keys = new Map<string, string>();
+  for await (const { key, value } of client.kv.text().scan({ prefix: '' }))
+    if (!key.startsWith('leased/')) keys.set(key, value);
+  const { entries } = await client.log.read({ order: 'descend', limit: 1000 });
+  const { streams } = await client.log.streams();
+  const consumers = (await client.log.consumers()).map(({ name, next }) => [name, next]);
+  const { balances } = await client.machine(ledger).queries.read();
+  await client.close();
+  return { keys, entries, streams, consumers, balances };
+}
