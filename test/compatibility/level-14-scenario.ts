@@ -18,16 +18,16 @@ const stepJobs = ['waiting', 'running', 'large', 'cancelled', 'promoted'];
 
 type Claim = { readonly id: string; readonly token: number };
 
-async function claim(http: RecordingClient, queue: string): Promise<readonly Claim[]> {
+export async function claim(http: RecordingClient, queue: string): Promise<readonly Claim[]> {
   const request = { worker: queue, queues: [queue], max: 10, leaseMs: hourMs };
   const { jobs } = await http.send<{ jobs: Claim[] }>('POST /v1/jobs/claim', request);
   return jobs.map(({ id, token }) => ({ id, token }));
 }
 
-const reportSteps = (http: RecordingClient, job: Claim | undefined, ...steps: object[]) =>
+export const reportSteps = (http: RecordingClient, job: Claim | undefined, ...steps: object[]) =>
   http.send('POST /v1/steps', { steps: steps.map(step => ({ ...job, ...step })) });
 
-const start = (name: string) => ({ action: 'start', name, maxAttempts: 3 });
+export const start = (name: string) => ({ action: 'start', name, maxAttempts: 3 });
 const receive = (name: string) => ({ action: 'receive', name, index: 0 });
 
 const sendBullmq = (http: RecordingClient, ...operations: object[]) =>

@@ -17,6 +17,7 @@ import {
   writeKeptVolume,
 } from './level-13-scenario.ts';
 import { writeLevel14 } from './level-14-scenario.ts';
+import { writeLevel15 } from './level-15-scenario.ts';
 import { createPattern } from './patterns.ts';
 import type { ReleaseFiles } from './release-files.ts';
 import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
@@ -124,6 +125,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     await writeJobRules(cluster, name);
     await writeBullmq(cluster, name);
     await writeLevel14(cluster, name);
+    await writeLevel15(cluster, name);
     const revision = importRevisions[name] + 2;
     await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
     await writeTimedOperations(http, name);
