@@ -7,6 +7,8 @@ import type { ServerStatus } from './systems.ts';
 export type PartitionMetrics = {
   /** Periods without an acknowledged write during the partition. */
   readonly gaps: readonly Gap[];
+  /** Pairs of a second and its acknowledged writes, from shortly before the partition until after it. */
+  readonly writesBySecond: readonly (readonly [number, number])[];
   readonly newLeaders: readonly LeaderChange[];
   readonly terms: number;
   /** Time from healing until all servers follow a stable leader, or undefined on timeout. */
@@ -31,6 +33,21 @@ export function findWriteGaps(
       ...{ atMs: beginMs - partitionedAtMs, lengthMs: (within[index] ?? healedAtMs) - beginMs },
     }))
     .filter(({ lengthMs }) => lengthMs >= gapMinMs);
+}
+
+/** A scenario observes the cluster for at least this long before and after its partition. */
+const marginSeconds = 3;
+
+export function countWritesBySecond(
+  acknowledgedAtMs: readonly number[],
+  { partitionedAtMs, healedAtMs }: PartitionWindow,
+): [number, number][] {
+  const toSecond = (atMs: number): number => Math.floor((atMs - partitionedAtMs) / 1000);
+  const seconds = acknowledgedAtMs.map(toSecond);
+  return Array.from({ length: toSecond(healedAtMs) + 2 * marginSeconds }, (_, index) => {
+    const second = index - marginSeconds;
+    return [second, seconds.filter(other => other === second).length];
+  });
 }
 
 export function findLeaderChanges(

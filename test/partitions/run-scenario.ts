@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { until } from '../fixtures/until.ts';
 import {
   agreedLeader,
+  countWritesBySecond,
   findLeaderChanges,
   findWriteGaps,
   type PartitionMetrics,
@@ -56,6 +57,7 @@ export async function runScenario(
   const sinceMs = recoveredSince(samples, count, times.healedAtMs);
   return {
     gaps: findWriteGaps(acknowledgedAtMs, times),
+    writesBySecond: countWritesBySecond(acknowledgedAtMs, times),
     ...findLeaderChanges(samples, times),
     recoveryMs: sinceMs === undefined ? undefined : sinceMs - times.healedAtMs,
   };

@@ -2,8 +2,10 @@ import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { drawCharts } from '../../src/cli/tools/evaluation/plots.ts';
 import { missingEtcd, readEtcdVersion } from '../fixtures/installed-programs.ts';
 import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
+import { buildChart } from './chart.ts';
 import type { PartitionMetrics } from './metrics.ts';
 import { formatRow, type Result, renderReport } from './report.ts';
 import { type Scenario, scenarios } from './scenarios.ts';
@@ -12,7 +14,7 @@ import { type Scenario, scenarios } from './scenarios.ts';
  * `npm run --silent cuts > cuts.md`: applies the same network partitions to real
  * Gossip-Raft and etcd clusters and prints a Markdown report. `-- --servers 3`, `-- --seconds 10`
  * and `-- --only chain` shorten the run. `-- --at-once 2` runs scenarios in parallel, which needs
- * an idle machine. Server logs are kept in `results/cuts`.
+ * an idle machine. Server logs and a plot of each scenario are kept in `results/cuts`.
  */
 
 const { values } = parseArgs({
@@ -33,7 +35,9 @@ async function measureScenario(scenario: Scenario, count: number): Promise<Resul
   if (code !== 0) return undefined;
   const metricsJson = readFileSync(join(folder, 'figures.json'), 'utf8');
   const [ours, etcd] = JSON.parse(metricsJson) as [PartitionMetrics, PartitionMetrics];
-  return { scenario, count, ours, etcd };
+  const result = { scenario, count, ours, etcd };
+  await drawCharts(folder, { 'writes.svg': buildChart(result, Number(seconds)) });
+  return result;
 }
 
 const plans = [3, 5]
