@@ -67,12 +67,8 @@ function attach({ socketPath }: ContainerEngine, { id }: Exec, Tty: boolean): Pr
     start.on('error', reject);
     start.once('upgrade', (_, socket: Socket, head) => {
       clearTimeout(timer);
-      resolve(
-        unshiftHead(
-          socket.on('error', () => undefined),
-          head,
-        ),
-      );
+      ignoreWriteErrors(socket);
+      resolve(unshiftHead(socket, head));
     });
     start.once('response', (response: IncomingMessage) => {
       text(response).then(body => reject(new Error(`the engine refused: ${body.trim()}`)), reject);
@@ -81,16 +77,30 @@ function attach({ socketPath }: ContainerEngine, { id }: Exec, Tty: boolean): Pr
   });
 }
 
+/** Writes fail once the command has exited. That must not destroy the socket with its unread output. */
+function ignoreWriteErrors(socket: Socket): void {
+  const { _write: write, _writev: writeMany } = socket;
+  socket._write = (chunk, encoding, done) => write.call(socket, chunk, encoding, () => done());
+  socket._writev = (chunks, done) => writeMany?.call(socket, chunks, () => done());
+  socket.on('error', () => undefined);
+}
+
 /** With a terminal, the engine sends one stream without frames. */
 async function* readOutput(socket: Socket, hasTerminal: boolean): AsyncGenerator<ExecOutput> {
+  const chunks = readChunks(socket);
+  if (hasTerminal) for await (const data of chunks) yield { stream: 'stdout', data };
+  else
+    for await (const { type, payload: data } of readFrames(chunks))
+      yield { stream: type === frameTypes.stdout ? 'stdout' : 'stderr', data };
+}
+
+async function* readChunks(socket: Socket): AsyncGenerator<Buffer> {
   try {
-    if (hasTerminal) for await (const data of socket) yield { stream: 'stdout', data };
-    else
-      for await (const { type, payload: data } of readFrames(socket))
-        yield { stream: type === frameTypes.stdout ? 'stdout' : 'stderr', data };
+    yield* socket;
   } catch (error) {
     // The engine resets the connection if the command exits without reading all of its input.
     const { code = '' } = error as NodeJS.ErrnoException;
     if (!['EPIPE', 'ECONNRESET'].includes(code)) throw error;
+    for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) yield chunk;
   }
 }
