@@ -129,6 +129,6 @@ async function readAll(cluster: TestCluster, server: string) {
     keys: keys.map(({ key, value, version, lease }) => [key, value, version, lease]),
     jobs: jobs.map(({ id, state, attempt }) => [id, state, attempt]),
     notes: ledger.body.result.notes,
-    entries: await cluster.entries(server),
+    entries: (await cluster.entries(server)).map(({ seq, term, data }) => [seq, term, data]),
   };
 }

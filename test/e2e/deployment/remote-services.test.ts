@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -44,8 +44,10 @@ type Instance = { id: string; service: string; node: string; state: string; epoc
 
 async function buildPreviousRelease(): Promise<string> {
   const root = createDirectory();
-  const files = ['package.json', 'package-lock.json', 'LICENSE', 'tsconfig.json'];
+  const files = ['package.json', 'LICENSE', 'tsconfig.json'];
   extractRelease('0.5.0', [...files, 'proto', 'scripts', 'src'], root);
+  // The deploy script compares the lock file with the installed packages.
+  cpSync('package-lock.json', join(root, 'package-lock.json'));
   symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
   const build =
     'node scripts/generate-proto.js && node_modules/.bin/tsc --noCheck && node scripts/bundle.js';
