@@ -58,6 +58,7 @@ test.serial(
     const blocker = createServer().listen(port, '127.0.0.1');
     t.teardown(() => blocker.close());
     const flags = ['--config', validConfigPath];
+    const unusedPath = join(cluster.folder, 'unused');
     await assertAllFail(t, [
       [/unknown command 'nope'/, 'nope'],
       [/unknown command 'sever' \(Did you mean server\?\)/, 'sever', 'n0'],
@@ -106,7 +107,7 @@ test.serial(
       [/at least 1/, 'simulate', '--seeds', '0'],
       [/at least 0/, 'simulate', '--seed', '1.5'],
       [/missing backup file/, 'restore', ...flags],
-      [/backup file .* does not exist/, 'restore', '/nowhere', ...flags],
+      [/backup file .* does not exist/, 'restore', '/nowhere', '--data-dir', unusedPath, ...flags],
       [
         /cannot be read|is corrupt|is not a backup/,
         'restore',
