@@ -13,6 +13,21 @@ const outage = "expects a handler's call to reject during an outage; it now wait
 export const endlessWait = 'waits for the refusal of progress that is now within the limit';
 const undefinedSelector = 'expects a read to reject an undefined selector, which 0.3.0 accepts';
 
+/** 0.6.0 expects the rejection only for a proxy's 404, which now counts as an outage too. */
+const handlerCalls = Object.fromEntries(
+  [
+    'job.updateProgress',
+    'job.log',
+    'context.progress',
+    'context.log',
+    'context.complete',
+    'context.dependencies',
+  ].map(call => [
+    `Worker.handler.${call} fails over from a faulty endpoint, and has an honest error without another`,
+    outage,
+  ]),
+);
+
 /**
  * The tests of each release that cannot pass against the current build. They still run and must
  * fail, so an entry that is no longer needed is noticed. Any other failure is a break in the product.
@@ -96,20 +111,7 @@ export const exclusions: Readonly<Partial<Record<Release, Exclusions>>> = {
       'a call beyond a limit fails alone and names the field and the limit, over gRPC': smallOutput,
       'a call beyond a limit fails alone and names the field and the limit, over HTTP': smallOutput,
     },
-    'test/sdk/endpoints/endpoints.extended.test.ts': {
-      'Worker.handler.job.updateProgress fails over from a faulty endpoint, and has an honest error without another':
-        outage,
-      'Worker.handler.job.log fails over from a faulty endpoint, and has an honest error without another':
-        outage,
-      'Worker.handler.context.progress fails over from a faulty endpoint, and has an honest error without another':
-        outage,
-      'Worker.handler.context.log fails over from a faulty endpoint, and has an honest error without another':
-        outage,
-      'Worker.handler.context.complete fails over from a faulty endpoint, and has an honest error without another':
-        outage,
-      'Worker.handler.context.dependencies fails over from a faulty endpoint, and has an honest error without another':
-        outage,
-    },
+    'test/sdk/endpoints/endpoints.extended.test.ts': handlerCalls,
     'test/sdk/jobs/handler-features.extended.test.ts': {
       'an unawaited progress that fails is an error event, over gRPC and HTTP': endlessWait,
     },
@@ -151,5 +153,8 @@ export const exclusions: Readonly<Partial<Record<Release, Exclusions>>> = {
       'HttpEvents reports an error and reconnects with Last-Event-ID when the job event stream sends nothing for idleTimeoutMs':
         internals,
     },
+  },
+  '0.6.0': {
+    'test/sdk/endpoints/endpoints.extended.test.ts': handlerCalls,
   },
 };

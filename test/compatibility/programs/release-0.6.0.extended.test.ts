@@ -56,7 +56,7 @@ testOwnTests('0.6.0', imports, {
   'test/sdk/bullmq/large-work.extended.test.ts': 8,
   'test/sdk/bullmq/waiting-workers.extended.test.ts': 12,
   'test/sdk/client/leader-routing.test.ts': 6,
-  'test/sdk/endpoints/endpoints.extended.test.ts': 143,
+  'test/sdk/endpoints/endpoints.extended.test.ts': 137,
   'test/sdk/jobs/handler-features.extended.test.ts': 10,
   'test/sdk/jobs/held-level.extended.test.ts': 1,
   'test/sdk/jobs/steps.extended.test.ts': 12,

@@ -63,8 +63,6 @@ const inHandler =
   async context => {
     const held = await holdJob(context);
     const step = toStep(held);
-    // A 404 is final if there is no other endpoint: the address is wrong, and no wait would help.
-    if (context.endpoint.fault === '404 HTML') return step;
     const continues = async () => {
       const result = await step.call();
       if (step.type === 'read') assert.deepEqual(result, step.expected);
@@ -95,31 +93,18 @@ const logsLine = (call: (held: Held) => Promise<unknown>): Row =>
     ),
   );
 
-/** A refused request ends the attempt, and never reaches the handler as the step's failure. */
-const runsStep =
-  (call: (tools: ProcessorContext) => Promise<unknown>): Row =>
-  async context => {
-    if (context.endpoint.fault !== '404 HTML') {
-      const hasOneStep = async ({ readJob }: Held) => {
-        const { steps = [] } = await readJob();
-        return steps.length === 1 && (steps[0]?.attempt ?? 0) <= 1;
-      };
-      return await inHandler(held =>
-        write(
-          () => call(held.tools),
-          () => hasOneStep(held),
-        ),
-      )(context);
-    }
-    const { tools, firstError } = await holdJob(context);
-    return {
-      type: 'background',
-      continues: async () => void (await call(tools)),
-      async fails() {
-        assertEndpointError(await Promise.race([firstError, call(tools)]));
-      },
-    };
-  };
+async function hasOneStep({ readJob }: Held): Promise<boolean> {
+  const { steps = [] } = await readJob();
+  return steps.length === 1 && (steps[0]?.attempt ?? 0) <= 1;
+}
+
+const runsStep = (call: (tools: ProcessorContext) => Promise<unknown>): Row =>
+  inHandler(held =>
+    write(
+      () => call(held.tools),
+      () => hasOneStep(held),
+    ),
+  );
 
 async function assertDoneAtFirstAttempt(view: Queue, id: string): Promise<void> {
   const { state, attempt, result } = await view.finished(id, { waitMs: newJobMaxMs });
@@ -147,8 +132,7 @@ const claimsJob =
       async fails() {
         start(worker);
         assertEndpointError(await firstError);
-        // A 404 is final if there is no other endpoint, so the worker starts a new claim.
-        if (endpoint.fault !== '404 HTML') assertEndpointError(await firstRetry);
+        assertEndpointError(await firstRetry);
       },
     };
   };
