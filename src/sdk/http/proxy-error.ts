@@ -8,6 +8,9 @@ export type SentRequest = {
   readonly body?: string | null | undefined;
 };
 
+/** A proxy refused the request, so it had no effect. */
+export class ProxyOutageError extends ClusterError {}
+
 const knownGatewaysMax = 1024;
 /** No proxy limits a body or a path to less, so a refusal of a smaller one has another cause. */
 const proxyLimitMinBytes = 1024;
@@ -43,7 +46,7 @@ export function toProxyError(status: number, text: string, request: SentRequest)
   }
   if (status === 429 || knownGateways.has(url)) {
     const message = `a proxy at ${url} responded instead of the gateway: ${excerpt}`;
-    return new ClusterError('serverUnreachable', message);
+    return new ProxyOutageError('serverUnreachable', message);
   }
   const message = `the response from ${url} does not come from a gateway: ${excerpt}`;
   return new ClusterError('notUnderstood', message);

@@ -1,6 +1,7 @@
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import { sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../common/platform/backoff.ts';
+import { ProxyOutageError } from '../http/proxy-error.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
 
@@ -52,6 +53,8 @@ const soleAttemptMaxMs = 10_000;
 const attemptGrowth = 1.5;
 /** A shorter retry would probably time out, and turn a rejection into an unknown outcome. */
 const retryMinMs = 100;
+/** A proxy can be far away, so its retry needs a fifth of the call's time, up to this limit. */
+const proxyRetryMinMs = 1000;
 
 const transientCodes: ReadonlySet<ClusterErrorCode> = new Set([
   'noLeader',
@@ -102,6 +105,7 @@ export async function sendWithRetries<Transport extends Endpoints, Result>(
 class RetryPolicy {
   readonly #transport: Endpoints;
   readonly #call: Omit<Call<never, unknown>, 'send'>;
+  readonly #proxyRetryMinMs: number;
   #deadlineMs: number;
   #waitMs: number;
   #attemptMs: number;
@@ -116,6 +120,7 @@ class RetryPolicy {
     this.#waitMs = call.longPollMs ?? 0;
     this.#deadlineMs = call.deadlineMs;
     const totalMs = this.#getRemainingMs(performance.now());
+    this.#proxyRetryMinMs = Math.max(retryMinMs, Math.min(proxyRetryMinMs, totalMs / 5));
     // Even a short deadline leaves time for a second endpoint.
     const limitMs =
       transport.endpointCount > 1
@@ -167,13 +172,17 @@ class RetryPolicy {
     if (elapsedMs - heldMs > this.#attemptMs / 2) this.#attemptMs *= attemptGrowth;
     this.#failures += 1;
     const delayMs = backoffMs(this.#failures, this.#transport);
-    if (delayMs + retryMinMs > this.#getRemainingMs(performance.now())) {
+    if (delayMs + this.#getRetryMinMs(error) > this.#getRemainingMs(performance.now())) {
       const extraMs = this.#call.extendDeadline?.(this.toFinalError(error) as ClusterError) ?? 0;
       if (extraMs === 0) return undefined;
       this.#deadlineMs = performance.now() + extraMs;
     }
     onRetry(error);
     return delayMs;
+  }
+
+  #getRetryMinMs(error: ClusterError): number {
+    return error instanceof ProxyOutageError ? this.#proxyRetryMinMs : retryMinMs;
   }
 
   toFinalError(error: unknown): unknown {
