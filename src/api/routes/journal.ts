@@ -81,6 +81,7 @@ export const journalGroup = {
         server: "Read this server's own copy, which may be stale.",
       },
       responses: ({ entryPage }) => ({ 200: entryPage }),
+      responseHeaders: ['X-Raft-Gateway'],
       errors: ['unknownServer', 'unreadable', 'restored'],
     },
     'GET /v1/entries/tail': {
