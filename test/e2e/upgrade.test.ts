@@ -103,7 +103,8 @@ async function assertDataIntact(
   t.is(counterResponse.headers.get('x-mod-revision'), '6');
   t.is((await cluster.send('GET', '/v1/kv/short')).body, 'soon');
   for (const id of cluster.ids) {
-    t.deepEqual((await cluster.entries(id)).slice(0, entries.length), entries, id);
+    const stored = (await cluster.entries(id)).map(({ seq, term, data }) => ({ seq, term, data }));
+    t.deepEqual(stored.slice(0, entries.length), entries, id);
   }
   const batch = await cluster.get<{ first: number }>(`/v1/batches/${last.batch}`);
   t.is(batch.body.first, last.first);

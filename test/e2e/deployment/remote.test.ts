@@ -30,7 +30,7 @@ if (isIsolated) {
   const targets = ['admin@10.77.0.2', 'root@10.77.1.2', `root@10.77.2.2=${hosts.addresses[2]}`];
   const deploy = (...args: string[]) => run(script, ...flags, ...targets, ...args);
   const onAll = (command: string) => Promise.all([0, 1, 2].map(i => hosts.exec(i, command)));
-  const listPids = () => onAll('pgrep -u gossip-raft -f main.js || true');
+  const listPids = () => onAll("pgrep -u gossip-raft -f 'main.js server' || true");
   const nextRelease = createRelease("console.log('next release')");
 
   test.before(async () => {
