@@ -10,14 +10,14 @@ export type Change = {
   readonly mutantsDiff: string;
 };
 
-const shareCount = 10;
+const shareCount = 25;
 
 /** A change that touches many files must not make the gate slow. `full` runs the rest. */
-export const gateMutantsMax = 110;
+export const gateMutantsMax = 50;
 
 /**
- * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then a
- * tenth of the others. The commit ID chooses that tenth, and where a list that is too long starts.
+ * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then 4%
+ * of the others. The commit ID chooses that share, and where a list that is too long starts.
  */
 export function selectForGate(mutants: readonly Mutant[], change: Change): readonly Mutant[] {
   const seed = Number.parseInt(change.commit.slice(0, 8), 16);

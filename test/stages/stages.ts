@@ -79,7 +79,7 @@ const exclusive = [
  * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
  */
 const gate: Readonly<Record<string, readonly string[]>> = {
-  failover: ['e2e/failover.'],
+  failover: ['sdk/client/failover.'],
   upgrade: [`compatibility/rolling-upgrade.${Object.keys(releases).at(-1)}.`],
   security: ['server/access/enforcement.'],
   startScripts: ['e2e/scripts.'],
