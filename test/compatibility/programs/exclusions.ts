@@ -112,6 +112,10 @@ export const exclusions: Readonly<Partial<Record<Release, Exclusions>>> = {
       'a call beyond a limit fails alone and names the field and the limit, over HTTP': smallOutput,
     },
     'test/sdk/endpoints/endpoints.extended.test.ts': handlerCalls,
+    'test/sdk/endpoints/wrong-path.test.ts': {
+      'calls fail over from a gateway URL that ends in /ui, or advise to remove it': wording,
+      'calls fail over from a gateway URL that ends in /v1, or advise to remove it': wording,
+    },
     'test/sdk/jobs/handler-features.extended.test.ts': {
       'an unawaited progress that fails is an error event, over gRPC and HTTP': endlessWait,
     },

@@ -66,7 +66,7 @@ testOwnTests('0.5.0', imports, {
   'test/sdk/commonjs.test.ts': 2,
   'test/sdk/embedding.test.ts': 3,
   'test/sdk/endpoints/endpoints.extended.test.ts': 133,
-  'test/sdk/endpoints/wrong-path.test.ts': 2,
+  'test/sdk/endpoints/wrong-path.test.ts': 0,
   'test/sdk/jobs/claims.test.ts': 4,
   'test/sdk/jobs/handler-features.extended.test.ts': 9,
   'test/sdk/jobs/held-level.extended.test.ts': 1,
