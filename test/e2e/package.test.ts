@@ -162,7 +162,7 @@ test.serial('a CommonJS TypeScript project compiles with each module setting', t
   const body = typedMachine
     .replace('import.meta.url', "''")
     .replace('const counter', 'export async function main() {\n$&');
-  installed.write('commonjs.cts', `export { connect } from 'gossip-raft';${body}}`);
+  installed.write('commonjs.cts', `export { loadConfiguration } from 'gossip-raft';${body}}`);
   for (const settings of [
     { module: 'CommonJS', moduleResolution: 'Node10', ignoreDeprecations: '6.0' },
     { module: 'Node16' },
