@@ -98,7 +98,10 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
 
 const scope = new TeardownScope();
 const recorder = new Recorder();
-const soak = await SoakCluster.start(scope);
+const soak = await SoakCluster.start(scope).catch(async error => {
+  await scope.end();
+  throw error;
+});
 await runCampaign(soak, recorder).catch(error => recorder.check(false, error.stack));
 mkdirSync(logDirectory, { recursive: true });
 for (const id of [...members, 'client']) {
