@@ -110,6 +110,7 @@ const gateUnitAreas = [
   'docs/',
   'gateway/',
   'host/',
+  'requests/',
   'smoke/',
   'storage/',
 ];
