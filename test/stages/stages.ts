@@ -100,7 +100,7 @@ const gate: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** `npm test` leaves out the files of the fast stage that need more CPU time than this. */
-const quickMaxCpuSeconds = 3.5;
+const quickMaxCpuSeconds = 3.2;
 const durations = readDurations();
 
 /** The gate also runs the slower unit tests of these areas. Its seeds cover the state machines. */
