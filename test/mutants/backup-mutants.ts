@@ -61,6 +61,14 @@ export const backupMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'continuous backup: the log before a new base is skipped',
+    inFile(
+      'cli/backup/continuous/target-writer.ts',
+      '(await this.#continueBeforeBase(ranges)) ?? buffer',
+      'buffer',
+    ),
+  ),
+  mutant(
     'continuous backup: its own reports cause uploads',
     inFile(
       'cli/backup/continuous/log-buffer.ts',

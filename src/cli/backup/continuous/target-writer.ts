@@ -126,7 +126,7 @@ export class TargetWriter {
     if (range === undefined) return undefined;
     const buffer = new LogBuffer(this.objects, { index: range.last, term: range.term });
     const page = await source.readLog(range.last);
-    if (buffer.add(page)) return buffer;
+    if (buffer.add(page)) return (await this.#continueBeforeBase(ranges)) ?? buffer;
     if (page.clusterId !== this.objects.clusterId) return undefined;
     if (page.previousTerm !== undefined || page.appliedIndex < range.last) {
       throw new ForkedLogError(
@@ -139,6 +139,14 @@ export class TargetWriter {
         `${formatTime(range.toMs)} and the next base can be restored`,
     );
     return undefined;
+  }
+
+  /** A base is ahead of the stored log at first. The last run may have ended before the log caught up. */
+  async #continueBeforeBase(ranges: Catalog['ranges']): Promise<LogBuffer | undefined> {
+    const [previous, newest] = [ranges.at(-2), ranges.at(-1)];
+    if (previous === undefined || newest?.first !== newest?.last) return undefined;
+    const buffer = new LogBuffer(this.objects, { index: previous.last, term: previous.term });
+    return buffer.add(await this.#options.source.readLog(previous.last)) ? buffer : undefined;
   }
 
   async #storeBase(catalog: Catalog, onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {

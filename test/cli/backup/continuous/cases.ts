@@ -112,6 +112,26 @@ export const continuousBackupCases: readonly Case[] = [
     },
   },
   {
+    title: 'a base that is ahead of the stored log leaves no gap, unless the log is compacted',
+    async run() {
+      for (const isCompacted of [false, true]) {
+        const log = await createHistory();
+        const { readBase } = log;
+        log.readBase = (fromSeq, save) => {
+          log.write(2);
+          return readBase(fromSeq, save);
+        };
+        log.wallMs += dayMs;
+        await log.write().backUp();
+        if (isCompacted) log.compactedIndex = log.index;
+        await log.write().backUp();
+        const { ranges } = await log.readCatalog();
+        assert.equal(listIntervals(ranges), isCompacted ? '4-13 15-16' : '4-16');
+        await log.expectRestore({ index: isCompacted ? 16 : 14 });
+      }
+    },
+  },
+  {
     title: 'verification finds any damaged object, and the next backup replaces a deleted one',
     async run() {
       for (let number = 0; number < 10; number += 1) {
