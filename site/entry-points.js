@@ -8,5 +8,5 @@ export const entryPoints = Object.entries(manifest.exports)
   .filter(([, { types }]) => types !== undefined)
   .map(([path, { types }]) => ({
     name: join(manifest.name, path),
-    source: types.replace('./dist/', '').replace('.d.ts', '.ts'),
+    source: types.default.replace('./dist/', '').replace('.d.ts', '.ts'),
   }));
