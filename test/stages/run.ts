@@ -12,7 +12,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { recordDurations } from './durations.ts';
+import { readDurations, recordDurations } from './durations.ts';
 import { PassedSteps } from './passed-steps.ts';
 import {
   findStage,
@@ -66,8 +66,14 @@ async function runUnitFiles(files: readonly string[]): Promise<void> {
 }
 
 async function runClusterFiles(files: readonly string[]): Promise<void> {
+  const durations = readDurations();
+  const getSeconds = (file: string): number => durations.get(file)?.seconds ?? 0;
+  // The longest files go first, so that neither core is idle for long at the end.
   await runner.run(
-    files.filter(file => !isExclusive(file)).map(file => testFile(file)),
+    files
+      .filter(file => !isExclusive(file))
+      .sort((a, b) => getSeconds(b) - getSeconds(a))
+      .map(file => testFile(file)),
     2,
   );
   await runner.run(files.filter(isExclusive).map(file => testFile(file)));

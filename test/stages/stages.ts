@@ -26,8 +26,8 @@ const containers = [
   'orchestrator/drivers/container/compose-file.',
 ];
 
-/** Tests that install the package in another project. */
-const packaging = ['e2e/git-install.', 'e2e/jest.', 'e2e/package.'];
+/** Tests that install the package in another project, or build its site. */
+const packaging = ['e2e/git-install.', 'e2e/jest.', 'e2e/package.', 'e2e/site.'];
 
 /** Tests that race a timeout, run many servers, share Podman's state or flood the disk with writes. */
 const exclusive = [
@@ -86,7 +86,7 @@ const gate: Readonly<Record<string, readonly string[]>> = {
   membership: ['e2e/non-voters.'],
   storage: ['e2e/corrupt-files.'],
   divergence: ['e2e/diverged-replica.'],
-  backup: ['e2e/backup-age.'],
+  backup: ['e2e/backup-streams.'],
   monitoring: ['e2e/observability.'],
   httpApi: ['e2e/curl-examples.'],
   keysAndJournal: ['sdk/client/conformance.', 'gateway/kv/watch-routes.'],
