@@ -107,8 +107,8 @@ class RangeFollower {
 
   async #pull(buffer: LogBuffer): Promise<void> {
     const { source, signal } = this.#options;
-    const pullPage = async (): Promise<number> => {
-      if (buffer.isFull) return this.#timing.pullMs;
+    const pullPage = async (): Promise<number | undefined> => {
+      if (buffer.isFull) return undefined;
       const page = await source.readLog(buffer.end.index);
       if (!buffer.add(page)) this.#end.abort();
       return page.entries.length > 0 && buffer.end.index < page.appliedIndex
@@ -125,11 +125,11 @@ class RangeFollower {
   }
 
   #upload(buffer: LogBuffer): Promise<void> {
-    const { pullMs, uploadMs } = this.#timing;
+    const { uploadMs } = this.#timing;
     let [checkedAtMs, uploadedAtMs] = [Number.NEGATIVE_INFINITY, performance.now()];
     return this.#repeat('upload the log', logBackoff, async () => {
       const nowMs = performance.now();
-      if (nowMs - checkedAtMs < uploadMs && !buffer.fillsObject) return pullMs;
+      if (nowMs - checkedAtMs < uploadMs && !buffer.fillsObject) return undefined;
       const { currentAtMs } = buffer;
       if (buffer.fillsObject || buffer.hasChanges || nowMs - uploadedAtMs >= hourMs) {
         await buffer.upload();
@@ -143,12 +143,12 @@ class RangeFollower {
 
   #record(): Promise<void> {
     const { source, maxAgeMs } = this.#options;
-    const { pullMs, recordMs } = this.#timing;
+    const { recordMs } = this.#timing;
     return this.#repeat(
       'reset the backup age',
       { firstMs: recordMs, maxMs: recordMs },
       async () => {
-        if (performance.now() - this.#storedAtMs > recordMs) return pullMs;
+        if (performance.now() - this.#storedAtMs > recordMs) return undefined;
         await source.record(maxAgeMs);
         return recordMs;
       },
@@ -171,20 +171,25 @@ class RangeFollower {
     });
   }
 
-  /** Repeats a step, which returns the pause before the next. Reports each outage and its end. */
+  /**
+   * Repeats a step, and reports each outage and its end. The step returns the pause before the next,
+   * or undefined if it made no attempt.
+   */
   async #repeat(
     action: string,
     backoff: typeof logBackoff,
-    step: () => Promise<number>,
+    step: () => Promise<number | undefined>,
   ): Promise<void> {
     const { report } = this.#options;
     let [retries, lastProblem] = [0, ''];
     while (!this.#end.signal.aborted) {
       try {
         const pauseMs = await step();
-        if (retries > 0) report(`can ${action} again`);
-        [retries, lastProblem] = [0, ''];
-        await sleep(pauseMs, this.#end.signal);
+        if (pauseMs !== undefined && retries > 0) {
+          report(`can ${action} again`);
+          [retries, lastProblem] = [0, ''];
+        }
+        await sleep(pauseMs ?? this.#timing.pullMs, this.#end.signal);
       } catch (error) {
         if (this.#end.signal.aborted) return;
         const { message } = error as Error;

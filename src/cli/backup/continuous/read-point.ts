@@ -74,10 +74,14 @@ function notStoredError(
     .sort((a, b) => a.toMs - b.toMs)
     .findLast(({ last, toMs }) => (index === undefined ? toMs < atMs : last < index));
   const ranges = describeRanges(store, catalogs);
+  const advice =
+    atMs > Date.now()
+      ? 'that time is in the future (a time without Z or an offset is local)'
+      : earlier && `the last stored point before it is --index ${earlier.last}`;
   const clauses = [
     `cannot restore ${index === undefined ? formatTime(atMs) : `log entry ${index}`} from ${store.name}`,
     ...catalogs.flatMap(catalog => catalog.listLosses()),
-    ...(earlier ? [`the last good point before it is --index ${earlier.last}`] : []),
+    ...(advice === undefined ? [] : [advice]),
     ranges.length > 0 ? 'these ranges are stored:' : 'no range is complete',
   ];
   return new StartupError([clauses.join('; '), ...ranges].join('\n  '));

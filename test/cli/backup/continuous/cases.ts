@@ -86,6 +86,7 @@ export const continuousBackupCases: readonly Case[] = [
       }
       for (const point of [{ index: 3 }, { index: 13 }, { atMs: 0 }, { atMs: log.wallMs + 1 }])
         await log.expectRefusal(point, /log entries 4 to 12/);
+      await log.expectRefusal({ atMs: Date.now() + dayMs }, /in the future.*local\); these/);
     },
   },
   {
@@ -248,6 +249,22 @@ export const continuousBackupCases: readonly Case[] = [
         await until('a new range', async () => (await log.readCatalog()).ranges.length === 2);
       });
       await log.expectRestore({});
+    },
+  },
+  {
+    title: 'a backup reports no recovery while the cluster is down',
+    async run() {
+      const log = new BackedUpLog();
+      await whileFollowing(log, async () => {
+        log.record = () => Promise.reject(new Error('the cluster is down'));
+        await until('the failure', () => /cannot reset/.test(log.reports.join()));
+        log.readLog = () => {
+          log.pullCount += 1;
+          return Promise.reject(new Error('the cluster is down'));
+        };
+        await waitForMore(log, 'pullCount', 3);
+      });
+      assert.doesNotMatch(log.reports.join(), /again/);
     },
   },
   {
