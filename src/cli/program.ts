@@ -73,6 +73,8 @@ function formatUsageError(text: string): string {
   const [firstLine = '', ...otherLines] = lines.map(line =>
     line.replace(/^error: /, '').replace(/\.$/, ''),
   );
+  if (firstLine.startsWith('unknown option') && otherLines.length === 0)
+    return `gossip-raft: ${firstLine}; --help lists the options\n`;
   return `gossip-raft: ${[firstLine, ...otherLines.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
 }
 

@@ -17,7 +17,8 @@ const byteOrderMark = Buffer.from('\uFEFF');
 const [lineFeed, comma, openBracket, closeBracket] = [0x0a, 0x2c, 0x5b, 0x5d];
 const [carriageReturn, openBrace] = [0x0d, 0x7b];
 const bytesPerRow = 1024;
-const hint = 'Nothing was stored. Send one JSON object per line, in UTF-8, as "jq -c" prints them.';
+const hint =
+  'Nothing was stored. Send one JSON object per line, in UTF-8, as "jq -c" prints them. With curl, use --data-binary, because -d removes line breaks.';
 
 /** The body of `/put_all`: a JSON array of objects or, with its content type, NDJSON. */
 export const entriesBody: RequestBody<EntryBatch> = {

@@ -1,7 +1,7 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { SecuritySettings } from '../../config/security-settings.ts';
-import type { ClientOptions } from '../support/access.ts';
+import { type ClientOptions, tokenAdvice } from '../support/access.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { Gateway } from '../support/gateway.ts';
 
@@ -29,7 +29,7 @@ function requireToken({ target }: Api, options: ClientOptions): void {
 }
 
 const missingTokenError = (): StartupError =>
-  new StartupError('this command needs a token; pass --token-file FILE or set GOSSIP_RAFT_TOKEN');
+  new StartupError(`this command needs a token; ${tokenAdvice}`);
 
 export function requireSecurity({ path, security }: LoadedConfiguration): SecuritySettings {
   if (security !== undefined && security.mode !== 'off') return security;

@@ -64,6 +64,10 @@ export async function restoreBackup(
     progressBar.stop();
     const journalEntryCount = Math.max(0, header.lastSeq - header.firstSeq + 1);
     const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}, as of log entry ${header.position.index}`;
+    const startAdvice =
+      dataRoot === configuration.dataRoot
+        ? ''
+        : `\nalways start the servers with --data-dir ${dataRoot}, or set "dataDirectory"; otherwise they use ${configuration.dataRoot}`;
     printResult(
       options,
       {
@@ -73,7 +77,7 @@ export async function restoreBackup(
         last_seq: header.lastSeq,
         index: header.position.index,
       },
-      `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}`,
+      `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}${startAdvice}`,
     );
     printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
   } finally {

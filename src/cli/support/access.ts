@@ -49,3 +49,5 @@ function requireToken(text: string, source: string): string {
       'line of 64 characters that starts with "grt_", as printed by "gossip-raft token create"',
   );
 }
+
+export const tokenAdvice = 'pass --token-file FILE or set GOSSIP_RAFT_TOKEN';

@@ -13,7 +13,7 @@ import { exchange } from '../../sdk/http/http-exchange.ts';
 import { recordGateway } from '../../sdk/http/proxy-error.ts';
 import { GatewayPool, type GatewayRequest } from '../../sdk/session/gateway-pool.ts';
 import { type RequestOptions, Session } from '../../sdk/session/session.ts';
-import { type AccessOptions, readAccessOptions } from './access.ts';
+import { type AccessOptions, readAccessOptions, tokenAdvice } from './access.ts';
 import { commandTimeoutMs } from './command-timeout.ts';
 import { printNotice } from './print.ts';
 
@@ -184,8 +184,7 @@ export class Gateway {
     if (!(error instanceof ClusterError)) return error;
     const { token, ca } = this.access;
     if (error.code === 'unauthenticated' && token === undefined) {
-      const advice = 'pass --token-file FILE or set GOSSIP_RAFT_TOKEN';
-      return new ClusterError(error.code, `${this.url} needs a token; ${advice}`);
+      return new ClusterError(error.code, `${this.url} needs a token; ${tokenAdvice}`);
     }
     if (error.message.includes('does not come from a gateway'))
       return new ClusterError(error.code, this.#wrongUrlMessage);

@@ -8,7 +8,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { Identity } from '../../security/identity.ts';
-import { type ClientOptions, readAccessOptions } from './access.ts';
+import { type ClientOptions, readAccessOptions, tokenAdvice } from './access.ts';
 import { type Connected, discoverCluster } from './discover-cluster.ts';
 import { Gateway } from './gateway.ts';
 
@@ -70,7 +70,10 @@ async function useClient<Result>(
       throw new StartupError(`invalid argument: ${error.message}`);
     }
     const isRequestError = error instanceof ClusterError || error instanceof RequestProblem;
-    throw isRequestError ? new StartupError(error.message) : error;
+    if (!isRequestError) throw error;
+    const lacksToken =
+      error.code === 'unauthenticated' && client.options.security?.token === undefined;
+    throw new StartupError(lacksToken ? `${error.message}; ${tokenAdvice}` : error.message);
   } finally {
     client.close();
   }

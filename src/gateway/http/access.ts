@@ -50,7 +50,8 @@ export function identifyCaller(ctx: Exchange, context: GatewayContext): GatewayC
   const token = readBearerToken(ctx);
   if (token === undefined) {
     if (context.securityMode !== 'require') return context;
-    const message = 'the request has no token; send the header "Authorization: Bearer TOKEN"';
+    const message =
+      'the request has no token; send the header "Authorization: Bearer TOKEN", or set "token" in the SDK';
     throw new ClusterError('unauthenticated', message);
   }
   if (!isHttps(ctx)) {

@@ -69,7 +69,10 @@ test.serial(
     t.regex((await run('backup', `${target}${id}/`)).text, /folder of one cluster/);
     const flags = ['--data-dir', join(cluster.folder, 'second')];
     t.regex((await run('restore', target, ...flags)).text, /holds 2 clusters/);
-    t.regex((await run('restore', `${target}${id}/`, ...flags)).text, /200 keys and 3 entries/);
+    t.regex(
+      (await run('restore', `${target}${id}/`, ...flags)).text,
+      /200 keys and 3 entries.*start the servers with --data-dir \S+second/s,
+    );
     t.like(await run('restore', target, '--dry-run'), { code: 0 });
   },
 );
@@ -88,6 +91,8 @@ test.serial("cluster:backup suffices, and the target gets no invitation's key", 
   const client = connect({ config: join(folder, 'client.json'), token: adminToken });
   t.teardown(() => client.close());
   const backUp = `backup target/ --url ${url} --ca ca --token-file token`;
+  const anonymous = await runCli(['status', '--config', 'client.json'], { cwd: folder });
+  t.regex(anonymous.stderr, /requires a token; pass --token-file/);
   await run('role put backup cluster:monitor');
   await run('user add backup backup');
   await run('token create backup --out token');
@@ -174,6 +179,7 @@ test('wrong arguments are refused with the correction', async t => {
     'restore file --at 1h': /--at needs .* final slash/,
     'restore absent/ --at yesterday': /expected a duration/,
     'restore absent/ --at 1h --index 1': /cannot be used with/,
+    'restore absent/ --time 1h': /unknown option '--time'.*--help/,
     'restore absent/ --dry-run': /holds no backup/,
   };
   for (const [line, message] of Object.entries(failures)) {
