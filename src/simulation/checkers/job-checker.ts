@@ -16,6 +16,13 @@ const getJobs = (draft: ModelDraft): JobsData['jobs'] => draft.get<JobsData>('jo
 const isNeverClaimed = ({ state, run, sortKey, number }: JobRecord): boolean =>
   state === 'ready' && run.token === 0 && sortKey === number;
 
+/** The rest of a running job can change, as when one of its children fails. */
+const keepsClaim = ({ previous, current }: JobChange): boolean =>
+  current?.run === previous.run &&
+  current.state === previous.state &&
+  current.dueAtMs === previous.dueAtMs &&
+  current.bull?.lock === previous.bull?.lock;
+
 const hasClaimPrecedence = (a: JobRecord, b: JobRecord): boolean =>
   getRank(a) < getRank(b) || (getRank(a) === getRank(b) && a.number < b.number);
 
@@ -74,6 +81,7 @@ export class JobChecker {
       const wasTakenFromWorker =
         isLeaderTick &&
         job.run.claim !== undefined &&
+        !keepsClaim(change) &&
         (this.#deliveredTokens.has(job.run.token) || job.bull?.lock !== undefined);
       assertInvariant(
         !wasTakenFromWorker,
