@@ -51,6 +51,10 @@ export function checkFingerprints(): string | undefined {
   if (original === undefined) return 'a request with a key has no fingerprint';
   const offender = variants.find(other => getFingerprint(other) === original);
   if (offender !== undefined) return `fingerprint collision: ${JSON.stringify(offender)}`;
+  const [first, second] = ['x', 'y'].map(end =>
+    getFingerprint({ ...baseRequest, body: end.padStart(100_000) }),
+  );
+  if (first === second) return 'fingerprint collision between large bodies';
   const isSame = getFingerprint(withHeader('x-deadline-ms', '9')) === original;
   return isSame ? undefined : 'the deadline changed the fingerprint';
 }
