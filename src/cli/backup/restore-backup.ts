@@ -67,7 +67,7 @@ export async function restoreBackup(
     const startAdvice =
       dataRoot === configuration.dataRoot
         ? ''
-        : `\nalways start the servers with --data-dir ${dataRoot}, or set "dataDirectory"; otherwise they use ${configuration.dataRoot}`;
+        : `\nto use this data, always start the servers with --data-dir ${dataRoot}, or set "dataDirectory"; otherwise they use ${configuration.dataRoot}`;
     printResult(
       options,
       {
