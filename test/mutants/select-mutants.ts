@@ -10,13 +10,13 @@ export type Change = {
   readonly mutantsDiff: string;
 };
 
-const shareCount = 25;
+const shareCount = 50;
 
 /** A change that touches many files must not make the gate slow. `full` runs the rest. */
-export const gateMutantsMax = 50;
+export const gateMutantsMax = 25;
 
 /**
- * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then 4%
+ * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then 2%
  * of the others. The commit ID chooses that share, and where a list that is too long starts.
  */
 export function selectForGate(mutants: readonly Mutant[], change: Change): readonly Mutant[] {

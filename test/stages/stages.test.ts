@@ -91,11 +91,11 @@ test('StepRunner counts the CPU time of the processes that a step starts', async
   t.true((runner.durations.get('busy')?.cpuSeconds ?? 0) >= 0.15);
 });
 
-test('the gate selects 4% of the mutants, and 25 commits can cover them all', t => {
-  const shares = Array.from({ length: 25 }, (_, seed) =>
+test('the gate selects 2% of the mutants, and 50 commits can cover them all', t => {
+  const shares = Array.from({ length: 50 }, (_, seed) =>
     selectForGate(mutants, { commit: seed.toString(16), files: [], mutantsDiff: '' }),
   );
-  t.true(shares.every(({ length }) => Math.abs(length - mutants.length / 25) < 1));
+  t.true(shares.every(({ length }) => Math.abs(length - mutants.length / 50) < 1));
   t.is(new Set(shares.flat()).size, mutants.length);
 });
 

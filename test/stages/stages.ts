@@ -77,20 +77,18 @@ const exclusive = [
 /**
  * The cluster tests that the gate runs: one for each feature, usually its quickest. They must fit the
  * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
+ * `test/smoke` covers backups, locks and membership on a real cluster.
  */
 const gate: Readonly<Record<string, readonly string[]>> = {
   failover: ['sdk/client/failover.'],
   upgrade: [`compatibility/rolling-upgrade.${Object.keys(releases).at(-1)}.`],
   security: ['server/access/enforcement.'],
   startScripts: ['e2e/scripts.'],
-  membership: ['e2e/non-voters.'],
   storage: ['e2e/corrupt-files.'],
   divergence: ['e2e/diverged-replica.'],
-  backup: ['e2e/backup-streams.'],
   monitoring: ['e2e/observability.'],
   httpApi: ['e2e/curl-examples.'],
   keysAndJournal: ['sdk/client/conformance.', 'gateway/kv/watch-routes.'],
-  locks: ['cli/lock-command.'],
   jobs: ['sdk/jobs/conformance.'],
   bullmq: ['sdk/bullmq/conformance.'],
   customMachines: ['sdk/client/machine.'],
