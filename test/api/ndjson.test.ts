@@ -19,6 +19,10 @@ test('an error in NDJSON names its line', t => {
   t.throws(() => parse('\n'), { message: 'the body is empty' });
 });
 
+test('NDJSON whose line breaks curl -d has removed gets a hint', t => {
+  t.regex(Object(t.throws(() => parse('{}{}'))).hint, /--data-binary/);
+});
+
 test('a lone object or NDJSON under the type of JSON gets a hint', t => {
   const getHint = (body: string) => Object(t.throws(() => parse(body, 'application/json'))).hint;
   t.regex(getHint('{}'), /put_key/);

@@ -17,6 +17,7 @@ async function checkOwnData(gateway: SecuredGateway): Promise<void> {
     assert.equal(await gateway.status('', request), 401, request);
   }
   assert.equal(await gateway.status('', 'GET /unknown'), 401);
+  assert.match(await (await gateway.send('', 'GET /metrics')).text(), /Bearer TOKEN.* in the SDK/);
   const wrongToken = `${token.slice(0, -8)}AAAAAAAA`;
   assert.equal(await gateway.status(wrongToken, 'GET /hello'), 401);
 }
