@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { createClient } from '../../src/sdk/client.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 import { fillDisk, mountSmallDisk } from '../fixtures/small-disk.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -47,4 +48,29 @@ test('a token can be revoked while another program keeps the disk of the data, l
   await until('the log file to resume', () =>
     readFileSync(join(root, 'logs', 'n0.log'), 'utf8').includes('the disk has free space again'),
   );
+});
+
+test('a consumer that starts on a full disk reports that, and runs once there is space', async t => {
+  const disk = mountSmallDisk(t, 48);
+  const cluster = await TestCluster.create(t, { count: 1 });
+  symlinkSync(disk, join(cluster.folder, 'data'));
+  cluster.startServer('n0');
+  cluster.startGateway();
+  await cluster.waitForHealth('GREEN');
+  const client = createClient({ endpoints: [cluster.url] });
+  t.teardown(() => client.close());
+  await client.log.append([{ n: 1 }]);
+  const filler = fillDisk(disk, 'filler');
+  await until('a refusal', async () => (await cluster.send('PUT', '/v1/kv/a', '1')).status === 507);
+
+  const errors: unknown[] = [];
+  const consumed: unknown[] = [];
+  const onError = (error: unknown) => {
+    errors.push(error);
+    rmSync(filler, { force: true });
+  };
+  const running = client.log.consume('late', entries => consumed.push(...entries), { onError });
+  await Promise.race([running, until('the entry', () => consumed.length > 0)]);
+  t.like(errors[0], { code: 'diskFull' });
+  t.like(consumed, [{ seq: 1, data: { n: 1 } }]);
 });

@@ -4,6 +4,7 @@ import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
 import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
+import { isOutOfRoom, patientBackoff } from '../session/patience.ts';
 import { callFields } from './call-options.ts';
 import { all, callback, integer, object, optional } from './checks.ts';
 import { EntryWaiter } from './entry-waiter.ts';
@@ -113,18 +114,31 @@ export class Consumer<Data> {
   }
 
   async run(): Promise<void> {
-    const { stream, prefix, from: next, timeoutMs } = this.#options;
     const { signal } = this.#scope;
     try {
       // This happens only once, so that a standby does not recreate a consumer that was removed.
-      const open = { op: 'open_consumer', name: this.#name, stream, prefix, next };
-      await sendOperation(this.#session, open, { signal, timeoutMs }, () => undefined);
+      await this.#open(signal);
       for (;;) await this.#takeTurn(signal);
     } catch (error) {
       if (!signal.aborted) throw error;
       if (signal.reason !== this.#session.closing.reason) throw signal.reason;
     } finally {
       this.#scope.abort();
+    }
+  }
+
+  /** Creates the consumer if it is new. Waits for storage to be freed, as a running consumer does. */
+  async #open(signal: AbortSignal): Promise<void> {
+    const { stream, prefix, from: next, timeoutMs } = this.#options;
+    const open = { op: 'open_consumer', name: this.#name, stream, prefix, next };
+    for (;;) {
+      try {
+        await sendOperation(this.#session, open, { signal, timeoutMs }, () => undefined);
+        return;
+      } catch (error) {
+        if (!isOutOfRoom(error)) throw error;
+        await this.#reportAndWait(error, patientBackoff, signal);
+      }
     }
   }
 
