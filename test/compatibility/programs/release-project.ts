@@ -22,7 +22,9 @@ export type Exit = {
 };
 
 /** The fixed ports of examples and tests: the defaults, and port 1 for an unreachable server. */
-const fixedPortPattern = /(127\.0\.0\.1:|localhost:|'localhost', port: )(?:1|800[01]|5005\d)\b/g;
+const fixedPortPattern = /(127\.0\.0\.1:|localhost:|'localhost', port: )(?:1|800[01]|8100|5005\d)\b/g;
+/** The default gateway, and that of a restored copy. */
+const gatewayUrlPattern = /http:\/\/127\.0\.0\.1:8[01]00/g;
 const runTimeoutMs = 280_000;
 
 /**
@@ -78,11 +80,11 @@ export class ReleaseProject {
   }
 
   /**
-   * Replaces the default gateway URL with `gatewayUrl`, if given, and every other fixed port with a
+   * Replaces the gateways' URLs with `gatewayUrl`, if given, and every other fixed port with a
    * reserved one. A program then cannot reach a cluster that a developer runs on this machine.
    */
   redirect(source: string, gatewayUrl?: string): string {
-    const text = gatewayUrl ? source.replaceAll('http://127.0.0.1:8000', gatewayUrl) : source;
+    const text = gatewayUrl ? source.replaceAll(gatewayUrlPattern, gatewayUrl) : source;
     return text.replaceAll(fixedPortPattern, (_, host) => `${host}${this.#unusedPort}`);
   }
 
