@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
@@ -19,7 +20,26 @@ import { type Release, releases } from './release-table.ts';
 import { RecordingClient, writeRound } from './scenario.ts';
 
 const backlogSize = 50;
+const slowPauseMs = 500;
 const readLedger = 'GET /v1/machines/ledger/queries/read';
+
+/** At full speed, the clients saturate two cores, which makes the scenario's own writes slow. */
+class Pace {
+  #pauseMs = 0;
+
+  /** A client awaits this between two calls. */
+  readonly pause = async (): Promise<void> => {
+    if (this.#pauseMs > 0) await wait(this.#pauseMs);
+  };
+
+  /** Slows the clients down during the action, and returns when they are at full speed again. */
+  async slowDuring(action: () => Promise<unknown>): Promise<void> {
+    this.#pauseMs = slowPauseMs;
+    await action();
+    this.#pauseMs = 0;
+    await wait(slowPauseMs);
+  }
+}
 
 /** Increments a key and reads it back in a loop. The SDK hides leader changes: no call may fail. */
 function startCounter(
@@ -27,6 +47,7 @@ function startCounter(
   cluster: TestCluster,
   sdk: typeof currentSdk,
   key: string,
+  pace: Pace,
 ) {
   const client = sdk.connect({ config: join(cluster.folder, 'client.json') });
   const keys = new sdk.TextKeys(client, { timeoutMs: 10_000 });
@@ -38,6 +59,7 @@ function startCounter(
       count += 1;
       const value = await keys.get(key);
       if (value !== String(count)) throw new Error(`${key} is ${value} after ${count} increments`);
+      await pace.pause();
     }
   });
   const stop = async (): Promise<void> => {
@@ -49,7 +71,7 @@ function startCounter(
 }
 
 /** Adds 1 to one account from several loops. Each call must succeed, and take effect once. */
-function startDeposits(t: ExecutionContext, cluster: TestCluster) {
+function startDeposits(t: ExecutionContext, cluster: TestCluster, pace: Pace) {
   const client = currentSdk.createClient({ endpoints: [cluster.url], timeoutMs: 30_000 });
   const { commands, queries } = client.machine(ledgerMachine);
   const balances = new Set<number>();
@@ -59,6 +81,7 @@ function startDeposits(t: ExecutionContext, cluster: TestCluster) {
     while (!isStopped && cluster.isRunning) {
       balances.add(await commands.add({ account: 'load', amount: 1 }));
       count += 1;
+      await pace.pause();
     }
   });
   const workload = t.notThrowsAsync(Promise.all(loops));
@@ -145,12 +168,13 @@ async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void>
   await writeAll('before');
   await processJobs(t, cluster);
 
-  const writers = new Writers(cluster, 2);
+  const pace = new Pace();
+  const writers = new Writers(cluster, 2, pace.pause);
   const counters = [
-    startCounter(t, cluster, releasedSdk, 'released-sdk'),
-    startCounter(t, cluster, currentSdk, 'current-sdk'),
+    startCounter(t, cluster, releasedSdk, 'released-sdk', pace),
+    startCounter(t, cluster, currentSdk, 'current-sdk', pace),
   ];
-  const clients = [...counters, ...(hasExtensions ? [startDeposits(t, cluster)] : [])];
+  const clients = [...counters, ...(hasExtensions ? [startDeposits(t, cluster, pace)] : [])];
   // Require every client to make progress after each upgrade step. Otherwise the next step could
   // end an outage and hide it.
   const expectProgress = async (state: string): Promise<void> => {
@@ -177,7 +201,7 @@ async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void>
       return (await cluster.leader()) === id;
     });
     await expectProgress(`${id} leads`);
-    await writeAll(round);
+    await pace.slowDuring(() => writeAll(round));
   };
 
   await restart('n0');
@@ -195,13 +219,13 @@ async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void>
   await restart('n2');
   // The level stays the same if the current build has added none since the release.
   await until('the new feature level', () => hasLevel(supportedFeatureLevel));
-  await writeAll('old-gateway');
+  await pace.slowDuring(() => writeAll('old-gateway'));
 
   await writers.stop();
   await stop('client');
   cluster.startGateway();
   await cluster.leader();
-  await writeAll('after');
+  await pace.slowDuring(() => writeAll('after'));
   for (const client of clients) await client.stop();
 
   await writers.check(t);
