@@ -21,7 +21,7 @@ export const captureAll = (text: string, pattern: RegExp): string[] =>
 export function readCodeBlocks(path: string, heading: string): [string, ...string[]] {
   const sections = readPage(path).split(/^##+ /m);
   const section = sections.find(text => text.startsWith(`${heading}\n`)) ?? '';
-  const [first, ...others] = captureAll(section, /^```.*\n([\s\S]*?)^```$/gm);
+  const [first, ...others] = captureAll(section, /^ *```.*\n([\s\S]*?)^ *```$/gm);
   if (first === undefined) throw new Error(`${path} has no code under "${heading}"`);
   return [first, ...others];
 }

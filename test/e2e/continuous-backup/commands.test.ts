@@ -168,6 +168,36 @@ test.serial("the manual's steps put deleted keys back into the live cluster", as
   t.is((await cluster.send('GET', '/v1/kv/orders/b')).body, 'new');
 });
 
+test.serial("the manual's steps return the cluster to an earlier time", async t => {
+  const cluster = await TestCluster.start(t);
+  const { folder: cwd, url } = cluster;
+  const backup = startBackup([join(cwd, 'backups/'), '--follow', '--url', url]);
+  t.teardown(() => void backup.stop('SIGKILL'));
+  await backup.waitFor(/following/);
+  await cluster.put([{ kept: true }]);
+  const entries = await cluster.entries();
+  const at = new Date().toISOString();
+  await until('a later time', () => Date.now() > Date.parse(at) + 1000);
+  await cluster.put([{ kept: false }]);
+  const [writePoint = '', restore = ''] = readCodeBlocks(
+    'docs/operations/continuous-backup.md',
+    'Return the cluster to an earlier time',
+  );
+  const runBlock = (block: string) => {
+    const script = block.replace(/2027\S+/, at).replaceAll('gossip-raft', '"$0" "$1"');
+    const env = { ...process.env, GOSSIP_RAFT_CONFIG: 'n0.json' };
+    const args = ['-ec', script, process.execPath, resolve('dist/main.js')];
+    return promisify(execFile)('sh', args, { cwd, env });
+  };
+  await until('the upload', () => runBlock(writePoint).then(Boolean, () => false));
+  await cluster.kill(...cluster.ids);
+  await runBlock(restore);
+  for (const id of cluster.ids) cluster.startServer(id);
+  await cluster.waitForHealth('GREEN');
+  t.deepEqual(await cluster.entries(), entries);
+  await backup.waitFor(new RegExp(`following .*${(await cluster.view()).cluster_id}`));
+});
+
 test('wrong arguments are refused with the correction', async t => {
   const failures = {
     'backup file --follow': /--follow needs .* final slash/,
