@@ -5,6 +5,7 @@ import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.t
 import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
 import { isOutOfRoom, patientBackoff } from '../session/patience.ts';
+import { UnrepeatableError } from '../session/retry.ts';
 import { callFields } from './call-options.ts';
 import { all, callback, integer, object, optional } from './checks.ts';
 import { EntryWaiter } from './entry-waiter.ts';
@@ -136,7 +137,8 @@ export class Consumer<Data> {
         await sendOperation(this.#session, open, { signal, timeoutMs }, () => undefined);
         return;
       } catch (error) {
-        if (!isOutOfRoom(error)) throw error;
+        // Opening twice is harmless, so it does not matter that the cluster has lost the result.
+        if (!isOutOfRoom(error) && !(error instanceof UnrepeatableError)) throw error;
         await this.#reportAndWait(error, patientBackoff, signal);
       }
     }

@@ -22,7 +22,8 @@ export type Exit = {
 };
 
 /** The fixed ports of examples and tests: the defaults, and port 1 for an unreachable server. */
-const fixedPortPattern = /(127\.0\.0\.1:|localhost:|'localhost', port: )(?:1|800[01]|8100|5005\d)\b/g;
+const fixedPortPattern =
+  /(127\.0\.0\.1:|localhost:|'localhost', port: )(?:1|800[01]|8100|5005\d)\b/g;
 /** The default gateway, and that of a restored copy. */
 const gatewayUrlPattern = /http:\/\/127\.0\.0\.1:8[01]00/g;
 const runTimeoutMs = 280_000;

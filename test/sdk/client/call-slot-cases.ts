@@ -15,7 +15,7 @@ const succeed: MockGateway = (_, response) => respondWithResult(response, {});
 
 /** Refuses the first stamp as a 0.4.0 gateway reports it: as an abort for an unknown reason. */
 const refuseStamp =
-  (windowMs: number): MockGateway =>
+  (windowMs: number): Exclude<MockGateway, 'dead'> =>
   (request, response) => {
     const detail = `the transaction was aborted: ${formatCallExpiry({ stampMs, windowMs })}`;
     if (readCall(request).stampMs < stampMs) respond(response, { code: 'aborted', detail }, 409);
@@ -57,6 +57,22 @@ export const callSlotCases: readonly Case[] = [
         await assert.rejects(client.kv.put('key', 'value'), { code: 'outcomeUnknown' });
         assert.equal(requests.length, 1);
       }),
+  },
+  {
+    title: 'a consumer opens again if the cluster has dropped the result of its first attempt',
+    run() {
+      const gateway: MockGateway = (request, response) =>
+        readCall(request).sequence === 1
+          ? refuseStamp(0)(request, response)
+          : respond(response, { code: 'permissionDenied', detail: 'the second call' }, 403);
+      return withMockGateways([gateway], async ({ client }) => {
+        const codes: unknown[] = [];
+        const onError = (error: unknown) => codes.push(Object(error).code);
+        const running = client.log.consume('name', () => undefined, { onError });
+        await assert.rejects(running, { code: 'permissionDenied' });
+        assert.deepEqual(codes, ['outcomeUnknown']);
+      });
+    },
   },
   {
     title: 'a write that may have run does not take a new stamp',
