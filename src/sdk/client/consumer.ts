@@ -4,7 +4,7 @@ import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
 import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
-import { isOutOfRoom, patientBackoff } from '../session/patience.ts';
+import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { UnrepeatableError } from '../session/retry.ts';
 import { callFields } from './call-options.ts';
 import { all, callback, integer, object, optional } from './checks.ts';
@@ -132,16 +132,16 @@ export class Consumer<Data> {
   async #open(signal: AbortSignal): Promise<void> {
     const { stream, prefix, from: next, timeoutMs } = this.#options;
     const open = { op: 'open_consumer', name: this.#name, stream, prefix, next };
-    for (;;) {
-      try {
-        await sendOperation(this.#session, open, { signal, timeoutMs }, () => undefined);
-        return;
-      } catch (error) {
+    await repeatWhile(
+      () => sendOperation(this.#session, open, { signal, timeoutMs }, () => undefined),
+      error => {
         // Opening twice is harmless, so it does not matter that the cluster has lost the result.
-        if (!isOutOfRoom(error) && !(error instanceof UnrepeatableError)) throw error;
-        await this.#reportAndWait(error, patientBackoff, signal);
-      }
-    }
+        const shouldRepeat = isOutOfRoom(error) || error instanceof UnrepeatableError;
+        if (shouldRepeat) this.#report(error);
+        return shouldRepeat;
+      },
+      signal,
+    );
   }
 
   /** Waits for the lock, and works until the lock is lost or the cluster is unavailable. */
@@ -276,12 +276,16 @@ export class Consumer<Data> {
 
   async #reportAndWait(error: unknown, backoff: BackoffLimits, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
+    this.#report(error);
+    await sleep(computeBackoffMs(this.#failures, backoff), signal);
+    this.#failures += 1;
+  }
+
+  #report(error: unknown): void {
     const { onError } = this.#options;
     if (onError !== undefined) onError(error);
     else
       process.emitWarning(`the consumer "${this.#name}" failed and will retry: ${String(error)}`);
-    await sleep(computeBackoffMs(this.#failures, backoff), signal);
-    this.#failures += 1;
   }
 }
 
