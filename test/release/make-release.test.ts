@@ -151,6 +151,24 @@ test('a release records and tests again after a fix was committed', t => {
   expectReleased();
 });
 
+test('the ID of the tested code changes with the source, but not with tests or documents', t => {
+  const { commit, expectRefusal } = createRepository(t);
+  const ids: string[] = [];
+  const test = (codeId: string) => {
+    ids.push(codeId);
+    fail();
+  };
+  const paths = ['test/a.test.ts', 'docs/a.md', 'README.md', 'src/test/a.md', 'scripts/a.sh'];
+  for (const path of paths) {
+    commit(path, 'changed');
+    expectRefusal(/test run failed/, { test });
+  }
+  t.deepEqual(
+    ids.map(id => ids.indexOf(id)),
+    [0, 0, 0, 3, 4],
+  );
+});
+
 test('a release is not tagged if the source changes while it is tested or packed', t => {
   const { git, write, commit, expectRefusal } = createRepository(t);
   expectRefusal(/HEAD moved/, { test: () => commit('source.txt', 'second') });

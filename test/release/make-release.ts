@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import {
@@ -18,7 +19,8 @@ import {
 export type ReleaseSteps = {
   /** Writes the pins of the version in `package.json`. */
   record(): void;
-  test(): void;
+  /** `codeId` is the same for commits that differ only in their tests and documentation. */
+  test(codeId: string): void;
   /** Writes the tarball to this path, relative to the root, and checks it. */
   pack(tarball: string): void;
 };
@@ -114,13 +116,20 @@ function testAndTag({ root, version, steps }: ReleaseOptions, tarball: string): 
   // Remember the commit that passed, so that a failure to pack does not repeat the tests.
   const testedPath = resolve(root, git(root, 'rev-parse', '--git-path', 'release-tested'));
   if (!existsSync(testedPath) || readFileSync(testedPath, 'utf8') !== head) {
-    runStep('the test run', () => steps.test());
+    runStep('the test run', () => steps.test(identifyCode(root)));
     requireSameSource();
     writeFileSync(testedPath, head);
   }
   runStep('packing or checking the tarball', () => steps.pack(tarball));
   requireSameSource();
   git(root, 'tag', '--annotate', '--message', `Release ${version}`, `v${version}`);
+}
+
+/** Hashes everything in `HEAD` except the tests, their CI setup and the documentation. */
+function identifyCode(root: string): string {
+  const entries = git(root, 'ls-tree', 'HEAD').split('\n');
+  const code = entries.filter(entry => !/\t(test|\.ci|\.github|docs|.*\.md)$/.test(entry));
+  return createHash('sha256').update(code.join('\n')).digest('hex').slice(0, 12);
 }
 
 function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): void {

@@ -1,8 +1,9 @@
 /* Implements `npm run release -- VERSION`. See "Releasing" in CONTRIBUTING.md. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import { findStage, hasPrefix, listTestFiles } from '../stages/stages.ts';
 import { checkTypes } from './check-types.ts';
 import { makeRelease, type ReleaseSteps } from './make-release.ts';
 import { ReleaseError } from './release-edits.ts';
@@ -17,9 +18,13 @@ function run(program: string, ...args: readonly string[]): void {
 
 const steps: ReleaseSteps = {
   record: () => run(process.execPath, 'dist/test/compatibility/record-release.js'),
-  test() {
-    const commit = execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' }).trim();
-    run('env', `PASSED_STEPS=${resolve(`results/passed-${commit}.txt`)}`, '.ci/run', 'full');
+  test(codeId) {
+    run('env', `PASSED_STEPS=${resolve(`results/passed-${codeId}.txt`)}`, '.ci/run', 'full');
+    // A stage may have passed on an earlier commit with the same code, but other pins and documents.
+    const files = listTestFiles().filter(
+      file => findStage(file) === 'fast' && hasPrefix(file, ['compatibility/', 'docs/']),
+    );
+    run('npm', 'test', '--', ...files);
   },
   pack(tarball) {
     mkdirSync(dirname(tarball), { recursive: true });

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 
 /**
  * Remembers in a file which steps have passed, so that an interrupted or failed run can continue.
- * The file must belong to one commit. Without a file, every step runs.
+ * The file must belong to one version of the code. Without a file, every step runs.
  */
 export class PassedSteps {
   readonly #path: string | undefined;
