@@ -5,7 +5,7 @@ export default defineMachine({
   name: 'bank',
   version: 1,
   initial: { balances: { ada: 100, bob: 100 }, transfers: 0 },
-  // Every server runs the same commands in the same order. One that throws changes nothing.
+  // The leader runs a command, and every server gets its change. One that throws changes nothing.
   commands: {
     transfer(state, { from, to, amount }) {
       const { balances } = state;
