@@ -1,7 +1,14 @@
 import type { JobsOptions } from 'bullmq';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import type { BullSystem } from './bullmq-systems.ts';
-import { createCountedTurn, type Row, type Sample, type Turn, time } from './comparison/row.ts';
+import {
+  createCountedTurn,
+  type Row,
+  repeat,
+  type Sample,
+  type Turn,
+  time,
+} from './comparison/row.ts';
 import { median } from './measure.ts';
 import { payload } from './queue-targets.ts';
 
@@ -65,17 +72,6 @@ export async function measure(
     cpuUs: (system.cpuUs() - serverBeforeUs + user + kernel) / count,
     details: { [clientCpuLabel]: (user + kernel) / count },
   };
-}
-
-/** Repeats `step` in concurrent loops for the duration, and returns the number of steps. */
-export async function repeat(durationMs: number, loops: number, step: () => Promise<unknown>) {
-  const endsAt = performance.now() + durationMs;
-  let count = 0;
-  const loop = async (): Promise<void> => {
-    for (; performance.now() < endsAt; count += 1) await step();
-  };
-  await Promise.all(Array.from({ length: loops }, loop));
-  return count;
 }
 
 /** Reports the median of the times that `step` returns. Each step runs `jobCount` jobs. */

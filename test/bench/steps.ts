@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { measure, repeat } from './bullmq-rows.ts';
-import type { Group, Row } from './comparison/row.ts';
+import { measure } from './bullmq-rows.ts';
+import { type Group, type Row, repeat } from './comparison/row.ts';
 import { parseSelection, runGroups } from './comparison/run-groups.ts';
 import { createPeerReport } from './peer-report.ts';
 import {

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
-import { measure, repeat } from '../bullmq-rows.ts';
+import { measure } from '../bullmq-rows.ts';
 import { fillInBatches, keyName } from '../filled-clusters.ts';
 import { isNatsAtLeast } from '../nats-target.ts';
 import { value } from '../target.ts';
@@ -17,7 +17,7 @@ import {
 } from './client-systems.ts';
 import { hasCloudDelays, rerunWithCloudDelays } from './delays.ts';
 import { loadJetStream, startJetStream } from './jetstream.ts';
-import { type Group, loadClients, type Row } from './row.ts';
+import { type Group, loadClients, type Row, repeat } from './row.ts';
 import { parseArguments, runGroups, selectRows } from './run-groups.ts';
 
 /**
@@ -49,9 +49,7 @@ export async function benchClient(...args: string[]): Promise<void> {
   else await runGroups(hasCloudDelays ? 'client-cloud' : 'client', selection);
 }
 
-const schedule = { warmUpMs: 0, turnsPerRun: 3, turnMs: 700 };
-/** V8 optimizes code after a number of calls, so a warm-up counts them. It ends after this time. */
-const warmUpMaxMs = 12_000;
+const schedule = { warmUpMs: 24_000, turnsPerRun: 3, turnMs: 700 };
 const [batchSize, batchCallers, historySize, nameCount] = [1000, 4, 100_000, 1000];
 
 /** Each has about 190 bytes. */
@@ -70,15 +68,6 @@ const pickName = (): string => keyName(randomInt(nameCount));
 
 type Call = () => Promise<unknown>;
 
-async function warmUp(call: Call, callers: number, count: number): Promise<void> {
-  const endsAtMs = performance.now() + warmUpMaxMs;
-  let startedCount = 0;
-  const loop = async (): Promise<void> => {
-    while (startedCount++ < count && performance.now() < endsAtMs) await call();
-  };
-  await Promise.all(Array.from({ length: callers }, loop));
-}
-
 /** Repeats a call that handles `size` items. `open` returns false if the system lacks the call. */
 const createRow = <System extends ClientSystem>(
   name: string,
@@ -87,13 +76,12 @@ const createRow = <System extends ClientSystem>(
 ): Row<System> => ({
   name,
   unit: 'per second',
-  schedule,
+  schedule: { ...schedule, warmUpCalls },
   async prepare(system) {
     const call = await open(system);
     if (call === false) return undefined;
-    await warmUp(call, callers, warmUpCalls);
-    return durationMs =>
-      measure(system, async () => size * (await repeat(durationMs, callers, call)));
+    return (durationMs, callsMax) =>
+      measure(system, async () => size * (await repeat(durationMs, callers, call, callsMax)));
   },
 });
 

@@ -16,6 +16,7 @@ import {
   loneSchedule,
   onceSchedule,
   type Row,
+  type Schedule,
   time,
 } from './row.ts';
 
@@ -26,7 +27,7 @@ const lockTtlSeconds = 60;
 const readCpuUs = (system: EtcdSystem) => (): number => readCpuTimeUs(system.servers);
 
 /** V8 needs this many writes to optimize the code that runs once per log entry. */
-const warmUpPuts = 10_000;
+const warmSchedule = { ...loneSchedule, warmUpCalls: 10_000, warmUpMs: 150_000 };
 const coldSchedule = { ...onceSchedule, turnsPerRun: 5 };
 const putsPerColdTurn = 300;
 
@@ -37,13 +38,12 @@ async function connectPutter(system: EtcdSystem, scope: TeardownScope, index: nu
   return client && (() => time(() => client.put(key).value(value).exec()));
 }
 
-const createPutRow = (name: string, index: number, earlierPuts: number): Row<EtcdSystem> => ({
+const createPutRow = (name: string, index: number, schedule: Schedule): Row<EtcdSystem> => ({
   name,
   unit: 'ms',
-  schedule: loneSchedule,
+  schedule,
   prepare: async (system, scope) => {
     const put = await connectPutter(system, scope, index);
-    for (let count = 0; count < earlierPuts; count += 1) await put?.();
     return put && createLatencyTurn(readCpuUs(system), put);
   },
 });
@@ -60,8 +60,8 @@ export const coldPutRow: Row<EtcdSystem> = {
 };
 
 /** It also warms up the servers for all later rows. */
-export const leaderPutRow = createPutRow('One put at the leader, warm', 0, warmUpPuts);
-export const followerPutRow = createPutRow('One put at a follower', 1, 0);
+export const leaderPutRow = createPutRow('One put at the leader, warm', 0, warmSchedule);
+export const followerPutRow = createPutRow('One put at a follower', 1, loneSchedule);
 
 export const watchRow: Row<EtcdSystem> = {
   name: 'From a put to a watcher on a follower',

@@ -16,8 +16,11 @@ export type Sample = {
   readonly details?: Readonly<Record<string, number>>;
 };
 
-/** Measures one system for about `durationMs`, or once if the work has a fixed size. */
-export type Turn = (durationMs: number) => Promise<Sample>;
+/**
+ * Measures one system for about `durationMs`, or once if the work has a fixed size. The turns of a row
+ * with `warmUpCalls` also end after `callsMax` calls.
+ */
+export type Turn = (durationMs: number, callsMax?: number) => Promise<Sample>;
 
 export type Row<System> = {
   readonly name: string;
@@ -32,6 +35,8 @@ export type Row<System> = {
 /** How long each system runs. */
 export type Schedule = {
   readonly warmUpMs: number;
+  /** Ends the warm-up before `warmUpMs`. V8 optimizes code after a number of calls, not after a time. */
+  readonly warmUpCalls?: number;
   readonly turnsPerRun: number;
   readonly turnMs: number;
   /** Limits the runs of a slow row. */
@@ -89,14 +94,33 @@ export async function time(run: () => Promise<unknown>): Promise<number> {
   return performance.now() - startedAt;
 }
 
+/** Repeats `call` in concurrent loops for the duration, and returns the number of calls. */
+export async function repeat(
+  durationMs: number,
+  loops: number,
+  call: () => Promise<unknown>,
+  callsMax = Number.POSITIVE_INFINITY,
+): Promise<number> {
+  const endsAt = performance.now() + durationMs;
+  let count = 0;
+  const loop = async (): Promise<void> => {
+    while (count < callsMax && performance.now() < endsAt) {
+      count += 1;
+      await call();
+    }
+  };
+  await Promise.all(Array.from({ length: loops }, loop));
+  return count;
+}
+
 /** Repeats `measureMs`, one call at a time, and reports the median of its results. */
 export const createLatencyTurn =
   (readCpuUs: () => number, measureMs: () => Promise<number>, countMin = 1): Turn =>
-  async durationMs => {
+  async (durationMs, callsMax = Number.POSITIVE_INFINITY) => {
     const [cpuBeforeUs, endsAt] = [readCpuUs(), performance.now() + durationMs];
     const latenciesMs: number[] = [];
     do latenciesMs.push(await measureMs());
-    while (latenciesMs.length < countMin || performance.now() < endsAt);
+    while (latenciesMs.length < (performance.now() < endsAt ? callsMax : countMin));
     return { value: median(latenciesMs), cpuUs: (readCpuUs() - cpuBeforeUs) / latenciesMs.length };
   };
 
@@ -104,12 +128,9 @@ export const createLatencyTurn =
 export const createRateTurn =
   (readCpuUs: () => number, clients: number, send: () => Promise<unknown>): Turn =>
   async durationMs => {
-    const [cpuBeforeUs, endsAt] = [readCpuUs(), performance.now() + durationMs];
-    let count = 0;
-    const repeat = async (): Promise<void> => {
-      for (; performance.now() < endsAt; count += 1) await send();
-    };
-    const elapsedMs = await time(() => Promise.all(Array.from({ length: clients }, repeat)));
+    const [cpuBeforeUs, startedAt] = [readCpuUs(), performance.now()];
+    const count = await repeat(durationMs, clients, send);
+    const elapsedMs = performance.now() - startedAt;
     return { value: (1000 * count) / elapsedMs, cpuUs: (readCpuUs() - cpuBeforeUs) / count };
   };
 

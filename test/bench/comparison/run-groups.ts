@@ -167,6 +167,7 @@ async function runRow(
   groupScope: TeardownScope,
 ): Promise<readonly Side[]> {
   const { warmUpMs, turnsPerRun, turnMs, isTogether } = row.schedule;
+  const { warmUpCalls = Number.POSITIVE_INFINITY } = row.schedule;
   const scope = new TeardownScope();
   // An interruption does not wait for the row.
   groupScope.teardown(() => scope.end());
@@ -178,7 +179,7 @@ async function runRow(
       };
       const prepared = await Promise.resolve(row.prepare(system, scope)).catch(fail);
       if (prepared === undefined) continue;
-      const turn: Turn = durationMs => prepared(durationMs).catch(fail);
+      const turn: Turn = (...limits) => prepared(...limits).catch(fail);
       sides.push({ name: system.name, turn, samples: [] });
     }
     const runRound = async (
@@ -189,9 +190,9 @@ async function runRow(
       if (isTogether) await Promise.all(ordered.map(runTurn));
       else for (const side of ordered) await runTurn(side);
     };
-    const warmUpTurns = Math.ceil(warmUpMs / warmUpTurnMaxMs);
+    const warmUpTurns = Math.min(Math.ceil(warmUpMs / warmUpTurnMaxMs), warmUpCalls);
     for (let round = 0; round < warmUpTurns; round += 1) {
-      await runRound(round, side => side.turn(warmUpMs / warmUpTurns));
+      await runRound(round, side => side.turn(warmUpMs / warmUpTurns, warmUpCalls / warmUpTurns));
     }
     for (let round = 0; round < turnsPerRun; round += 1) {
       await runRound(round, async side => side.samples.push(await side.turn(turnMs)));
