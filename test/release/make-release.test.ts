@@ -158,7 +158,7 @@ test('the ID of the tested code changes with the source, but not with tests or d
     ids.push(codeId);
     fail();
   };
-  const paths = ['test/a.test.ts', 'docs/a.md', 'README.md', 'src/test/a.md', 'scripts/a.sh'];
+  const paths = ['test/a.test.ts', 'docs/a.svg', 'README.md', 'src/test/a.md', 'scripts/a.sh'];
   for (const path of paths) {
     commit(path, 'changed');
     expectRefusal(/test run failed/, { test });

@@ -1,6 +1,6 @@
 /* Implements `npm run release -- VERSION`. See "Releasing" in CONTRIBUTING.md. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { findStage, hasPrefix, listTestFiles } from '../stages/stages.ts';
@@ -19,7 +19,10 @@ function run(program: string, ...args: readonly string[]): void {
 const steps: ReleaseSteps = {
   record: () => run(process.execPath, 'dist/test/compatibility/record-release.js'),
   test(codeId) {
-    run('env', `PASSED_STEPS=${resolve(`results/passed-${codeId}.txt`)}`, '.ci/run', 'full');
+    const name = `passed-${codeId}.txt`;
+    const [record, committed] = [resolve('results', name), resolve('test/release', name)];
+    if (existsSync(committed)) cpSync(committed, record, { force: false });
+    run('env', `PASSED_STEPS=${record}`, '.ci/run', 'full');
     // A stage may have passed on an earlier commit with the same code, but other pins and documents.
     const files = listTestFiles().filter(
       file => findStage(file) === 'fast' && hasPrefix(file, ['compatibility/', 'docs/']),
