@@ -59,6 +59,7 @@ const regressionSeeds = [
   793, // A source that had crashed before archiving could not send its snapshot.
   2491, // Two former users of a volume kept restarting, so that its move never began.
   833_803_847, // The checker took a child's failure for the end of its running parent's claim.
+  969_484_234, // The I14 check took a removed server, whose name was added again, for a member.
 ];
 
 /** Coverage counters that must each reach 10, to show that the seeds exercise these situations. */

@@ -142,8 +142,10 @@ export class InvariantChecker {
     if (replica.config !== undefined) {
       this.#checkConfig(replica.config);
       this.#recordRejoin(server, replica.config);
+      // A removed server learns of its removal from the newest configuration, and cannot lead in it.
       assertInvariant(
         replica.identity.commandLevel >= featureLevels.nonVoters ||
+          !isMember(replica.config, replica.identity) ||
           !hasNonVoters(replica.config.members),
         `I14: ${id} has a configuration with non-voters, which its version does not support`,
       );
