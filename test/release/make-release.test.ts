@@ -158,14 +158,17 @@ test('the ID of the tested code changes with the source, but not with tests or d
     ids.push(codeId);
     fail();
   };
-  const paths = ['test/a.test.ts', 'docs/a.svg', 'README.md', 'src/test/a.md', 'scripts/a.sh'];
+  const paths = [
+    ...['test/a.test.ts', 'docs/a.svg', 'README.md', 'src/simulation/checkers/a.ts'],
+    ...['src/test/a.md', 'src/simulation/a.ts', 'scripts/a.sh'],
+  ];
   for (const path of paths) {
     commit(path, 'changed');
     expectRefusal(/test run failed/, { test });
   }
   t.deepEqual(
     ids.map(id => ids.indexOf(id)),
-    [0, 0, 0, 3, 4],
+    [0, 0, 0, 0, 4, 5, 6],
   );
 });
 

@@ -125,10 +125,11 @@ function testAndTag({ root, version, steps }: ReleaseOptions, tarball: string): 
   git(root, 'tag', '--annotate', '--message', `Release ${version}`, `v${version}`);
 }
 
-/** Hashes everything in `HEAD` except the tests, their CI setup and the documentation. */
+/** Hashes everything in `HEAD` except the tests, the simulator's assertions and the documentation. */
 function identifyCode(root: string): string {
-  const entries = git(root, 'ls-tree', 'HEAD').split('\n');
-  const code = entries.filter(entry => !/\t(test|\.ci|\.github|docs|.*\.md)$/.test(entry));
+  const entries = git(root, 'ls-tree', '-r', 'HEAD').split('\n');
+  const ignored = /\t((test|\.ci|\.github|src\/simulation\/checkers|docs)\/|[^/]*\.md$)/;
+  const code = entries.filter(entry => !ignored.test(entry));
   return createHash('sha256').update(code.join('\n')).digest('hex').slice(0, 12);
 }
 
