@@ -127,9 +127,9 @@ export const createLatencyTurn =
 /** Repeats `send` from concurrent loops in this process, and reports the calls per second. */
 export const createRateTurn =
   (readCpuUs: () => number, clients: number, send: () => Promise<unknown>): Turn =>
-  async durationMs => {
+  async (durationMs, callsMax) => {
     const [cpuBeforeUs, startedAt] = [readCpuUs(), performance.now()];
-    const count = await repeat(durationMs, clients, send);
+    const count = await repeat(durationMs, clients, send, callsMax);
     const elapsedMs = performance.now() - startedAt;
     return { value: (1000 * count) / elapsedMs, cpuUs: (readCpuUs() - cpuBeforeUs) / count };
   };

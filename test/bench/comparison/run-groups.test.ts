@@ -1,5 +1,5 @@
 import test from 'ava';
-import { createLatencyTurn, type Row, repeat, type Turn } from './row.ts';
+import { createLatencyTurn, createRateTurn, type Row, type Turn } from './row.ts';
 import { runGroup } from './run-groups.ts';
 
 type Call = () => Promise<number>;
@@ -22,9 +22,7 @@ async function listWarmUpCalls(
 
 test('a warm-up by count alternates between the systems, and makes that many calls', async t => {
   const callSingly = (call: Call) => createLatencyTurn(() => 0, call);
-  const callConcurrently =
-    (call: Call): Turn =>
-    async (durationMs, callsMax) => ({ value: await repeat(durationMs, 64, call, callsMax) });
+  const callConcurrently = (call: Call) => createRateTurn(() => 0, 64, call);
   for (const createTurn of [callSingly, callConcurrently]) {
     t.is(await listWarmUpCalls(8, createTurn), 'aabbbbaaaabbbbaa');
     t.is(await listWarmUpCalls(2, createTurn), 'abba');
