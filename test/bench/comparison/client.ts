@@ -41,7 +41,9 @@ export async function benchClient(...args: string[]): Promise<void> {
   const selection = selectRows(values, [eventGroup, keyGroup]);
   if (selection.groups.some(({ start }) => start === eventGroup.start)) {
     if (!isNatsAtLeast(2, 12))
-      throw new StartupError('atomic batches need nats-server 2.12 or later on the PATH');
+      throw new StartupError(
+        'atomic batches need nats-server 2.12 or later. Run .ci/install-nats DIRECTORY, and put DIRECTORY/bin on the PATH',
+      );
     // The registry is unreachable from the network namespace of `--cloud`.
     loadJetStream();
   }
