@@ -29,6 +29,7 @@ const ava = 'node_modules/.bin/ava';
 /** The simulator and the mutants need far less CPU time on the newest Node.js than on version 20. */
 const newestNode = process.env['NEWEST_NODE'] ?? process.execPath;
 const isRecording = process.env['RECORD_DURATIONS'] === '1';
+const unitConcurrency = 3;
 const gateSeedCount = 100;
 const freshSeedCount = 200;
 
@@ -62,7 +63,19 @@ async function runUnitFiles(files: readonly string[]): Promise<void> {
       files.map(file => testFile(file)),
       2,
     );
-  else runAva(['--concurrency', '3', ...files]);
+  else runAva(['--concurrency', `${unitConcurrency}`, ...files]);
+}
+
+/** Each folder is a step, so that a run that continues after a failure repeats only that folder. */
+function runFastStage(): Promise<void> {
+  const files = listFiles('fast');
+  if (isRecording) return runUnitFiles(files);
+  const folders = new Set(files.map(file => file.replace(/^(test\/[^/]+\/).*/, '$1')));
+  const testFolder = (folder: string): Step => ({
+    name: `fast ${folder}`,
+    command: [process.execPath, ava, ...files.filter(file => file.startsWith(folder))],
+  });
+  return runner.run([...folders].map(testFolder), unitConcurrency);
 }
 
 async function runClusterFiles(files: readonly string[]): Promise<void> {
@@ -103,7 +116,7 @@ async function runGate(): Promise<void> {
 
 const runs: Readonly<Record<Stage | 'quick' | 'gate', () => Promise<void> | void>> = {
   quick: () => runUnitFiles(listTestFiles().filter(isQuick)),
-  fast: () => runUnitFiles(listFiles('fast')),
+  fast: runFastStage,
   mutants: () => runMutants('all'),
   simulation: runSimulation,
   cluster: () => runClusterFiles(listFiles('cluster')),
