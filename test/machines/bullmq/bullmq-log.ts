@@ -20,10 +20,10 @@ import { LogHarness } from '../runtime/log-harness.ts';
 
 /** A log at the newest feature level. Results pass through their codecs, as they do on a server. */
 export class BullmqLog extends LogHarness {
-  constructor() {
+  constructor(level: number = supportedFeatureLevel) {
     super();
     this.open();
-    this.run({ type: 'raiseLevel', level: supportedFeatureLevel });
+    this.run({ type: 'raiseLevel', level });
   }
 
   get table(): JobsState['table'] {

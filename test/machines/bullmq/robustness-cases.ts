@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { ByteString } from '../../../src/common/codec/byte-string.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import {
   retainedEventCount,
   retainedEventLength,
@@ -221,6 +222,19 @@ const runtimeCases: readonly Case[] = [
       log.do(finishBullJob('a'));
       assert.deepEqual(log.list('waiting'), ['parent', `${floor + 1}`]);
       assert.equal(log.query('bullmq.scheduler', { queue: 'q', id: 's' }).found?.nextAtMs, 2000);
+    },
+  },
+  {
+    title: 'a restored cluster reissues no job ID at a level at which its counters do not jump',
+    run: () => {
+      const log = new BullmqLog(featureLevels.restoreJump - 1);
+      log.do(addBullJobs(newBullJob(undefined)));
+      const baseIndex = restoreBaseIndex(log.state.appliedIndex);
+      log.state = createRestoredState(restoreState(captureBackup(log.state), log.state), baseIndex);
+      log.restart();
+      log.open();
+      log.do(addBullJobs(newBullJob(undefined)));
+      assert.deepEqual(log.list('waiting'), ['1', `${baseIndex + 1}`]);
     },
   },
 ];
