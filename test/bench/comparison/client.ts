@@ -51,7 +51,7 @@ export async function benchClient(...args: string[]): Promise<void> {
   else await runGroups(hasCloudDelays ? 'client-cloud' : 'client', selection);
 }
 
-const schedule = { warmUpMs: 24_000, turnsPerRun: 3, turnMs: 700 };
+const schedule = { warmUpMs: 24_000, turnMs: 700 };
 const [batchSize, batchCallers, historySize, nameCount] = [1000, 4, 100_000, 1000];
 
 /** Each has about 190 bytes. */
@@ -73,12 +73,12 @@ type Call = () => Promise<unknown>;
 /** Repeats a call that handles `size` items. `open` returns false if the system lacks the call. */
 const createRow = <System extends ClientSystem>(
   name: string,
-  { callers = loadClients, size = 1, warmUpCalls = 10_000 },
+  { callers = loadClients, size = 1, warmUpCalls = 10_000, turnsPerRun = 3 },
   open: (system: System) => Promise<Call> | Call | false,
 ): Row<System> => ({
   name,
   unit: 'per second',
-  schedule: { ...schedule, warmUpCalls },
+  schedule: { ...schedule, warmUpCalls, turnsPerRun },
   async prepare(system) {
     const call = await open(system);
     if (call === false) return undefined;
@@ -101,7 +101,8 @@ async function requireHistory(system: EventSystem): Promise<number> {
 
 const newServers = { warmUpCalls: 30_000 };
 const lone = { callers: 1, warmUpCalls: 2000 };
-const batches = { callers: batchCallers, size: batchSize, warmUpCalls: 100 };
+/** These rounds span a whole snapshot interval. Three could all fall into one compaction. */
+const batches = { callers: batchCallers, size: batchSize, warmUpCalls: 100, turnsPerRun: 14 };
 
 const eventRows: readonly Row<EventSystem>[] = [
   createRow('Single appends, 64 callers', newServers, system => () => system.append([event])),
