@@ -5,6 +5,7 @@ export const releases = {
   '0.4.0': { commit: '8c7466733855a25ef0ef0f1ec77f79bf6f2057dc', featureLevel: 8 },
   '0.5.0': { commit: '19fb2ccb80026d90e063abc978151b1628d387ee', featureLevel: 13 },
   '0.6.0': { commit: 'eb3d9fade5e928fad870506050e6c4fad016c234', featureLevel: 14 },
+  '0.7.0': { commit: '9425d9cde197ced502bfe371b087a364494cb27e', featureLevel: 15 },
 } as const;
 
 export type Release = keyof typeof releases;

@@ -1,0 +1,3 @@
+import { testRollingUpgrade } from './rolling-upgrade.ts';
+
+testRollingUpgrade('0.7.0');
