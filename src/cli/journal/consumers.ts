@@ -54,7 +54,7 @@ export const removeConsumer = (name: string, options: ClientOptions): Promise<vo
     printResult(options, { name, removed: true }, `removed ${name}`);
   });
 
-const readConsumers = async (
+export const readConsumers = async (
   api: Api,
   name: string | undefined,
 ): Promise<readonly ConsumerStatus[]> =>

@@ -6,7 +6,7 @@ import { timerMaxMs } from '../../common/types.ts';
 import type { QueryParameters } from '../../sdk/client/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
-import { toJsonLine } from '../support/print.ts';
+import { printNotice, toJsonLine } from '../support/print.ts';
 import {
   getData,
   getSeq,
@@ -45,11 +45,17 @@ async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<str
       ? `${toJsonLine(entry)}\n`
       : `${getSeq(entry)}\t${toJsonLine(getData(entry))}\n`;
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
+  let isEmpty = true;
   for await (const entries of readEntries(api, options)) {
+    isEmpty &&= entries.length === 0;
     if (entries.length > 0) yield entries.slice(0, remaining).map(format).join('');
     remaining -= entries.length;
     if (remaining <= 0) return;
   }
+  if (isEmpty && options.stream?.endsWith('/') === true)
+    printNotice(
+      `no entry matches; for all streams that start with "${options.stream}", pass --prefix`,
+    );
 }
 
 /** Yields the entries that exist now and then, with `follow`, the new ones. */

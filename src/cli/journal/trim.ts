@@ -1,7 +1,9 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { TrimRequest } from '../../requests/journal-trim.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { printResult } from '../support/print.ts';
+import type { Api } from '../support/api.ts';
+import { printNotice, printResult } from '../support/print.ts';
+import { readConsumers } from './consumers.ts';
 import { withJournal } from './journal.ts';
 
 type TrimOptions = ClientOptions & { readonly before?: number; readonly olderThan?: number };
@@ -24,7 +26,18 @@ export function trimJournal(options: TrimOptions): Promise<void> {
       result,
       `trimmed ${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}; ${remainder}`,
     );
+    if (trimmed > 0) await warnOfOvertakenConsumers(api);
   });
+}
+
+async function warnOfOvertakenConsumers(api: Api): Promise<void> {
+  // The trim has succeeded, even if the token may not list consumers or the cluster predates them.
+  const consumers = await readConsumers(api, undefined).catch(() => []);
+  for (const { name, next } of consumers.filter(({ overtaken }) => overtaken)) {
+    printNotice(
+      `warning: the consumer "${name}" needs entry ${next}, which is deleted; to continue without it, run "gossip-raft consumer move ${name} oldest"`,
+    );
+  }
 }
 
 function toTrimRequest({ before, olderThan }: TrimOptions): TrimRequest {

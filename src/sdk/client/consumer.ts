@@ -175,6 +175,9 @@ export class Consumer<Data> {
           timeoutMs,
           signal,
           from: from || undefined,
+        }).catch((error: unknown) => {
+          const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
+          throw isOvertaken ? this.#createOvertakenError(from, error.oldest) : error;
         });
         const end: number = page.next ?? page.last + 1;
         position = await this.#process({ ...page, from, end }, lock);
@@ -201,11 +204,17 @@ export class Consumer<Data> {
       const detail = `the consumer "${name}" was removed, or is not in the restored backup`;
       throw new RequestProblem('consumerNotFound', detail, 'Call consume again to create it.');
     }
-    if (!stored.overtaken) return stored.next;
+    if (stored.overtaken) throw this.#createOvertakenError(stored.next);
+    return stored.next;
+  }
+
+  #createOvertakenError(next: number, oldest?: number): ClusterError {
+    const name = this.#name;
     const remedy = `to continue without them, run "gossip-raft consumer move ${name} oldest"`;
-    throw new ClusterError(
+    return new ClusterError(
       'forgotten',
-      `entries from ${stored.next} on were dropped before the consumer "${name}" reached them; ${remedy}`,
+      `entries from ${next} on were dropped before the consumer "${name}" reached them; ${remedy}`,
+      { oldest },
     );
   }
 

@@ -78,10 +78,17 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
   const cli = createCliRunner(() => target);
   const client = openClient(target, 'http');
   t.teardown(() => client.close());
-  await cli.run('trim', '--before', '7');
+  t.regex((await cli.run('log', '--stream', 'a/')).text, /^no entry matches.*--prefix\n$/);
+  const message = /consumer "late" .*"gossip-raft consumer move late oldest"/;
+  const trim = async () => t.regex((await cli.run('trim', '--before', '7')).text, message);
+  // A consumer is overtaken in the middle of its backlog, and then again when it starts.
   await t.throwsAsync(
-    client.log.consume('late', () => t.fail(), { from: 2 }),
-    { code: 'forgotten' },
+    client.log.consume('late', (_, { commit }) => commit().then(trim), { limit: 1 }),
+    { code: 'forgotten', message },
+  );
+  await t.throwsAsync(
+    client.log.consume('late', () => t.fail()),
+    { code: 'forgotten', message },
   );
   await until('the condition', async () =>
     (await target.view()).conditions.some(({ code }) => code === 'consumerOvertaken'),
