@@ -57,7 +57,7 @@ test.serial('a backup restores keys and journal entries into a new cluster', asy
 
   const retryResult = await cli(newCluster, 'restore', file);
   t.is(retryResult.code, 1);
-  t.regex(retryResult.output, /already contains server data .* may be in use/);
+  t.regex(retryResult.output, /already contains server data .* may be in use; stop .* aside/);
 });
 
 test.serial('a restored cluster never reuses revisions, fencing tokens or session IDs', async t => {

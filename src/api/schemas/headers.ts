@@ -26,7 +26,7 @@ export const responseHeaders = {
   'X-Create-Revision': header('integer', 'The revision that created the key.'),
   'X-Mod-Revision': header('integer', 'The revision that last changed the key.'),
   'X-Lease': header('integer', 'The lease to which the key is attached.'),
-  'X-TTL-Ms': header('integer', "The TTL of the key's lease."),
+  'X-TTL-Ms': header('integer', "The time left on the key's lease."),
   ETag: header('string', "The key's `mod_revision` in quotes, for `If-Match`."),
   'Retry-After': header('integer', 'Seconds to wait before a retry. Sent for transient errors.'),
   'WWW-Authenticate': header('string', 'The Bearer challenge (RFC 6750).'),

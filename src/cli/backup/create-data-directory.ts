@@ -76,8 +76,8 @@ export function assertNoServerState(path: string): void {
   );
   if (stateFile === undefined) return;
   throw new StartupError(
-    `${path} already contains server data (${stateFile}) and may be in use; pass another ` +
-      `--data-dir, or remove the server's files first`,
+    `${path} already contains server data (${stateFile}) and may be in use; stop the server ` +
+      'and move its data aside, or pass another --data-dir',
   );
 }
 

@@ -15,6 +15,6 @@ export const stateConditions = {
     severity: 'error',
     summary: "The voters' replicated states differ, and no majority agrees on one",
     remedy:
-      'Nothing is repaired automatically. Start any stopped voter. If all voters run, copy their data directories, find the correct one with local reads, and replace the other servers.',
+      'Nothing is repaired automatically. Start any stopped voter. If all voters run, stop them, find the correct data directory with "gossip-raft export", and run "gossip-raft recover" on it.',
   },
 } as const satisfies ConditionDefinitions;

@@ -20,7 +20,7 @@ const validationErrorFormat = {
   code: 'wrongShape',
   describePath: (path: string) => `"${path}" of the worker`,
   noun: 'option',
-  hint: 'See docs/reference/sdk.md for the worker options.',
+  hint: 'See docs/reference/jobs.md for the worker options.',
 } as const;
 
 /**
