@@ -87,7 +87,9 @@ function followSettings(draft: ModelDraft): void {
   const { followedSettings, queues } = getBullmqData(draft);
   if (current === followedSettings) return;
   changeData(draft, { followedSettings: current });
-  for (const queue of queues.map(record => record.queue).sort((a, b) => (a < b ? -1 : 1))) {
+  const names = queues.map(record => record.queue).sort((a, b) => (a < b ? -1 : 1));
+  // The queues that no longer have settings come last.
+  for (const queue of names.sort((a, b) => Number(current.has(b)) - Number(current.has(a)))) {
     const [before, after] = [followedSettings, current].map(all => all.get(queue)?.settings);
     if (before === after) continue;
     const pauseEvent = after?.isPaused ? 'paused' : 'resumed';
