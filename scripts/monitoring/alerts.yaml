@@ -235,7 +235,7 @@ groups:
           severity: critical
         annotations:
           summary: The voters' replicated states differ, and no majority agrees on one{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Nothing is repaired automatically. Start any stopped voter. If all voters run, copy their data directories, find the correct one with local reads, and replace the other servers.
+          description: Nothing is repaired automatically. Start any stopped voter. If all voters run, stop them, find the correct data directory with "gossip-raft export", and run "gossip-raft recover" on it.
       - alert: GossipRaftRepairRunning
         expr: max by (job, server) (gossip_raft_condition{code="repairRunning"}) == 1
         for: 5m
