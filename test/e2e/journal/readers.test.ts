@@ -96,6 +96,10 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
   t.regex((await cli.run('consumer', 'list')).text, /^late .* 2 +7 +overtaken$/m);
   t.like(await cli.run('consumer', 'move', 'late', 'oldest'), { code: 0 });
   t.regex((await target.send('GET', '/metrics')).body, /consumer_lag_entries{consumer="late"} 2$/m);
+  await t.throwsAsync(
+    client.log.consume('new', () => t.fail(), { from: 2 }),
+    { code: 'forgotten' },
+  );
   await client.log.consume('late', (_, { commit }) => commit().then(() => client.close()));
 
   await target.kill('n0');
