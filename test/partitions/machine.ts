@@ -24,7 +24,7 @@ const systems = [
   startEtcd(etcdIds, gossipRaftIds.length, folder),
 ];
 const lengthMs = Number(seconds) * 1000;
-const metrics = await Promise.all(systems.map(system => runScenario(system, scenario, lengthMs)));
+const metrics = await runScenario(systems, scenario, lengthMs);
 const blocksLinks = scenario.blocked.some(links => links !== '');
 if (blocksLinks && (await countDroppedPackets()) === 0)
   throw new Error(`${name}: the partition dropped no packets`);

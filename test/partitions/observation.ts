@@ -11,10 +11,10 @@ export type StatusSample = { readonly atMs: number; readonly statuses: readonly 
 export class Observation {
   readonly acknowledgedAtMs: number[] = [];
   readonly samples: StatusSample[] = [];
-  readonly #system: System;
+  readonly system: System;
 
   constructor(system: System) {
-    this.#system = system;
+    this.system = system;
     // Start one client per server, so that every etcd server initially has a client.
     for (const client of system.ids.keys()) void this.#write(client);
     void this.#sample();
@@ -24,14 +24,14 @@ export class Observation {
   async #write(client: number): Promise<never> {
     for (;;) {
       const signal = AbortSignal.timeout(writeDeadlineMs);
-      if (await this.#system.put(client, signal)) this.acknowledgedAtMs.push(performance.now());
+      if (await this.system.put(client, signal)) this.acknowledgedAtMs.push(performance.now());
       await wait(writePauseMs);
     }
   }
 
   async #sample(): Promise<never> {
     for (;;) {
-      const statuses = await this.#system.statuses().catch(() => []);
+      const statuses = await this.system.statuses().catch(() => []);
       this.samples.push({ atMs: performance.now(), statuses });
       await wait(sampleIntervalMs);
     }

@@ -15,6 +15,8 @@ import { parseLinks, type Scenario } from './scenarios.ts';
 import type { System } from './systems.ts';
 
 const startMaxMs = 180_000;
+/** On shared cores, one of the first writes of new servers can take long enough to count as a gap. */
+const warmUpWrites = 400;
 const flapIntervalMs = 2000;
 /**
  * How long links are blocked to make a server's log fall behind. Shorter than an election timeout.
@@ -24,26 +26,45 @@ const lagMs = 700;
 const stableMs = 3000;
 const recoveryMaxMs = 60_000;
 
-/** Partitions a freshly started cluster under write load, heals it, and returns the metrics. */
+/** Partitions new clusters under write load at the same time, and returns the metrics of each. */
 export async function runScenario(
-  system: System,
+  systems: readonly System[],
+  scenario: Scenario,
+  lengthMs: number,
+): Promise<PartitionMetrics[]> {
+  const observations = systems.map(system => new Observation(system));
+  const clusters = await until(
+    'agreed leaders and steady writes',
+    () => {
+      const steady = observations.flatMap(observation => {
+        const leader = findSteadyLeader(observation);
+        return leader === undefined ? [] : [{ observation, leader }];
+      });
+      return steady.length === systems.length && steady;
+    },
+    startMaxMs,
+  );
+  return Promise.all(
+    clusters.map(({ observation, leader }) => measure(observation, leader, scenario, lengthMs)),
+  );
+}
+
+/** Returns the leader once startup delays can no longer be mistaken for the effect of a partition. */
+function findSteadyLeader({ system, samples, acknowledgedAtMs }: Observation): string | undefined {
+  const now = performance.now();
+  const recent = { partitionedAtMs: now - stableMs, healedAtMs: now };
+  const isSteady =
+    acknowledgedAtMs.length >= warmUpWrites && findWriteGaps(acknowledgedAtMs, recent).length === 0;
+  return isSteady ? agreedLeader(samples.at(-1)?.statuses ?? [], system.ids.length) : undefined;
+}
+
+async function measure(
+  { system, samples, acknowledgedAtMs }: Observation,
+  leader: string,
   scenario: Scenario,
   lengthMs: number,
 ): Promise<PartitionMetrics> {
   const count = system.ids.length;
-  const { samples, acknowledgedAtMs } = new Observation(system);
-  // Wait for steady writes first, so that startup delays are not attributed to the partition.
-  const leader = await until(
-    'an agreed leader and steady writes',
-    () => {
-      const now = performance.now();
-      const recent = { partitionedAtMs: now - stableMs, healedAtMs: now };
-      const isSteady = findWriteGaps(acknowledgedAtMs, recent).length === 0;
-      return isSteady && agreedLeader(samples.at(-1)?.statuses ?? [], count);
-    },
-    startMaxMs,
-  );
-
   const times = await applyPartition(
     [leader, ...system.ids.filter(id => id !== leader)],
     scenario,
