@@ -18,6 +18,7 @@ async function generateOpenApiPage(folder) {
 
 rmSync(pages, { recursive: true, force: true });
 copyManual(pages);
+cpSync('src/console/icon.svg', `${pages}/public/icon.svg`);
 await generateSdkReference(`${pages}/sdk`);
 await generateOpenApiPage(`${pages}/public/openapi`);
 await build('site');

@@ -13,6 +13,7 @@ const sdkSection = {
 export default defineConfig({
   title: 'Gossip-Raft',
   description: 'A Raft cluster for events, keys and jobs, in one npm package',
+  head: [['link', { rel: 'icon', href: '/icon.svg' }]],
   srcDir: 'pages',
   outDir: 'dist',
   metaChunk: true,

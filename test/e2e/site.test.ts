@@ -12,5 +12,7 @@ test('npm run site builds the manual, the SDK reference and the OpenAPI page', a
   await run('npm', ['run', 'site']);
   t.true(readPage('docs/quick-start.html').includes('put_all'));
   t.true(readPage('sdk/gossip-raft/client/index.html').includes('createClient'));
+  t.true(readPage('index.html').includes('href="/icon.svg"'));
+  t.regex(readPage('icon.svg'), /<svg/);
   t.true('/put_all' in JSON.parse(readPage('openapi/openapi.json')).paths);
 });
