@@ -11,6 +11,12 @@ import {
 import { mixSeed, Random } from './core/random.ts';
 import { sampleMachine } from './models/custom/sample-machine.ts';
 
+/**
+ * Seeds up to this one have no jobs, non-voters or divergence. They are quick, and the search for a
+ * seed that kills a mutant begins with them.
+ */
+const lastBasicSeed = 500;
+
 /** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
 export const targetsLeaderLeases = (seed: number): boolean =>
   optionsForSeed(seed).faultKinds[0] === 'changeSides';
@@ -45,10 +51,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
   return withDivergence(withNonVoters(withSampleMachine(withWorkloads)));
 }
 
-/**
- * Picks the basic options for a seed. Keep the random calls in this order, or recorded seeds would
- * no longer reproduce the same runs.
- */
+/** Picks the basic options for a seed. */
 export function chooseBaseOptions(seed: number, extraRandom: Random): SimulationOptions {
   const random = new Random(mixSeed(seed, 1));
   const electionTimeoutMs = random.pick([150, 300, 1000] as const);
@@ -144,7 +147,6 @@ function withLogLoss(options: SimulationOptions): SimulationOptions {
 function withDiskRollback(options: SimulationOptions): SimulationOptions {
   const { spareCount, neighbour: foreignClusterState, serverCount, faultKinds: kinds } = options;
   const isIncompatible = spareCount > 0 || foreignClusterState !== 'none' || serverCount < 3;
-  // The salt 75 was picked so that the seeds used in regression tests do not get this fault.
   const isEnabledForSeed = new Random(mixSeed(options.seed, 75)).chance(0.12);
   if (isIncompatible || kinds.includes('wipe') || !isEnabledForSeed) return options;
   return { ...options, faultKinds: [...kinds, 'olderDisk'] };
@@ -152,7 +154,6 @@ function withDiskRollback(options: SimulationOptions): SimulationOptions {
 
 /** Sometimes loads a custom state machine. A rolling upgrade then also migrates it. */
 function withSampleMachine(options: SimulationOptions): SimulationOptions {
-  // The salt 1340 was picked so that the seeds used in regression tests do not get this workload.
   const random = new Random(mixSeed(options.seed, 1340));
   const isEnabledForSeed = random.chance(options.upgradesAtMs.length > 0 ? 0.2 : 0.04);
   if (!isEnabledForSeed) return options;
@@ -165,17 +166,14 @@ function withSampleMachine(options: SimulationOptions): SimulationOptions {
   return { ...withMachine, hasLottery: true, clients };
 }
 
-/**
- * Sometimes bootstraps with non-voters, and lets the operator promote and demote members. Seeds up
- * to 500 are excluded because mutation tests depend on them.
- */
+/** Sometimes bootstraps with non-voters, and lets the operator promote and demote members. */
 function withNonVoters(options: SimulationOptions): SimulationOptions {
   const { seed, serverCount, spareCount, upgradesAtMs } = options;
-  // The salt 239 was picked so that the seeds used in regression tests do not get non-voters.
   const random = new Random(mixSeed(seed, 239));
   const changesVoters = spareCount > 0;
   const isIncompatible = options.neighbour !== 'none' || options.faultKinds.includes('olderDisk');
-  if (seed <= 500 || isIncompatible || !random.chance(changesVoters ? 0.3 : 0.1)) return options;
+  if (seed <= lastBasicSeed || isIncompatible || !random.chance(changesVoters ? 0.3 : 0.1))
+    return options;
   if (!changesVoters) return { ...options, nonVoterCount: 1 + random.below(serverCount - 1) };
   // An upgrade to the first version with non-voters starts without them.
   const nonVoterCount = upgradesAtMs.length > 0 ? 0 : random.below(serverCount);
@@ -183,13 +181,12 @@ function withNonVoters(options: SimulationOptions): SimulationOptions {
 }
 
 /**
- * Sometimes plants divergences. Seeds up to 500 are excluded because mutation tests depend on them,
- * and seeds that change the members because the damaged server could become a majority.
+ * Sometimes plants divergences. Seeds that change the members are excluded, because the damaged
+ * server could become a majority.
  */
 function withDivergence(options: SimulationOptions): SimulationOptions {
   const { seed, spareCount, neighbour, faultKinds: kinds, workload, timings } = options;
-  // The salt 4033 was picked so that the seeds used in regression tests do not get this fault.
-  const isEnabledForSeed = seed > 500 && new Random(mixSeed(seed, 4033)).chance(0.15);
+  const isEnabledForSeed = seed > lastBasicSeed && new Random(mixSeed(seed, 4033)).chance(0.15);
   const isIncompatible =
     spareCount > 0 || neighbour !== 'none' || workload.hasServices || kinds.includes('olderDisk');
   if (isIncompatible || !isEnabledForSeed) return options;
@@ -219,7 +216,6 @@ function withUpgrades(options: SimulationOptions): SimulationOptions {
  * Sometimes enables the multi-key linearizability workload, which replaces all other key writes.
  */
 function withStore(options: SimulationOptions): SimulationOptions {
-  // The salt 223 was picked so that the seeds used in regression tests do not get this workload.
   const isEnabledForSeed = new Random(mixSeed(options.seed, 223)).chance(0.15);
   if (!isEnabledForSeed) return options;
   const { workload, timings } = options;
@@ -228,15 +224,13 @@ function withStore(options: SimulationOptions): SimulationOptions {
   return { ...options, workload: { ...workload, hasStore: true, ttlMs, holderCount } };
 }
 
-/** Sometimes enables jobs. Seeds up to 500 are excluded because mutation tests depend on them. */
+/** Sometimes enables jobs. */
 function withJobs(options: SimulationOptions): SimulationOptions {
-  // The salt 319 was picked so that the seeds used in regression tests do not get this workload.
   const isEnabledForSeed =
-    options.seed > 500 && new Random(mixSeed(options.seed, 319)).chance(0.25);
+    options.seed > lastBasicSeed && new Random(mixSeed(options.seed, 319)).chance(0.25);
   if (!isEnabledForSeed) return options;
   const { workload, timings } = options;
   const ttlMs = workload.ttlMs === 0 ? timings.electionTimeoutMs : workload.ttlMs;
-  // The salts 453 and 5024 were picked for the same reason.
   const hasJobExtensions = new Random(mixSeed(options.seed, 453)).chance(0.4);
   const hasBullmq = new Random(mixSeed(options.seed, 5024)).chance(0.3);
   return {
@@ -251,7 +245,6 @@ function withJobs(options: SimulationOptions): SimulationOptions {
  */
 function withServices(options: SimulationOptions): SimulationOptions {
   const { workload, seed, spareCount, neighbour: foreignClusterState } = options;
-  // The salt 82 was picked so that the seeds used in regression tests do not get this workload.
   const isEnabledForSeed = seed > 2000 && new Random(mixSeed(seed, 82)).chance(0.25);
   const isIncompatible =
     workload.hasJobs || workload.hasStore || spareCount > 0 || foreignClusterState !== 'none';

@@ -34,76 +34,82 @@ const corruptions: readonly (readonly [string, RegExp, (content: Buffer) => Buff
     ['a snapshot with a flipped bit', /\.snap(shot)?$/, content => content.fill(0x55, 60, 61)],
   ];
 
-test('a server restarted with a corrupt or missing log, snapshot or archive file recovers and never returns wrong data', async t => {
-  t.timeout(300_000);
-  const limits = { snapshotIntervalBytes: 60_000 };
-  const cluster = await TestCluster.start(t, { limits });
-  const appendedEntries: unknown[] = [];
-  for (let batch = 0; batch < batchCount; batch += 1) {
+test.serial(
+  'a server restarted with a corrupt or missing log, snapshot or archive file recovers and never returns wrong data',
+  async t => {
+    t.timeout(300_000);
+    const limits = { snapshotIntervalBytes: 60_000 };
+    const cluster = await TestCluster.start(t, { limits });
+    const appendedEntries: unknown[] = [];
+    for (let batch = 0; batch < batchCount; batch += 1) {
+      const objects = Array.from({ length: batchSize }, (_, index) => ({
+        batch,
+        place: index,
+        text: 'x'.repeat(40),
+      }));
+      t.is((await cluster.put(objects)).status, 200);
+      appendedEntries.push(...objects);
+    }
+    const expected = JSON.stringify(appendedEntries);
+    t.is(await readAll(cluster), expected);
+    const folder = join(cluster.folder, 'data', 'n1');
+    for (const [label, pattern, corrupt] of corruptions) {
+      await cluster.kill('n1');
+      const names = readdirSync(folder).filter(name => pattern.test(name));
+      t.true(names.length > 0, `${label}: a matching file exists`);
+      const path = join(folder, names.toSorted((a, b) => (a < b ? -1 : 1)).at(-1) ?? '');
+      const broken = corrupt(readFileSync(path));
+      if (broken === undefined) rmSync(path);
+      else writeFileSync(path, broken);
+      cluster.startServer('n1');
+      t.is(await readAll(cluster), expected, `${label}: a linearizable read`);
+      const repaired = await until(`the repair of ${label}`, () => readAll(cluster, '&server=n1'));
+      t.is(repaired, expected, label);
+      await until(`GREEN health after ${label}`, async () => {
+        const { health } = await cluster.view();
+        return health === 'GREEN';
+      });
+      t.is((await cluster.put([{ more: label }])).status, 200);
+    }
+  },
+);
+
+test.serial(
+  'journal entries that are corrupt on all servers appear in the health report, and only reads of them return 503',
+  async t => {
+    const cluster = await TestCluster.start(t, { limits: { snapshotIntervalBytes: 30_000 } });
     const objects = Array.from({ length: batchSize }, (_, index) => ({
-      batch,
       place: index,
       text: 'x'.repeat(40),
     }));
-    t.is((await cluster.put(objects)).status, 200);
-    appendedEntries.push(...objects);
-  }
-  const expected = JSON.stringify(appendedEntries);
-  t.is(await readAll(cluster), expected);
-  const folder = join(cluster.folder, 'data', 'n1');
-  for (const [label, pattern, corrupt] of corruptions) {
-    await cluster.kill('n1');
-    const names = readdirSync(folder).filter(name => pattern.test(name));
-    t.true(names.length > 0, `${label}: a matching file exists`);
-    const path = join(folder, names.toSorted((a, b) => (a < b ? -1 : 1)).at(-1) ?? '');
-    const broken = corrupt(readFileSync(path));
-    if (broken === undefined) rmSync(path);
-    else writeFileSync(path, broken);
-    cluster.startServer('n1');
-    t.is(await readAll(cluster), expected, `${label}: a linearizable read`);
-    const repaired = await until(`the repair of ${label}`, () => readAll(cluster, '&server=n1'));
-    t.is(repaired, expected, label);
-    await until(`GREEN health after ${label}`, async () => {
-      const { health } = await cluster.view();
-      return health === 'GREEN';
+    for (let batch = 0; batch < batchCount; batch += 1) await cluster.put(objects);
+    const findOldestArchive = (id: string): { path: string; lastSeq: number; name: string } => {
+      const folder = join(cluster.folder, 'data', id);
+      const names = readdirSync(folder).filter(name => name.endsWith('.jrn'));
+      const name = names.find(file => /^entries-\d+-1-/.test(file)) ?? '';
+      return { name, path: join(folder, name), lastSeq: Number(name.split('-')[3]) };
+    };
+    const files = await until('archives', () => {
+      const found = cluster.ids.map(findOldestArchive);
+      return found.every(({ name }) => name !== '') ? found : undefined;
     });
-    t.is((await cluster.put([{ more: label }])).status, 200);
-  }
-});
-
-test('journal entries that are corrupt on all servers appear in the health report, and only reads of them return 503', async t => {
-  const cluster = await TestCluster.start(t, { limits: { snapshotIntervalBytes: 30_000 } });
-  const objects = Array.from({ length: batchSize }, (_, index) => ({
-    place: index,
-    text: 'x'.repeat(40),
-  }));
-  for (let batch = 0; batch < batchCount; batch += 1) await cluster.put(objects);
-  const findOldestArchive = (id: string): { path: string; lastSeq: number; name: string } => {
-    const folder = join(cluster.folder, 'data', id);
-    const names = readdirSync(folder).filter(name => name.endsWith('.jrn'));
-    const name = names.find(file => /^entries-\d+-1-/.test(file)) ?? '';
-    return { name, path: join(folder, name), lastSeq: Number(name.split('-')[3]) };
-  };
-  const files = await until('archives', () => {
-    const found = cluster.ids.map(findOldestArchive);
-    return found.every(({ name }) => name !== '') ? found : undefined;
-  });
-  await cluster.kill(...cluster.ids);
-  for (const { path } of files) writeFileSync(path, readFileSync(path).fill(0, 100, 600));
-  for (const id of cluster.ids) cluster.startServer(id);
-  await cluster.leader();
-  const lastSeq = Math.max(...files.map(file => file.lastSeq));
-  const { health, reason } = await until('the health report to name the files', async () => {
-    const view = await cluster.view();
-    // Also wait for a leader, because a brief disk stall can cause an election.
-    const isNamed = files.every(({ name }) => view.reason.includes(name));
-    return isNamed && view.leader !== null ? view : undefined;
-  });
-  t.is(health, 'YELLOW', reason);
-  const corruptRead = await cluster.get<{ code: string }>('/v1/entries?from=1');
-  t.deepEqual([corruptRead.status, corruptRead.body.code], [503, 'unreadable']);
-  const { status, body } = await cluster.get<Page>(`/v1/entries?from=${lastSeq + 1}&limit=1000`);
-  t.is(status, 200);
-  t.is(body.entries[0]?.seq, lastSeq + 1);
-  t.is((await cluster.put([{ more: 1 }])).status, 200);
-});
+    await cluster.kill(...cluster.ids);
+    for (const { path } of files) writeFileSync(path, readFileSync(path).fill(0, 100, 600));
+    for (const id of cluster.ids) cluster.startServer(id);
+    await cluster.leader();
+    const lastSeq = Math.max(...files.map(file => file.lastSeq));
+    const { health, reason } = await until('the health report to name the files', async () => {
+      const view = await cluster.view();
+      // Also wait for a leader, because a brief disk stall can cause an election.
+      const isNamed = files.every(({ name }) => view.reason.includes(name));
+      return isNamed && view.leader !== null ? view : undefined;
+    });
+    t.is(health, 'YELLOW', reason);
+    const corruptRead = await cluster.get<{ code: string }>('/v1/entries?from=1');
+    t.deepEqual([corruptRead.status, corruptRead.body.code], [503, 'unreadable']);
+    const { status, body } = await cluster.get<Page>(`/v1/entries?from=${lastSeq + 1}&limit=1000`);
+    t.is(status, 200);
+    t.is(body.entries[0]?.seq, lastSeq + 1);
+    t.is((await cluster.put([{ more: 1 }])).status, 200);
+  },
+);

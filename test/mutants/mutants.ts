@@ -33,6 +33,7 @@ import type { Mutant } from './mutant.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
+import { regressionMutants } from './regression-mutants.ts';
 import { repairMutants } from './repair-mutants.ts';
 import { restoreMutants } from './restore-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
@@ -86,6 +87,7 @@ export const mutants: readonly Mutant[] = [
   ...authMutants,
   ...agentAccessMutants,
   ...recoveryMutants,
+  ...regressionMutants,
   ...repairMutants,
   ...applyMutants,
   ...serviceMutants,

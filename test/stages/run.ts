@@ -12,6 +12,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
+import { readChange } from '../mutants/select-mutants.ts';
 import { readDurations, recordDurations } from './durations.ts';
 import { PassedSteps } from './passed-steps.ts';
 import {
@@ -19,6 +20,7 @@ import {
   isExclusive,
   isInGate,
   isQuick,
+  listEditedTests,
   listTestFiles,
   type Stage,
   stages,
@@ -30,7 +32,6 @@ const ava = 'node_modules/.bin/ava';
 const newestNode = process.env['NEWEST_NODE'] ?? process.execPath;
 const isRecording = process.env['RECORD_DURATIONS'] === '1';
 const unitConcurrency = 3;
-const gateSeedCount = 100;
 const freshSeedCount = 200;
 
 const passed = new PassedSteps(process.env['PASSED_STEPS']);
@@ -78,18 +79,19 @@ function runFastStage(): Promise<void> {
   return runner.run([...folders].map(testFolder), unitConcurrency);
 }
 
-async function runClusterFiles(files: readonly string[]): Promise<void> {
+async function runClusterFiles(files: readonly string[], env: Step['env'] = {}): Promise<void> {
   const durations = readDurations();
   const getSeconds = (file: string): number => durations.get(file)?.seconds ?? 0;
+  const toStep = (file: string): Step => ({ ...testFile(file), env });
   // The longest files go first, so that neither core is idle for long at the end.
   await runner.run(
     files
       .filter(file => !isExclusive(file))
       .sort((a, b) => getSeconds(b) - getSeconds(a))
-      .map(file => testFile(file)),
+      .map(toStep),
     2,
   );
-  await runner.run(files.filter(isExclusive).map(file => testFile(file)));
+  await runner.run(files.filter(isExclusive).map(toStep));
 }
 
 const runMutants = (selection: 'all' | 'gate'): Promise<void> =>
@@ -100,18 +102,29 @@ const runMutants = (selection: 'all' | 'gate'): Promise<void> =>
     })),
   );
 
+const runSimulationFiles = (files: readonly string[]): Promise<void> =>
+  runner.run(
+    files.map(file => testFile(file, newestNode, '--timeout', '2h')),
+    2,
+  );
+
 async function runSimulation(): Promise<void> {
-  const steps = listFiles('simulation').map(file => testFile(file, newestNode, '--timeout', '2h'));
-  await runner.run(steps, 2);
+  await runSimulationFiles(listFiles('simulation'));
   await runner.run([simulate(randomInt(10 ** 7, 10 ** 9), freshSeedCount)]);
 }
 
 async function runGate(): Promise<void> {
-  await runner.run([simulate(1, gateSeedCount)]);
-  await runMutants('gate');
   const files = listTestFiles().filter(isInGate);
+  const edited = listEditedTests(readChange()?.files ?? []);
+  await runSimulationFiles([...files, ...edited].filter(file => findStage(file) === 'simulation'));
+  await runMutants('gate');
   await runUnitFiles(files.filter(file => findStage(file) === 'fast'));
-  await runClusterFiles(files.filter(file => findStage(file) !== 'fast'));
+  await runClusterFiles(files.filter(file => findStage(file) === 'cluster'));
+  // The gate does not install the prerequisites of these files.
+  await runClusterFiles(
+    edited.filter(file => findStage(file) !== 'simulation'),
+    { SKIP_UNAVAILABLE: '1' },
+  );
 }
 
 const runs: Readonly<Record<Stage | 'quick' | 'gate', () => Promise<void> | void>> = {

@@ -13,6 +13,7 @@ import {
   isExclusive,
   isInGate,
   isQuick,
+  listEditedTests,
   listedPrefixes,
   listTestFiles,
   stages,
@@ -41,9 +42,18 @@ test('the recorded durations of npm test and of the gate fit their budgets', t =
   const files = listTestFiles();
   const [quick, gate] = [files.filter(isQuick), files.filter(isInGate)];
   t.true(sumSeconds(quick) < 270, `npm test: ${sumSeconds(quick)} s; lower quickMaxCpuSeconds`);
-  t.true(sumSeconds(gate) < 540, `the gate: ${sumSeconds(gate)} s; choose quicker files`);
+  t.true(sumSeconds(gate) < 1080, `the gate: ${sumSeconds(gate)} s; make its tests quicker`);
   const unrecorded = [...quick, ...gate].filter(file => !durations.has(file));
   t.true(unrecorded.length <= 30, 'record the durations again; see docs/internals/testing.md');
+});
+
+test('the gate runs every unit test, and every edited test file once', t => {
+  const files = listTestFiles();
+  const omitted = files.filter(file => !isQuick(file) && !isInGate(file));
+  t.false(omitted.some(file => findStage(file) === 'fast'));
+  const edited = 'test/e2e/failover.test.ts';
+  const others = ['test/e2e/scripts.test.ts', 'test/e2e/deleted.test.ts', 'src/index.ts'];
+  t.deepEqual(listEditedTests([edited, ...others]), [edited]);
 });
 
 test('.ci/run and the nightly workflow run every stage', t => {

@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { releases } from '../compatibility/release-table.ts';
 import { readDurations } from './durations.ts';
 
@@ -74,14 +75,20 @@ const exclusive = [
   'sdk/jobs/workers.',
 ];
 
+/** Only an upgrade from a lower feature level raises the level under load. */
+const upgradedRelease = Object.entries(releases).findLast(
+  ([, { featureLevel }]) => featureLevel < supportedFeatureLevel,
+)?.[0];
+
 /**
- * The cluster tests that the gate runs: one for each feature, usually its quickest. They must fit the
+ * The slow tests that the gate runs: one for each feature, usually its quickest. They must fit the
  * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
  * `test/smoke` covers backups, locks and membership on a real cluster.
  */
 const gate: Readonly<Record<string, readonly string[]>> = {
+  simulation: ['simulation/gate-seeds.'],
   failover: ['sdk/client/failover.'],
-  upgrade: [`compatibility/rolling-upgrade.${Object.keys(releases).at(-1)}.`],
+  upgrade: [`compatibility/rolling-upgrade.${upgradedRelease}.`],
   security: ['server/access/enforcement.'],
   startScripts: ['e2e/scripts.'],
   storage: ['e2e/corrupt-files.'],
@@ -101,24 +108,11 @@ const gate: Readonly<Record<string, readonly string[]>> = {
 const quickMaxCpuSeconds = 3.2;
 const durations = readDurations();
 
-/** The gate also runs the slower unit tests of these areas. Its seeds cover the state machines. */
-const gateUnitAreas = [
-  'architecture/',
-  'compatibility/',
-  'docs/',
-  'gateway/',
-  'host/',
-  'requests/',
-  'smoke/',
-  'storage/',
-];
-
 /** Every prefix above, so that a test can find those that match no file. */
 export const listedPrefixes: readonly string[] = [
   ...containers,
   ...exclusive,
   ...Object.values(gate).flat(),
-  ...gateUnitAreas,
 ];
 
 export const hasPrefix = (file: string, prefixes: readonly string[]): boolean =>
@@ -146,6 +140,14 @@ export const isQuick = (file: string): boolean =>
 
 /** Whether the gate runs the file in addition to `npm test`. */
 export const isInGate = (file: string): boolean =>
-  findStage(file) === 'fast'
-    ? !isQuick(file) && hasPrefix(file, gateUnitAreas)
-    : hasPrefix(file, Object.values(gate).flat());
+  findStage(file) === 'fast' ? !isQuick(file) : hasPrefix(file, Object.values(gate).flat());
+
+/** Returns the changed test files that the gate would not run otherwise. */
+export const listEditedTests = (changedFiles: readonly string[]): string[] =>
+  listTestFiles().filter(
+    file =>
+      changedFiles.includes(file) &&
+      !isQuick(file) &&
+      !isInGate(file) &&
+      findStage(file) !== 'mutants',
+  );

@@ -92,7 +92,6 @@ export class JobWorkload {
     const settle: SubmitSettle = (job, request, onResponse) =>
       this.#pendingSettles.push({ job, request, onResponse });
     // Reliable workers wait for each response, so that unsent results cannot outlast their leases.
-    // The offset 29 was picked so that the seeds used in regression tests are not affected.
     const claimsAhead = isFaulty && createRandom(29).chance(0.5);
     const workers = Array.from(
       { length: 1 + this.#random.below(4) },

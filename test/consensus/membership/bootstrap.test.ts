@@ -164,3 +164,14 @@ test('a joining server gossips the ID of the configuration that added it and ign
   receiveConfig(30, withOwnDirectory({ ...newerConfigId, version: 4 }, directoryIdFor('n0')));
   t.deepEqual(server.config?.id, { ...newerConfigId, version: 4 });
 });
+
+test('a new server accepts a bootstrap server that returns with a new data directory', t => {
+  const server = freshServer('n1');
+  receiveFacts(server, 1, freshFact('n0'));
+  stepAt(server, 100, { type: 'tick' });
+  t.is(server.newcomer.sponsor, directoryIdFor('n0'));
+  const directoryId = directoryIdFor('new');
+  receiveFacts(server, 101, freshFact('n0', { directoryId, sponsor: directoryId }));
+  stepAt(server, 200, { type: 'tick' });
+  t.is(server.newcomer.sponsor, directoryId);
+});

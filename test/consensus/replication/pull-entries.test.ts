@@ -160,6 +160,15 @@ test('a follower that misses a batch of log entries opens a new replication stre
   t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: previousPullId + 1 });
 });
 
+test('a step of the search for a common entry counts as progress of the sync source', t => {
+  const server = createFollower([1, 1, 2], 3);
+  const stream = server.pulling.stream ?? t.fail('expected a stream');
+  stream.stalledAt = monotonicMs(12);
+  refuse(server, {});
+  t.deepEqual(server.pulling.stream?.requestedPrev, at(1, 1));
+  t.not(server.pulling.stream?.stalledAt, monotonicMs(12));
+});
+
 test('a follower ignores log entries that arrive on an earlier replication stream than its current one', t => {
   const server = createFollower([1, 1], 2);
   deliver(server, {

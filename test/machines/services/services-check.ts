@@ -2,15 +2,12 @@ import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { nodeNames } from '../../../src/simulation/models/services/generators.ts';
 import { servicesModel } from '../../../src/simulation/models/services/model.ts';
 import { findPlacementViolation } from '../../simulation/checkers/placement-checker.ts';
 import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 
 const entriesMax = 120;
 const ttlMs = 1000;
-/** Logs from this seed on have frequent planned stops, which leave few instances settled. */
-const firstVacatingSeed = 120;
 
 /** Checks `count` random logs against the reference model and returns the first mismatch. */
 export function checkServices(count: number): string | undefined {
@@ -33,8 +30,6 @@ function checkSeed(seed: number): string | undefined {
     const context = { ...differential.known, holder: '', value: `${step}`, ttlMs };
     const operation = (): Operation => servicesModel.operation(random, context);
     const success = Array.from({ length: 1 + random.below(2) }, operation);
-    if (seed >= firstVacatingSeed && random.chance(0.2))
-      success.push({ op: 'services.vacate', node: random.pick(nodeNames) });
     // A guard on an unheld lock aborts the transaction after the other operations have run.
     if (random.chance(0.1)) success.push({ op: 'keys.guard', lock: 'nobody’s', token: 1 });
     const failure =

@@ -10,6 +10,7 @@ import { checkPullStreams, checkTailBytes } from '../../transport/peer/pull-stre
 import { streamOwnerScenarios } from '../../transport/peer/stream-owner-scenarios.ts';
 import { factCases } from '../../transport/wire/fact-cases.ts';
 import { type Checker, scenarioCases } from '../checker.ts';
+import { listUnitTests } from './unit-tests.ts';
 
 /** Checkers for consensus and transport, cheapest first. */
 export const checkers: readonly Checker[] = [
@@ -51,6 +52,7 @@ export const checkers: readonly Checker[] = [
     modules: ['transport'],
     cases: () => scenarioCases(streamOwnerScenarios),
   },
+  { name: 'consensus tests', modules: ['consensus'], cases: () => listUnitTests('consensus') },
   { name: 'explorer', modules: ['consensus'], run: exploreAll },
 ];
 

@@ -131,8 +131,10 @@ function randomReport(random: Random, instance: Instance): OperationOf<'services
 function randomAgentOperation(random: Random, { draft }: GeneratorContext): Operation {
   const node = random.pick(nodeNames);
   if (random.chance(0.5)) return { op: 'services.begin', node };
-  if ((draft.at.level ?? 0) >= featureLevels.agentStandBy && random.chance(0.5))
-    return { op: 'services.standBy', node };
+  const { level = 0 } = draft.at;
+  const fraction = level >= featureLevels.agentStandBy ? random.next() : 1;
+  if (level >= featureLevels.vacateNode && fraction < 0.2) return { op: 'services.vacate', node };
+  if (fraction < 0.5) return { op: 'services.standBy', node };
   const { agentEpoch = 0 } = new ServicesDraft(draft).nodes.get(node) ?? {};
   return { op: 'services.leave', node, epoch: agentEpoch + (random.chance(0.3) ? 1 : 0) };
 }
