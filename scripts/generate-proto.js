@@ -14,6 +14,7 @@ const require = createRequire(import.meta.url);
 const folder = 'src/transport/generated';
 const digestPath = join(folder, '.digest');
 const protoFiles = ['server.proto', 'client.proto', 'exercise.proto'];
+const etcdProtoFiles = ['etcd.proto', 'etcd-lock.proto', 'etcd-election.proto'];
 
 try {
   require.resolve('protobufjs');
@@ -24,17 +25,23 @@ try {
 
 if (!existsSync(digestPath) || readFileSync(digestPath, 'utf8') !== computeDigest()) {
   // Parse first, so that a syntax error leaves the previous output in place.
-  const schema = parseSchema();
+  const schema = parseSchema(protoFiles);
+  const etcdSchema = parseSchema(etcdProtoFiles, { keepCase: true });
   rmSync(folder, { recursive: true, force: true });
   generateTypes();
+  writeSchema('schema.ts', schema);
+  writeSchema('etcd-schema.ts', etcdSchema);
+  writeFileSync(digestPath, computeDigest());
+}
+
+function writeSchema(name, schema) {
   writeFileSync(
-    join(folder, 'schema.ts'),
+    join(folder, name),
     `// Generated from proto/ by "npm run generate".
 
 export const schema: object = ${JSON.stringify(schema, undefined, 2)};
 `,
   );
-  writeFileSync(digestPath, computeDigest());
 }
 
 /** Covers the output too, because checking out an old commit replaces or deletes those files. */
@@ -56,11 +63,15 @@ function listFiles(directory, extension) {
     .sort((a, b) => (a < b ? -1 : 1));
 }
 
-function parseSchema() {
+function parseSchema(files, options) {
   try {
     // One root for all files, or reflection would describe only the first file of each package.
-    return require('protobufjs')
-      .loadSync(protoFiles.map(name => `proto/${name}`))
+    const { Root } = require('protobufjs');
+    return new Root()
+      .loadSync(
+        files.map(name => `proto/${name}`),
+        options,
+      )
       .toJSON();
   } catch (error) {
     process.stderr.write(`cannot generate ${folder} from proto/: ${error.message}\n`);

@@ -6,7 +6,6 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { loadSync, type MethodDefinition } from '@grpc/proto-loader';
-import { etcdProtoPaths } from '../../src/etcd/wire/schema.ts';
 import { until } from '../fixtures/until.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: tests read arbitrary fields of decoded responses.
@@ -18,6 +17,7 @@ export type ClientOptions = {
   readonly metadata?: Readonly<Record<string, string>>;
 };
 
+const etcdProtoPaths = ['etcd', 'etcd-lock', 'etcd-election'].map(name => `proto/${name}.proto`);
 const definitions = loadSync(etcdProtoPaths, { keepCase: true, longs: String, enums: String });
 const asIs = (bytes: Buffer): Buffer => bytes;
 

@@ -2,7 +2,6 @@ import { resolve } from 'node:path';
 import { surviveHangUp } from '../../common/platform/signals.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
-import { optimizeEarlier } from '../startup/v8-flags.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { type HttpFlags, startGateway } from './start-gateway.ts';
 
@@ -21,7 +20,6 @@ export async function serveGateway(
   const { port } = options;
   const writeLog = log.log.bind(log);
   const gateway = await startGateway({ configuration, port, flags: options, log: writeLog });
-  optimizeEarlier();
   stopOnSignal(async () => {
     await gateway.stop();
     await log.close('stopped');

@@ -11,7 +11,7 @@ import type { ServerOptions } from '../../server/core/server-options.ts';
 import { createLocalServer } from '../../server/rpc/local-server.ts';
 import { type RunningServer, runServerWithSource } from '../../server/run-server.ts';
 import { openMachineFiles } from '../machines/machine-files.ts';
-import { disablePretenuring, optimizeEarlier } from '../startup/v8-flags.ts';
+import { disablePretenuring } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
@@ -74,6 +74,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   const localConfiguration = { ...configuration, localServer: bind && { id: nodeId, bind } };
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
+  await loadApis(options);
   const machineFiles = await openMachineFiles(options.machine);
   const cutPeers = new Set<string>();
   // No agent will return to the services of a removed server, or of a local cluster that ends.
@@ -132,7 +133,6 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     reloader.stop();
     return stop();
   });
-  optimizeEarlier();
   notifyParent('listening');
 }
 
@@ -150,7 +150,13 @@ function superviseAgent(
   return agent;
 }
 
-/** Starts the requested APIs and adds each to `apis`. The code of the others is not loaded. */
+/** Loads the code of the requested APIs. Once the server runs, that would delay its heartbeats. */
+async function loadApis({ http, etcd }: ServeOptions): Promise<void> {
+  if (http !== undefined) await import('./start-gateway.ts');
+  if (etcd !== undefined) await import('../../etcd/start-etcd.ts');
+}
+
+/** Starts the requested APIs and adds each to `apis`. */
 async function startApis(
   apis: { stop(): Promise<void> }[],
   server: RunningServer,

@@ -1,9 +1,9 @@
-import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import Module, { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { cachedDataVersionTag, deserialize, serialize } from 'node:v8';
 import { Script, type ScriptOptions } from 'node:vm';
+import zlib from 'node:zlib';
 import { withDefaultFlags } from './v8-flags.ts';
 
 /*
@@ -11,12 +11,11 @@ import { withDefaultFlags } from './v8-flags.ts';
  * version 22 and is written only at exit.
  */
 
-/** Bytecode by source digest and path. V8 itself compares only the length of the source. */
+/** Bytecode by source checksum and path. V8 itself compares only the length of the source. */
 type Entries = Map<string, Buffer>;
 type Compile = (this: Module, source: string, path: string, format?: string) => unknown;
 
-const digestBytes = 32;
-const digest = (data: string | Buffer): Buffer => createHash('sha256').update(data).digest();
+const checksumBytes = 4;
 
 export type CachedModule = {
   readonly exports: unknown;
@@ -97,7 +96,7 @@ class CachingLoader {
   }
 
   #compile(source: string, filename: string, format: string | undefined): Script | undefined {
-    const key = `${digest(source).toString('hex')} ${filename}`;
+    const key = `${zlib.crc32(source)} ${filename}`;
     const cachedData = this.#entries.get(key);
     // A new version of the root file starts a new cache, so that old entries do not accumulate.
     if (cachedData === undefined && filename === this.#rootPath) this.#entries.clear();
@@ -116,7 +115,8 @@ function tryCompile(
   options: ScriptOptions,
 ): Script | undefined {
   // A `Script` that comes from cached bytecode cannot call `import()`.
-  if ((format ?? 'commonjs') !== 'commonjs' || /\bimport\([^)]/.test(source)) return undefined;
+  if (options.cachedData === undefined && /\bimport\([^)]/.test(source)) return undefined;
+  if ((format ?? 'commonjs') !== 'commonjs') return undefined;
   try {
     return new Script(Module.wrap(source), options);
   } catch {
@@ -128,9 +128,9 @@ function tryCompile(
 function readEntries(path: string): Entries {
   try {
     const bytes = readFileSync(path);
-    const payload = bytes.subarray(digestBytes);
+    const payload = bytes.subarray(checksumBytes);
     // V8 does not verify bytecode, and a corrupt copy can crash it.
-    if (digest(payload).equals(bytes.subarray(0, digestBytes))) return deserialize(payload);
+    if (zlib.crc32(payload) === bytes.readUInt32LE()) return deserialize(payload);
   } catch {
     // A missing or unreadable cache only costs time.
   }
@@ -148,7 +148,9 @@ function writeEntries(path: string, createEntries: () => Entries): void {
   }
   try {
     const payload = serialize(createEntries());
-    writeFileSync(temporaryPath, Buffer.concat([digest(payload), payload]));
+    const checksum = Buffer.alloc(checksumBytes);
+    checksum.writeUInt32LE(zlib.crc32(payload));
+    writeFileSync(temporaryPath, Buffer.concat([checksum, payload]));
     renameSync(temporaryPath, path);
   } catch {
     rmSync(temporaryPath, { force: true });

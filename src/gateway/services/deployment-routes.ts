@@ -14,7 +14,6 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { requireTimeLeftMs } from '../http/request-state.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';
-import { parseDeploymentInTurn } from './parse-in-turn.ts';
 
 const deploymentNotFound = (name: string): RequestProblem =>
   new RequestProblem(
@@ -35,6 +34,8 @@ export const deploymentRoutes: readonly Route[] = [
         { query: { plan, name, by = ctx.ip }, body, deadlineMs, idempotency },
       ) => {
         const { client, workloads } = context;
+        // Most gateways never need the Compose and YAML parsers.
+        const { parseDeploymentInTurn } = await import('./parse-in-turn.ts');
         const request = await parseDeploymentInTurn(
           body,
           { client, workloads, name, by },
