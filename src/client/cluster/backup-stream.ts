@@ -73,7 +73,7 @@ export async function openBackup(
     });
   };
   try {
-    const reply = await calls.callLeader(timeoutMs, requestHeader, { mayBeSlow: true });
+    const reply = await calls.callLeader(timeoutMs, requestHeader);
     if (!reply.header) {
       throw new ClusterError(
         'refused',
@@ -116,10 +116,10 @@ export async function readBackupLog(
       if (error.code !== status.UNIMPLEMENTED) throw error;
       return { page: undefined, refused: null };
     });
-  const { page } = await calls.callLeader(timeoutMs, askLeader, { mayBeSlow: true });
+  const { page } = await calls.callLeader(timeoutMs, askLeader);
   if (page !== undefined) return page;
   try {
-    return (await calls.callAny(timeoutMs, ask(true), { mayBeSlow: true })).page;
+    return (await calls.callAny(timeoutMs, ask(true))).page;
   } catch (error) {
     if (!(error instanceof ClusterError && error.code === 'serverUnreachable')) throw error;
     throw new ClusterError(

@@ -3,6 +3,7 @@ import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { computeBackoffMs } from '../../common/platform/backoff.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import { readFact } from '../../transport/wire/fact.ts';
+import { LeaderProbe } from './leader-probe.ts';
 import { createNoLeaderError, type LeaderSearch } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
@@ -50,6 +51,7 @@ export class LeaderFinder {
   #searchCount = 0;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
   #fallbackIndex = 0;
+  readonly #probes = new WeakMap<ServerConnection, LeaderProbe>();
   #lastSearch: LeaderSearch | undefined;
 
   constructor(directory: ServerDirectory) {
@@ -83,7 +85,7 @@ export class LeaderFinder {
 
   async #searchForLeader(): Promise<ServerConnection | undefined> {
     const connections = this.#directory.voterConnections;
-    const results = await probeAll(connections, this.#nextBackoffMs());
+    const results = await probeAll(connections, this.#nextBackoffMs(), this.#probe.bind(this));
     const [leader] = results
       .filter(({ leadsTerm: leaderTerm }) => leaderTerm !== undefined)
       .sort((a, b) => (b.leadsTerm ?? 0) - (a.leadsTerm ?? 0));
@@ -108,6 +110,15 @@ export class LeaderFinder {
     return candidates[this.#fallbackIndex % candidates.length];
   }
 
+  #probe(connection: ServerConnection, longPollMs: number): Promise<DescribeReply> {
+    // A claim that arrives between two searches matters only if the last one found no leader.
+    const shouldKeep = (reply: DescribeReply): boolean =>
+      !this.#pendingSearch && this.leader === undefined && getLeaderTerm(reply) !== undefined;
+    const probe = this.#probes.get(connection) ?? new LeaderProbe(connection, shouldKeep);
+    this.#probes.set(connection, probe);
+    return probe.ask(longPollMs);
+  }
+
   /** Advances the backoff and returns the minimum duration of this search; 0 for the first. */
   #nextBackoffMs(): number {
     const nowMs = performance.now();
@@ -126,6 +137,7 @@ export class LeaderFinder {
 function probeAll(
   connections: readonly ServerConnection[],
   minDurationMs: number,
+  probe: (connection: ServerConnection, longPollMs: number) => Promise<DescribeReply>,
 ): Promise<readonly ProbeResult[]> {
   const longPollMs = minDurationMs === 0 ? 0 : Math.max(electionWaitMs, minDurationMs);
   const timeoutMs = longPollMs === 0 ? probeTimeoutMs : longPollMs + responseMarginMs;
@@ -133,9 +145,8 @@ function probeAll(
     const results: ProbeResult[] = [];
     const finish = (): void => resolve(results);
     const timers = [setTimeout(finish, timeoutMs)];
-    const options = { isBrief: true, leadsWithinMs: longPollMs };
     const probes = connections.map(async connection => {
-      const reply = await connection.describe(timeoutMs, options);
+      const reply = await probe(connection, longPollMs);
       const leaderTerm = getLeaderTerm(reply);
       const isBootstrapped = Boolean(reply.description?.config);
       results.push({ connection, leadsTerm: leaderTerm, isBootstrapped });

@@ -58,13 +58,12 @@ export class ServerCalls {
   }
 
   /**
-   * Tries each server in turn until one serves the request. With `mayBeSlow`, the first server that
+   * Tries each server in turn until one serves the request. The first server that
    * did not respond in time then gets the rest of the timeout.
    */
   async callAny<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
     send: (connection: ServerConnection, attemptLimitMs: number) => Promise<Reply>,
-    { mayBeSlow = false } = {},
   ): Promise<Reply> {
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
@@ -77,7 +76,7 @@ export class ServerCalls {
       const attemptLimitMs = limitAttempt(remainingMs, servers.length - 1 - index);
       const sentAtMs = Date.now();
       const reply = await send(connection, attemptLimitMs).catch(() => undefined);
-      const mayRepeat = mayBeSlow && attempts.length === servers.length;
+      const mayRepeat = attempts.length === servers.length;
       if (mayRepeat && hasWaitedSince(sentAtMs, attemptLimitMs)) attempts.push(connection);
       if (reply === undefined)
         this.#unresponsiveUntil.set(connection.id, performance.now() + unresponsivePenaltyMs);
@@ -114,17 +113,17 @@ export class ServerCalls {
   /**
    * Retries until the leader serves the request or the timeout expires. With `isChange`, an attempt
    * that got no response may have taken effect, so a timeout is reported as `outcomeUnknown`.
-   * With `mayBeSlow`, a server that still leads after such an attempt gets the rest of the timeout.
+   * A server that still leads after such an attempt is slow, and gets the rest of the timeout.
    */
   async callLeader<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
     send: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
-    { isChange = false, mayBeSlow = false } = {},
+    { isChange = false } = {},
   ): Promise<Reply> {
     const backoff = new Backoff(failoverBackoff);
     let mayHaveEffect = false;
     let lastRefusal: Refused | undefined;
-    const limits = new AttemptLimits(mayBeSlow);
+    const limits = new AttemptLimits(this.#leaderFinder);
     let leaderHint = this.#getLeaderHint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
     if (!this.#directory.isIdentified) await this.#directory.identify();
@@ -157,20 +156,22 @@ export class ServerCalls {
 
 /** The time limits of the attempts of one call to the leader. */
 class AttemptLimits {
-  readonly #mayBeSlow: boolean;
-  #slowLeader: ServerConnection | undefined;
+  readonly #finder: LeaderFinder;
+  readonly #slowServers: string[] = [];
 
-  constructor(mayBeSlow: boolean) {
-    this.#mayBeSlow = mayBeSlow;
+  constructor(finder: LeaderFinder) {
+    this.#finder = finder;
   }
 
-  getMs(leader: ServerConnection | undefined): number {
-    const isSlow = this.#mayBeSlow && leader === this.#slowLeader;
-    return isSlow ? Number.POSITIVE_INFINITY : attemptTimeoutMs;
+  getMs(server: ServerConnection | undefined): number {
+    const stillLeads = this.#slowServers.some(
+      id => id === server?.id && id === this.#finder.leader,
+    );
+    return stillLeads ? Number.POSITIVE_INFINITY : attemptTimeoutMs;
   }
 
-  record(leader: ServerConnection, hasWaited: boolean): void {
-    this.#slowLeader = hasWaited ? leader : undefined;
+  record({ id }: ServerConnection, hasWaited: boolean): void {
+    if (hasWaited) this.#slowServers.push(id);
   }
 }
 

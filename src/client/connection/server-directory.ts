@@ -1,4 +1,5 @@
 import { resolveMemberAddress } from '../../common/addresses.ts';
+import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { startPolling } from '../../common/platform/polling.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
@@ -36,6 +37,8 @@ export class ServerDirectory {
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
   #pollIndex = 0;
+  /** It grows only while no server responds, so that a dead one delays no request for longer. */
+  readonly #pollTimeout = new GrowingTimeout(pollTimeoutMs);
   /** Polls since the last one that got a response. */
   #failedPollCount = 0;
   #clusterIdLookup: Promise<void> | undefined;
@@ -219,12 +222,10 @@ export class ServerDirectory {
   #pollAll(servers: readonly ServerConnection[]): Promise<void> {
     return new Promise(resolve => {
       const polls = servers.map(connection =>
-        this.#poll(connection, servers).then(
-          () => this.#clusterIdentity.isKnown && resolve(),
-          () => undefined,
-        ),
+        this.#poll(connection, servers).then(() => this.#clusterIdentity.isKnown && resolve()),
       );
-      Promise.all(polls).then(() => {
+      const firstResponse = this.#pollTimeout.run(() => Promise.any(polls));
+      Promise.allSettled([...polls, firstResponse]).then(() => {
         this.#updateClusterId(servers, true);
         resolve();
       }, resolve);
@@ -236,7 +237,9 @@ export class ServerDirectory {
     // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
     // Its cluster ID must then not count towards the majority.
     const hasIdentity = this.#clusterIdentity.isKnown;
-    const { description, refused } = await connection.describe(pollTimeoutMs, { isBrief: true });
+    const { description, refused } = await connection.describe(this.#pollTimeout.ms, {
+      isBrief: true,
+    });
     const config = description?.config ? readConfig(description.config) : undefined;
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
     if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);

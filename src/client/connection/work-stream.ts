@@ -1,6 +1,7 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
+import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import type { AttachedWork } from '../../transport/generated/gossipraft/AttachedWork.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
@@ -44,6 +45,7 @@ export class WorkStream {
   readonly #leaderFinder: LeaderFinder;
   readonly #listener: WorkListener;
   readonly #token: ForwardedToken;
+  readonly #idleTimeout = new GrowingTimeout(idleTimeoutMs);
   readonly #backoff = new Backoff(failoverBackoff);
   /** Leader hint for the next connection attempt only. */
   #leaderHint: string | undefined;
@@ -180,7 +182,10 @@ export class WorkStream {
 
   #resetIdleTimer(): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#scheduleReconnect(), idleTimeoutMs);
+    this.#timer = setTimeout(() => {
+      this.#idleTimeout.expire();
+      this.#scheduleReconnect();
+    }, this.#idleTimeout.ms);
   }
 
   #disconnect(): void {

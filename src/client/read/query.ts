@@ -1,4 +1,3 @@
-import { isFiltered, type JournalFilter } from '../../common/journal-filter.ts';
 import { decodeQueryResult, encodeQuery } from '../../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
@@ -69,17 +68,12 @@ export async function sendQuery<Name extends QueryName>(
   const sendAttempt = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
     connection.query(request, attemptMs);
   const allowsFollower = consistency === 'bounded' || consistency === 'local';
-  // These can take longer than an attempt, and each retry would start them again.
-  const patience = {
-    mayBeSlow:
-      name === 'custom.read' || (name === 'journal.select' && isFiltered(query as JournalFilter)),
-  };
   const reply =
     server !== undefined
       ? await calls.callServer(server, connection => sendAttempt(connection, timeoutMs))
       : await (allowsFollower
-          ? calls.callAny(timeoutMs, sendAttempt, patience)
-          : calls.callLeader(timeoutMs, sendAttempt, patience));
+          ? calls.callAny(timeoutMs, sendAttempt)
+          : calls.callLeader(timeoutMs, sendAttempt));
   return decodeOrThrow(() => parseQueryReply(name, reply));
 }
 

@@ -1,6 +1,7 @@
 import { type ClientReadableStream, type ServiceError, status } from '@grpc/grpc-js';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
+import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { decodeChange, encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -60,6 +61,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   #deliveredRevision: number | undefined;
   #serverIndex: number;
   #stream: ClientReadableStream<WatchReply> | undefined;
+  readonly #idleTimeout = new GrowingTimeout(idleTimeoutMs);
   readonly #backoff = new Backoff(failoverBackoff);
   #timer: NodeJS.Timeout | undefined;
   #isIdentified = false;
@@ -198,7 +200,10 @@ export class GrpcWatchStream<Name extends WatchName> {
     clearTimeout(this.#timer);
     // A paused stream receives nothing, so silence does not indicate a failure.
     if (this.#isClosed || this.#isPaused) return;
-    this.#timer = setTimeout(() => this.#failOver(), idleTimeoutMs);
+    this.#timer = setTimeout(() => {
+      this.#idleTimeout.expire();
+      this.#failOver();
+    }, this.#idleTimeout.ms);
   }
 
   #failOver(): void {

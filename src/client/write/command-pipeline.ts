@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
+import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { mebibyte } from '../../common/types.ts';
 import { encodeTransact } from '../../machines/runtime/command.ts';
 import { decodeResult } from '../../machines/runtime/result.ts';
@@ -35,6 +36,8 @@ import { StallDetector } from './stall-detector.ts';
 
 const messageMaxBytes = mebibyte;
 const attemptTimeoutMs = 1000;
+/** The first limit for a server that has just claimed to lead. Each attempt costs it a log entry. */
+const leaderAttemptTimeoutMs = 4000;
 
 export type PipelineOptions = {
   readonly directory: ServerDirectory;
@@ -80,6 +83,9 @@ export class CommandPipeline {
   /** The reason for which a server last refused the connection, for timeout errors. */
   #lastConnectRefusal: Refused | undefined;
   readonly #backoff = new Backoff(failoverBackoff);
+  /** The longer delays after a refusal by the leader itself, which may be replaying its log. */
+  readonly #leaderBackoff = new Backoff();
+  readonly #connectTimeout = new GrowingTimeout(leaderAttemptTimeoutMs);
   readonly #closeController = new AbortController();
   #isPaused = false;
   #isFlushScheduled = false;
@@ -373,10 +379,10 @@ export class CommandPipeline {
       // ID.
       await this.#directory.identify();
       if (connection === undefined || this.#closeController.signal.aborted) break;
-      const refusal = await this.#tryConnect(connection).catch(readAccessStatus);
+      const refusal = await this.#attemptConnection(connection).catch(readAccessStatus);
       this.#recordRefusal(refusal);
       if (this.#onDenied(refusal)) return;
-      if (this.#streams === undefined) await wait(this.#backoff.nextMs());
+      if (this.#streams === undefined) await wait(this.#getConnectDelayMs(refusal));
     }
     this.#isConnecting = false;
     if (this.#closeController.signal.aborted) this.#streams?.close();
@@ -407,10 +413,22 @@ export class CommandPipeline {
     } else this.#lastConnectRefusal = refusal;
   }
 
-  async #tryConnect(connection: ServerConnection): Promise<Refused | undefined> {
+  #getConnectDelayMs(refusal: Refused | undefined): number {
+    const isFromLeader = refusal !== undefined && !isWrongServer(refusal);
+    return (isFromLeader ? this.#leaderBackoff : this.#backoff).nextMs();
+  }
+
+  /** Only a server that claims to lead gets more time. Waiting for a dead one would delay a failover. */
+  #attemptConnection(connection: ServerConnection): Promise<Refused | undefined> {
+    return connection.id === this.#leaderFinder.leader
+      ? this.#connectTimeout.run(timeoutMs => this.#tryConnect(connection, timeoutMs))
+      : this.#tryConnect(connection, attemptTimeoutMs);
+  }
+
+  async #tryConnect(connection: ServerConnection, timeoutMs: number): Promise<Refused | undefined> {
     const { clusterId } = this.#directory.cluster;
     if (this.#sessionId === undefined || this.#sessionClusterId !== clusterId) {
-      const reply = await connection.openSession(randomUUID(), attemptTimeoutMs);
+      const reply = await connection.openSession(randomUUID(), timeoutMs);
       if (reply.sessionId === undefined) return reply.refused ?? undefined;
       this.#beginSession(reply.sessionId);
       this.#sessionClusterId = clusterId;
@@ -420,7 +438,7 @@ export class CommandPipeline {
       session: this.#sessionId ?? 0,
       gateway,
       isBulk: this.#isBulk,
-      timeoutMs: attemptTimeoutMs,
+      timeoutMs,
       closed: this.#closeController.signal,
     });
     if (!(streams instanceof LeaderStreams)) return streams;

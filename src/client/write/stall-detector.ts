@@ -1,3 +1,4 @@
+import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 
 /**
@@ -9,6 +10,7 @@ import type { LeaderFinder } from '../connection/leader-finder.ts';
 export class StallDetector {
   readonly #leaderFinder: LeaderFinder;
   readonly #stallMs: number;
+  readonly #progressTimeout: GrowingTimeout;
   readonly #onStall: (successor: string | undefined) => void;
   #progressTimer: NodeJS.Timeout | undefined;
   #responseTimer: NodeJS.Timeout | undefined;
@@ -19,12 +21,17 @@ export class StallDetector {
   ) {
     this.#leaderFinder = finder;
     this.#stallMs = stallMs;
+    this.#progressTimeout = new GrowingTimeout(stallMs);
     this.#onStall = onStall;
   }
 
   /** Starts waiting for a response from `server`. Running timers are not reset. */
   expect(server: string): void {
-    this.#progressTimer ??= setTimeout(() => this.#onStall(undefined), this.#stallMs);
+    this.#progressTimer ??= setTimeout(() => {
+      // Resending adds to the load of a leader that is only slow.
+      this.#progressTimeout.expire();
+      this.#onStall(undefined);
+    }, this.#progressTimeout.ms);
     this.#responseTimer ??= this.#scheduleLeaderSearch(this.#stallMs, server);
   }
 

@@ -1,6 +1,7 @@
 import { type ChannelCredentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
 import { nameResolver } from '../../common/dns/lookup.ts';
+import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
@@ -35,6 +36,8 @@ const reportIntervalMs = 60_000;
 export type LinkTimeouts = {
   /** A link is reconnected if opening it, or a heartbeat, gets no response for this long. */
   readonly silenceMs: number;
+  /** Returns a longer `silenceMs` while this server or the peer is known to be slow. */
+  readonly getSilenceMs?: (peer: NodeId) => number;
   /** A link that opened on demand closes after this long without a request. */
   readonly idleMs: number;
 };
@@ -52,6 +55,7 @@ export class PeerLink {
   readonly #listener: TransportListener;
   readonly #timeouts: LinkTimeouts;
   readonly #reconnectProbe: ReconnectProbe;
+  readonly #silenceTimeout: GrowingTimeout;
   #connection: PeerConnection | undefined;
   #openedAtMs = 0;
   /** The credentials of the newest channel. */
@@ -80,6 +84,7 @@ export class PeerLink {
     this.#admission = admission;
     this.#listener = listener;
     this.#timeouts = timeouts;
+    this.#silenceTimeout = new GrowingTimeout(timeouts.silenceMs);
     this.#reconnectProbe = new ReconnectProbe({
       address: () => this.#address,
       silentAfterMs: timeouts.silenceMs / 5,
@@ -126,7 +131,10 @@ export class PeerLink {
       this.#idleTimer.refresh();
       return;
     }
-    this.#idleTimer = setTimeout(() => this.#isPermanent || this.#release(), this.#timeouts.idleMs);
+    const { idleMs, silenceMs } = this.#timeouts;
+    // A slow server sends fewer requests, so the idle timeout grows like the other one.
+    const idleTimeoutMs = (idleMs * this.#silenceMs) / silenceMs;
+    this.#idleTimer = setTimeout(() => this.#isPermanent || this.#release(), idleTimeoutMs);
     this.#open();
   }
 
@@ -283,8 +291,12 @@ export class PeerLink {
 
   /** Starts the timers that reconnect a silent link, unless an earlier request started them. */
   #expectResponse(): void {
-    this.#watchdog ??= setTimeout(() => this.#onSilence(), this.#timeouts.silenceMs);
+    this.#watchdog ??= setTimeout(() => this.#onSilence(), this.#silenceMs);
     this.#reconnectProbe.start();
+  }
+
+  get #silenceMs(): number {
+    return Math.max(this.#silenceTimeout.ms, this.#timeouts.getSilenceMs?.(this.peer) ?? 0);
   }
 
   #onSilence(): void {
@@ -293,6 +305,8 @@ export class PeerLink {
       this.#watchdog?.refresh();
       return;
     }
+    // A peer that accepts connections is slow, not partitioned, so the next attempt gets more time.
+    if (this.#reconnectProbe.isAccepted) this.#silenceTimeout.expire();
     const lookupFailure = nameResolver.describeFailure(this.#address.host);
     if (lookupFailure !== undefined) this.#reportFailure(lookupFailure);
     this.#reconnect(undefined);

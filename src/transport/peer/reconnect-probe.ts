@@ -18,6 +18,8 @@ const backoffMax = 16;
  * late. A peer that is only slow accepts every probe and is not reconnected.
  */
 export class ReconnectProbe {
+  /** Whether the peer accepted the latest probe. */
+  isAccepted = false;
   readonly #options: ReconnectProbeOptions;
   /** Set from an unanswered request until the next message. Each such period has its own timer. */
   #timer: NodeJS.Timeout | undefined;
@@ -45,6 +47,7 @@ export class ReconnectProbe {
     const [timer, startedAtMs] = [this.#timer, performance.now()];
     const result = await probe(address(), silentAfterMs);
     if (timer !== this.#timer) return;
+    this.isAccepted = result === 'open';
     // Node.js accepts one connection per iteration of its event loop. On a busy peer, frequent
     // probes would fill the accept queue, and the link's own connection would time out behind them.
     const backoff = result === 'open' ? Math.min(4 * lastBackoff, backoffMax) : 1;
