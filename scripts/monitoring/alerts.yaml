@@ -196,6 +196,14 @@ groups:
         annotations:
           summary: A server lost log entries and does not vote until it has caught up{{ with $labels.server }} ({{ . }}){{ end }}
           description: Check its disk. It recovers by itself.
+      - alert: GossipRaftReplaying
+        expr: max by (job, server) (gossip_raft_condition{code="replaying"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A server is not ready, because it is still applying committed entries{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Wait before you restart another server. If it does not catch up, give it more CPU or a faster disk.
       - alert: GossipRaftPartitioned
         expr: max by (job, server) (gossip_raft_condition{code="partitioned"}) == 1
         for: 2m
@@ -428,6 +436,14 @@ groups:
         annotations:
           summary: A schedule has been due for over 5 s and has not added its job, or cannot be evaluated{{ with $labels.server }} ({{ . }}){{ end }}
           description: If jobs are refused, add workers, or raise the "maxJobs" of the queue, limits.jobsMaxBytes or the memory quota. Otherwise check the disks of the voters, or run fewer or less frequent schedules.
+      - alert: GossipRaftCpuLimited
+        expr: max by (job, server) (gossip_raft_condition{code="cpuLimited"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A CPU limit delays a server, so requests and failovers take longer{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Raise or remove the CPU limit of its container or systemd unit.
       - alert: GossipRaftTableLow
         expr: max by (job, server) (gossip_raft_condition{code="tableLow"}) == 1
         for: 5m

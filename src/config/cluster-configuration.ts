@@ -149,7 +149,7 @@ const limitsSchema = z.strictObject(
      */
     pullDepthMax: positiveInteger('servers').default(3),
     /**
-     * Bytes of log between snapshots. The size of the last snapshot applies instead if it is
+     * The most bytes of log between snapshots. The size of the last snapshot applies instead if it is
      * larger. Defaults to 64 MiB.
      */
     snapshotIntervalBytes: positiveInteger('bytes').default(64 * mebibyte),

@@ -3,7 +3,13 @@ import { comparePositions, noPosition } from './state/position.ts';
 import { isMember } from './state/quorum.ts';
 import { nextRandomBetween } from './state/random.ts';
 import { distantPast, type Replica, syncPeers } from './state/replica.ts';
-import type { ContactState, LeaseState, PullState, RecoveryState } from './state/replica-state.ts';
+import type {
+  ContactState,
+  DiskState,
+  LeaseState,
+  PullState,
+  RecoveryState,
+} from './state/replica-state.ts';
 import { addMs } from './state/time.ts';
 import type {
   ConfigId,
@@ -93,7 +99,9 @@ export function createReplica(options: ReplicaOptions): Replica {
     leases: restoreLeases(persistent, timings, now),
     freshness: { freshnessBound: undefined, clockTrustedSince: distantPast },
     pulling: initPullState(now),
-    disk: { unpersisted: [], isStalled: false, persistedGeneration: 0 },
+    disk: initDiskState(),
+    health: { overloadMs: 0, majorityTimeoutMs: electionTimeoutMs },
+    replay: { isReplaying: true, target: undefined },
     recovery: restoreRecovery(persistent, log, now),
   };
   syncPeers(replica);
@@ -107,6 +115,15 @@ const initContactState = (term: Term, now: MonotonicMs): ContactState => ({
   leaderKeepaliveAt: distantPast,
   probedAt: distantPast,
   leaderChange: { term, leader: undefined, since: now },
+});
+
+const initDiskState = (): DiskState => ({
+  unpersisted: [],
+  isStalled: false,
+  syncMs: 0,
+  lastSyncMs: 0,
+  syncedAt: distantPast,
+  persistedGeneration: 0,
 });
 
 const initPullState = (now: MonotonicMs): PullState => ({

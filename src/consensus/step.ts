@@ -2,6 +2,8 @@ import { unreachable } from '../common/assert.ts';
 import { onConnectionRefused } from './election/connection-refused.ts';
 import { advanceTransfer, onTransferLeadership } from './election/leadership-transfer.ts';
 import { confirmRounds } from './election/rounds.ts';
+import { adaptElectionTimeout } from './gossip/adaptive-timeout.ts';
+import { recordMetadataWrite } from './gossip/disk-health.ts';
 import { buildEnvelope, onEnvelope, recheckVoteGossip } from './gossip/envelope.ts';
 import { publishOwnFact } from './gossip/gossip.ts';
 import { onConnected, onHeartbeat, onHeartbeatReply, sendHeartbeat } from './gossip/heartbeat.ts';
@@ -11,6 +13,7 @@ import { endCommitDeferral, invalidateLease } from './reads/leader-lease.ts';
 import { onRead, releaseReads, startReadRound } from './reads/read-index.ts';
 import { onDiverged, onRepaired, startRepair } from './recovery/divergence.ts';
 import { advanceRecovery, learnRecoveryTarget } from './recovery/log-loss.ts';
+import { advanceReplay } from './recovery/replay.ts';
 import { haltAfterRollback } from './recovery/rollback-detection.ts';
 import { onPersisted } from './replication/append.ts';
 import { adoptCommit, advanceApply, advanceCommit } from './replication/commit.ts';
@@ -116,6 +119,8 @@ type StorageEvent = Extract<
   {
     type:
       | 'persisted'
+      | 'metadataWritten'
+      | 'savingSnapshot'
       | 'entriesRead'
       | 'compacted'
       | 'snapshotFetched'
@@ -129,7 +134,14 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
   switch (event.type) {
     case 'persisted':
       replica.disk.persistedGeneration = event.logGeneration;
-      onPersisted(replica, event);
+      onPersisted(replica, event, context.now);
+      break;
+    case 'metadataWritten':
+      recordMetadataWrite(replica, event.durationMs, context.now);
+      adaptElectionTimeout(replica, context.now);
+      break;
+    case 'savingSnapshot':
+      replica.ownFact.isSavingSnapshot = event.isSaving;
       break;
     case 'entriesRead':
       onEntriesRead(replica, context, event);
@@ -268,6 +280,7 @@ function advanceReplica(replica: Replica, context: StepContext): void {
   }
   advanceRecovery(replica, context);
   advanceApply(replica, context);
+  advanceReplay(replica, context.now);
   ensureSyncSource(replica, context);
   servePullers(replica, context);
   requestCommitNotices(replica, context);

@@ -1,12 +1,13 @@
-import { mebibyte } from '../common/types.ts';
 import { requestVotes, startPreVote } from './election/election.ts';
 import { abandonExpiredTransfer } from './election/leadership-transfer.ts';
 import { expirePreVote } from './election/pre-vote.ts';
 import { checkQuorum, startRound } from './election/rounds.ts';
 import { stepDownIfStalled } from './election/stalled-leader.ts';
+import { adaptElectionTimeout } from './gossip/adaptive-timeout.ts';
+import { checkDisk, excusePause } from './gossip/disk-health.ts';
 import { expireJoinerFacts, publishOwnFact } from './gossip/gossip.ts';
 import { probeContacts } from './gossip/heartbeat.ts';
-import { takeProbeTurn, updateLocalHealth } from './gossip/local-health.ts';
+import { measureLatenessMs, recordLateness, takeProbeTurn } from './gossip/local-health.ts';
 import { tryBootstrap } from './membership/bootstrap.ts';
 import { advanceRemoval } from './membership/removal.ts';
 import { shrinkPersistedLease } from './reads/leader-lease.ts';
@@ -15,7 +16,7 @@ import { keepPullAlive } from './replication/pull-entries.ts';
 import { nextBatchDeadline } from './replication/serve-entries.ts';
 import { reevaluateSource } from './replication/sync-source.ts';
 import { lastPosition } from './state/log.ts';
-import { mayLead, type Replica } from './state/replica.ts';
+import { mayCampaign, type Replica } from './state/replica.ts';
 import { emit, type StepContext } from './state/step-context.ts';
 import { addMs } from './state/time.ts';
 import type { MonotonicMs } from './state/types.ts';
@@ -33,52 +34,32 @@ export function nextDeadline(replica: Replica): MonotonicMs {
   ) as MonotonicMs;
 }
 
-const mayCampaign = (replica: Replica): boolean =>
-  replica.role !== 'leader' && !replica.disk.isStalled && mayLead(replica);
-
 /** Runs the heartbeat and election timers if they are due. */
 export function onTick(replica: Replica, step: StepContext): void {
-  if (step.now >= replica.heartbeatDeadline) updateLocalHealth(replica, step.now);
-  deferElectionAfterPause(replica, step);
-  accountForPause(replica, step);
   if (step.now >= replica.heartbeatDeadline) onHeartbeatTimer(replica, step);
   if (mayCampaign(replica) && step.now >= replica.election.deadline) startPreVote(replica, step);
 }
 
-/**
- * Postpones the election deadline after a process pause. The leader's messages may be queued behind
- * this tick, so the silence does not show that it failed.
- */
-function deferElectionAfterPause(replica: Replica, step: StepContext): void {
-  const { electionTimeoutMs, heartbeatIntervalMs } = replica.timings;
-  const tickDelayMs = step.now - replica.heartbeatDeadline;
-  if (tickDelayMs < electionTimeoutMs / 4) return;
-  const graceMs = Math.min(tickDelayMs, 2 * heartbeatIntervalMs);
-  const earliestDeadline = addMs(step.now, graceMs);
-  if (replica.election.deadline < earliestDeadline) replica.election.deadline = earliestDeadline;
-}
-
-/**
- * Reports a long pause of the process, and leaves every pause out of the age of pending writes. A
- * process that is paused or busy can neither issue a write nor notice its completion, so that time
- * says nothing about the disk.
- */
+/** Keeps the lateness of the heartbeat timer from being blamed on the disk or the leader. */
 function accountForPause(replica: Replica, step: StepContext): void {
-  const { heartbeatDeadline, bootedAt, timings, disk } = replica;
-  const tickDelayMs = step.now - heartbeatDeadline;
-  // The ordinary inaccuracy of timers must not delay the detection of a stalled disk.
-  if (tickDelayMs <= timings.heartbeatIntervalMs / 4) return;
-  for (const write of disk.unpersisted)
-    write.appendedAt = Math.min(step.now, write.appendedAt + tickDelayMs) as MonotonicMs;
-  // The first tick waits for the rest of the server to start.
-  if (tickDelayMs >= timings.electionTimeoutMs / 2 && heartbeatDeadline > bootedAt)
-    emit(step, { type: 'processPaused', durationMs: Math.round(tickDelayMs) });
+  const { electionTimeoutMs, heartbeatIntervalMs } = replica.configuredTimings;
+  const lateMs = measureLatenessMs(replica, step.now);
+  recordLateness(replica, lateMs);
+  adaptElectionTimeout(replica, step.now);
+  excusePause(replica, lateMs, step.now);
+  if (lateMs < electionTimeoutMs / 4) return;
+  // The leader's messages may be queued behind this tick, so the silence does not show that it failed.
+  const earliestDeadline = addMs(step.now, Math.min(lateMs, 2 * heartbeatIntervalMs));
+  if (replica.election.deadline < earliestDeadline) replica.election.deadline = earliestDeadline;
+  if (lateMs >= electionTimeoutMs / 2)
+    emit(step, { type: 'processPaused', durationMs: Math.round(lateMs) });
 }
 
 /** Sends heartbeats and does the other work that is due once per heartbeat interval. */
 function onHeartbeatTimer(replica: Replica, step: StepContext): void {
+  accountForPause(replica, step);
   replica.heartbeatDeadline = addMs(step.now, replica.timings.heartbeatIntervalMs);
-  detectDiskStall(replica, step);
+  checkDisk(replica, step);
   tryBootstrap(replica, step);
   advanceRemoval(replica, step);
   expireJoinerFacts(replica, step.now);
@@ -100,7 +81,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   // none, but local callers still read that state.
   if (replica.peers.size === 0) publishOwnFact(replica, step.now);
   if (isProbeTurn && (replica.role === 'preCandidate' || replica.role === 'candidate')) {
-    requestVotes(replica, step);
+    requestVotes(replica, step, { isRepeated: true });
   }
   replica.pulling.lastAtHeartbeats = [
     replica.pulling.lastAtHeartbeats[1],
@@ -108,23 +89,4 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   ];
   reevaluateSource(replica, step);
   keepPullAlive(replica, step);
-}
-
-const writeMsPerMebibyte = 100;
-
-/**
- * Marks the disk as stalled while a write takes over half an election timeout, or longer if it is
- * large. A leader with a stalled disk starts no heartbeat rounds, so that followers replace it.
- */
-function detectDiskStall(replica: Replica, step: StepContext): void {
-  const { unpersisted } = replica.disk;
-  const [oldestWrite] = unpersisted;
-  // The oldest append may be written together with any other. Their sum would grow during a stall.
-  const largestBytes = unpersisted.reduce((max, { bytes }) => Math.max(max, bytes), 0);
-  const transferMs = writeMsPerMebibyte * Math.floor(largestBytes / mebibyte);
-  const timeoutMs = replica.timings.electionTimeoutMs / 2 + transferMs;
-  const isStalled = oldestWrite !== undefined && step.now - oldestWrite.appendedAt > timeoutMs;
-  if (isStalled === replica.disk.isStalled) return;
-  replica.disk.isStalled = isStalled;
-  emit(step, { type: isStalled ? 'diskStalled' : 'diskRecovered' });
 }

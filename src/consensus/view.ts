@@ -7,6 +7,7 @@ import {
 import { listFullDisks, listLowReserves } from './gossip/disk-room.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
+import { isOverloaded } from './gossip/local-health.ts';
 import { listSmallJoiners, type SmallJoiner } from './membership/memory-admission.ts';
 import { isConfigInstalled } from './membership/reconfigure.ts';
 import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
@@ -21,8 +22,9 @@ import { canStartRepair } from './recovery/divergence.ts';
 import { getUnsavedCommit } from './recovery/log-loss.ts';
 import { peekTimestamp } from './replication/timestamps.ts';
 import type { ClusterReference } from './state/cluster-identity.ts';
+import { getLiveVoters } from './state/live-voters.ts';
 import { positionAt } from './state/log.ts';
-import { getCluster, type Replica } from './state/replica.ts';
+import { getCluster, getPeerTimeoutMs, type Replica } from './state/replica.ts';
 import type { FreshnessBound } from './state/replica-state.ts';
 import type {
   Config,
@@ -66,8 +68,16 @@ export type View = {
   readonly divergence: Divergence | undefined;
   /** Whether a `repair` event would start a snapshot download now. */
   readonly canStartRepair: boolean;
-  /** Whether this server is the leader and has uncommitted entries. */
-  readonly isCommitting: boolean;
+  /** Whether the applied state is too far behind to serve requests. */
+  readonly isReplaying: boolean;
+  /** Whether this server's timers have recently fired late. */
+  readonly isOverloaded: boolean;
+  /** How long the disk's syncs currently take; 0 if unknown. */
+  readonly syncMs: number;
+  /** Returns the election timeout by which to judge a peer. Slowness of either side lengthens it. */
+  peerTimeoutMs(peer: NodeId): number;
+  /** Returns the gossiped state of the other voters that are running and healthy. */
+  liveVoters(now: MonotonicMs): readonly Fact[];
   /** The round trip to the nearest majority of the voters, without queueing. */
   readonly quorumRoundTripMs: number;
   /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
@@ -215,8 +225,24 @@ class ReplicaView implements View {
     return canStartRepair(this.#replica);
   }
 
-  get isCommitting(): boolean {
-    return (this.#replica.leadership?.uncommittedBytes ?? 0) > 0;
+  get isReplaying(): boolean {
+    return this.#replica.replay.isReplaying;
+  }
+
+  get isOverloaded(): boolean {
+    return isOverloaded(this.#replica);
+  }
+
+  get syncMs(): number {
+    return this.#replica.disk.syncMs;
+  }
+
+  peerTimeoutMs(peer: NodeId): number {
+    return getPeerTimeoutMs(this.#replica, peer);
+  }
+
+  liveVoters(now: MonotonicMs): readonly Fact[] {
+    return getLiveVoters(this.#replica, now);
   }
 
   get quorumRoundTripMs(): number {

@@ -10,7 +10,6 @@ import type { Replica } from '../consensus/state/replica.ts';
 import type { Effect, LogIndex, Position } from '../consensus/state/types.ts';
 import type { MachineDefinition } from '../machines/contract/definition.ts';
 import type { ReplicatedState } from '../machines/runtime/replicated-state.ts';
-import type { MetadataStore } from '../storage/log-store.ts';
 import { ApplyLoop } from './core/apply-loop.ts';
 import { Compactor } from './core/compactor.ts';
 import { createCounters } from './core/counters.ts';
@@ -19,6 +18,7 @@ import type {
   Clock,
   Hashing,
   HostListener,
+  MetadataWriter,
   Outbox,
   SnapshotStore,
   Timers,
@@ -32,7 +32,8 @@ import { QuotaManager } from './core/quota-manager.ts';
 import { RestoreFinisher } from './core/restore-finisher.ts';
 import { watchRetryTables } from './core/retry-conditions.ts';
 import { SnapshotInstaller } from './core/snapshot-installer.ts';
-import { Snapshotter } from './core/snapshotter.ts';
+import { SnapshotScheduler } from './core/snapshot-scheduler.ts';
+import { Snapshotter, type SnapshotterOptions } from './core/snapshotter.ts';
 import { waitForEntry } from './core/whole-state.ts';
 import { WriteScheduler } from './core/write-scheduler.ts';
 import { type CodeLimits, CodeRunner } from './custom/code-runner.ts';
@@ -67,7 +68,7 @@ export type HostOptions = RetentionOptions & {
   readonly timers: Timers;
   readonly calendar: Calendar;
   readonly hashing: Hashing;
-  readonly metadata: MetadataStore;
+  readonly metadata: MetadataWriter;
   readonly snapshotStore: SnapshotStore;
   readonly outbox: Outbox;
   readonly listener: HostListener;
@@ -106,7 +107,7 @@ export type CreatedHost = HostContext & {
 };
 
 /** Persists the commit position for the next start. Best effort: an older position is safe. */
-function persistCommit(host: Host, metadata: MetadataStore): void {
+function persistCommit(host: Host, metadata: MetadataWriter): void {
   const unsavedCommit = host.view().unsavedCommit;
   if (unsavedCommit === undefined) return;
   try {
@@ -147,7 +148,7 @@ const createCompactor = (
 const createSnapshotter = (
   { snapshotStore, snapshot, clock, limits, observer }: HostOptions,
   compactor: Compactor,
-  getApplyLoop: () => ApplyLoop,
+  hooks: Pick<SnapshotterOptions, 'waitForEntry' | 'onSaving'>,
 ): Snapshotter =>
   new Snapshotter({
     store: snapshotStore,
@@ -155,12 +156,12 @@ const createSnapshotter = (
     intervalBytes: limits.snapshotIntervalBytes,
     lastSizeBytes: snapshot.sizeBytes,
     lastIndex: snapshot.position.index,
-    onSaved: (position, savedSnapshot, durationMs) => {
+    onSaved: (position, savedSnapshot, durationMs, keepsLog) => {
       observer.snapshotSaved(position, savedSnapshot, durationMs);
-      return compactor.snapshotSaved(position);
+      return compactor.snapshotSaved(position, keepsLog);
     },
     onFailure: error => observer.snapshotFailed(error),
-    waitForEntry: () => waitForEntry(getApplyLoop()),
+    ...hooks,
   });
 
 const createInstaller = (
@@ -252,11 +253,17 @@ export function createHost(options: HostOptions): CreatedHost {
   const host = new Host(replica, { clock, timers });
   const requests = new PendingRequests(host, timers);
   const compactor = createCompactor(options, host);
-  const snapshotter = createSnapshotter(options, compactor, () => applyLoop);
+  const snapshotter = createSnapshotter(options, compactor, {
+    waitForEntry: () => waitForEntry(applyLoop),
+    onSaving: isSaving => snapshotScheduler.onSaving(isSaving),
+  });
   const jobMeter = new JobMeter(state, clock);
   const halt = (error: Error): void => listener.onHalt(error.message);
   const applyLoop: ApplyLoop = new ApplyLoop(state, log, timers, {
-    applying: () => observer.applying?.(),
+    applying: () => {
+      snapshotScheduler.onApplying();
+      observer.applying?.();
+    },
     applied: (entry, items) => {
       if (customMachines.onStateChanged()) snapshotter.requestSnapshot();
       snapshotter.onApplied(state, entry);
@@ -266,15 +273,12 @@ export function createHost(options: HostOptions): CreatedHost {
       services.executor.onApplied(entry, items);
       requests.applied(entry, items);
       jobMeter.applied(entry, items);
+      snapshotScheduler.onApplied();
     },
     replaced: () => services.verifier.onStateReplaced(),
     advanced: index => {
-      host.dispatch({
-        type: 'applied',
-        index,
-        commandLevel: state.level,
-        stateBytes: joinBudgetBytes(state),
-      });
+      const stateBytes = joinBudgetBytes(state);
+      host.dispatch({ type: 'applied', index, commandLevel: state.level, stateBytes });
       customMachines.onStateChanged();
       requests.advanced(index);
       jobMeter.collect();
@@ -294,6 +298,7 @@ export function createHost(options: HostOptions): CreatedHost {
     snapshotter,
     snapshots: snapshotInstaller,
   };
+  const snapshotScheduler: SnapshotScheduler = new SnapshotScheduler(context);
   const { metadata, outbox } = options;
   const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
   const tasks = createTasks(context, options, jobMeter, compactor);
@@ -309,6 +314,6 @@ export function createHost(options: HostOptions): CreatedHost {
       for (const task of backgroundTasks) task.start();
     },
     persistCommit: () => persistCommit(host, metadata),
-    stop: () => stopAll(context, [...backgroundTasks, nodeLease]),
+    stop: () => stopAll(context, [...backgroundTasks, nodeLease, snapshotScheduler]),
   };
 }

@@ -36,6 +36,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
   const kinds = [
     ...membershipOptions.faultKinds,
     ...clockFaultKinds.filter(() => clockFaultRandom.chance(0.25)),
+    ...(new Random(mixSeed(seed, 52)).chance(0.15) ? (['slowServers'] as const) : []),
   ];
   const chosenOptions = { ...membershipOptions, faultKinds: kinds, compactionKeeps };
   // Configure the servers with the actual bound on clock drift.

@@ -103,7 +103,7 @@ export function replica(
       runs.push({ term: term as Term, firstIndex: (firstIndex + offset) as LogIndex });
     }
   });
-  return createReplica({
+  const server = createReplica({
     identity: {
       clusterName: 'test',
       proposedClusterId: clusterId,
@@ -137,6 +137,9 @@ export function replica(
     seed: 1,
     now: monotonicMs(0),
   });
+  // These replicas have no host that would apply their entries.
+  server.replay.isReplaying = false;
+  return server;
 }
 
 /**
@@ -184,6 +187,9 @@ export function fact(
     diskRoom: undefined,
     memoryBudgetBytes: 0,
     isDiskStalled: false,
+    neededTimeoutMs: undefined,
+    isReplaying: false,
+    isSavingSnapshot: false,
     isRecovering: false,
     divergedAt: undefined,
     timing: { heartbeatIntervalMs, electionTimeoutMs, leaseMs },
@@ -306,6 +312,18 @@ export const nextFact = (owner: string, fields: Parameters<typeof fact>[1] = {})
   sequence += 1;
   return fact(owner, { sequence, ...fields });
 };
+
+/** Makes both followers acknowledge the leader's whole log, which commits it without the leader. */
+export function commitOnFollowers(server: Replica, nowMs: number): void {
+  // The previous leader's lease would defer the commit.
+  server.leases.deferCommitUntil = undefined;
+  const fields = {
+    term: server.term,
+    sequence: 200,
+    durable: at(server.term, server.log.lastIndex),
+  };
+  receiveFacts(server, nowMs, fact('n1', fields), fact('n2', fields));
+}
 
 /** Fires the server's heartbeat timer. */
 export function fireHeartbeatTimer(server: Replica, nowMs: number): Effect[] {

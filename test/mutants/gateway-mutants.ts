@@ -45,7 +45,7 @@ export const gatewayMutants: readonly Mutant[] = [
     'a member counts as following regardless of when it was last heard from',
     inFile(
       member,
-      'return ageMs + lastRoundAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;',
+      'return ageMs + lastRoundAgeMs <= getTimeoutMs(leaderEntry.fact, fact);',
       'return ageMs + lastRoundAgeMs >= 0;',
     ),
   ),

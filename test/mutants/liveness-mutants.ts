@@ -122,7 +122,7 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'a pause of the process counts as a stalled disk',
-    inFile('consensus/tick.ts', 'write.appendedAt + tickDelayMs', 'write.appendedAt'),
+    inFile('consensus/gossip/disk-health.ts', 'write.appendedAt + pauseMs', 'write.appendedAt'),
   ),
   mutant(
     'a new configuration hides a pause of the process',
@@ -130,7 +130,7 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'every pause of the process restarts the detection of a stalled disk',
-    inFile('consensus/tick.ts', 'write.appendedAt + tickDelayMs', 'step.now'),
+    inFile('consensus/gossip/disk-health.ts', 'write.appendedAt + pauseMs', 'now'),
   ),
   mutant(
     'the replication stall timeout ignores the round-trip time',
@@ -140,7 +140,7 @@ export const livenessMutants: readonly Mutant[] = [
     'a leader steps down while a voter is catching up',
     inFile(
       stalledLeader,
-      '!isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum',
+      '!isAwaitingCommit || lastIndexSum !== leadership.lastIndexSum',
       '!isAwaitingCommit',
     ),
   ),

@@ -39,6 +39,7 @@ import { restoreMutants } from './restore-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
+import { slownessMutants } from './slowness-mutants.ts';
 import { stepMutants } from './step-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { streamMutants } from './stream-mutants.ts';
@@ -96,6 +97,7 @@ export const mutants: readonly Mutant[] = [
   ...keptDataMutants,
   ...livenessMutants,
   ...treeMutants,
+  ...slownessMutants,
   ...optimizationMutants,
   ...storageMutants,
   ...streamMutants,

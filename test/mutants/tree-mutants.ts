@@ -75,7 +75,7 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'an overloaded server keeps its configured timeouts',
-    inFile(localHealth, 'multiplierMax = 5;', 'multiplierMax = 1;'),
+    inFile(localHealth, '2 * currentMs,', 'currentMs,'),
   ),
   treeMutant(
     'an overloaded follower sends heartbeats in every interval',
@@ -83,7 +83,7 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'an overloaded follower sends heartbeats without waiting for replies',
-    inFile(localHealth, 'peer.confirmedAt < peer.probedAt', 'now < peer.probedAt'),
+    inFile(localHealth, 'peer.confirmedAt >= peer.probedAt', 'now >= peer.probedAt'),
   ),
   treeMutant(
     'all voters of a large cluster request pre-votes from each other',

@@ -86,6 +86,7 @@ export const requiredCoverage = [
   'query in the middle of an entry',
   'crash in the middle of an entry',
   'fault: sleep',
+  'fault: slowServers',
   'fault: setClock',
   'truncated',
   'logRecovered',

@@ -42,6 +42,8 @@ export type ClusterView = HealthReport & {
 };
 
 const describeTimeoutMs = 1000;
+/** The time for a second request to a server that is running but slow. */
+const slowDescribeTimeoutMs = 3000;
 
 /** Requests the status of every server that `includes` selects, and merges the responses. */
 export async function fetchClusterView(
@@ -51,10 +53,10 @@ export async function fetchClusterView(
 ): Promise<ClusterView> {
   const legacyServers: string[] = [];
   const unreachableCauses: string[] = [];
-  const describeAll = (servers: readonly ServerAddress[]) =>
+  const describeAll = (servers: readonly ServerAddress[], timeoutMs = describeTimeoutMs) =>
     Promise.all(
       servers.map(({ id }) =>
-        client.describe(id, describeTimeoutMs, options).catch((error: unknown) => {
+        client.describe(id, timeoutMs, options).catch((error: unknown) => {
           if (isLegacyRejection(error)) legacyServers.push(id);
           if (hasKnownCause(error, id)) unreachableCauses.push(error.message);
           return undefined;
@@ -68,6 +70,8 @@ export async function fetchClusterView(
     .filter(includes)
     .filter(({ id }) => !knownServers.some(server => server.id === id));
   responses.push(...(await describeAll(newServers)));
+  const slowServers = knownServers.filter(({ id }) => isSlowToRespond(id, responses));
+  responses.push(...(await describeAll(slowServers, slowDescribeTimeoutMs)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
   const mergedView = mergeViews(client.servers.filter(includes), descriptions);
   const view = {
@@ -82,6 +86,16 @@ export async function fetchClusterView(
   const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
   return { ...view, reason, hasUpgradeOutage: true };
 }
+
+/** Whether the server has not responded, but has recently told a peer that it needs more time. */
+const isSlowToRespond = (
+  id: string,
+  responses: readonly (ServerDescription | undefined)[],
+): boolean =>
+  responses.every(response => response?.server !== id) &&
+  responses
+    .flatMap(response => response?.facts ?? [])
+    .some(({ fact, ageMs }) => fact.owner === id && ageMs < (fact.neededTimeoutMs ?? 0));
 
 /** Whether the error says why the server is unreachable, as it does for a TLS failure. */
 const hasKnownCause = (error: unknown, server: string): error is ClusterError =>

@@ -1,6 +1,6 @@
 import type { ActiveCondition } from '../../common/conditions/condition.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
-import { isEstablished, type MemberView } from './member-view.ts';
+import { isEstablished, isReplaying, type MemberView } from './member-view.ts';
 
 /** GREEN: healthy. YELLOW: available but degraded. RED: unavailable. */
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
@@ -37,7 +37,13 @@ export function assessHealth(
     const text = `the leader ${leader} has no quorum`;
     return { health: 'RED', reason: joinReasons(text, reason), survives: 0 };
   }
-  const healthyVoters = followingVoters.filter(canVoteAndStore);
+  const isLeaderReplaying = members.some(({ id, fact }) => id === leader && fact?.isReplaying);
+  const storingVoters = followingVoters.filter(({ fact }) => fact?.isDiskStalled !== true);
+  if (isLeaderReplaying || storingVoters.length < quorumSize(voters.length)) {
+    const text = `the leader ${leader} cannot complete writes`;
+    return { health: 'RED', reason: joinReasons(text, reason), survives: 0 };
+  }
+  const healthyVoters = storingVoters.filter(canTakeOver);
   const tolerableFailures = Math.max(0, healthyVoters.length - quorumSize(voters.length));
   if (problems.length > 0) return { health: 'YELLOW', reason, survives: tolerableFailures };
   const subject = describeServers(voters.length, members.length - voters.length);
@@ -77,9 +83,9 @@ function describeServers(voterCount: number, nonVoterCount: number): string {
 
 const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
 
-/** A voter adds fault tolerance only if it can both vote and persist entries. */
-const canVoteAndStore = ({ isRecovering, isDiskFull, fact }: MemberView): boolean =>
-  !isRecovering && !isDiskFull && fact?.isDiskStalled !== true;
+/** A voter adds fault tolerance only if it can vote, persist entries and serve as the leader. */
+const canTakeOver = ({ isRecovering, isDiskFull, fact }: MemberView): boolean =>
+  !isRecovering && !isDiskFull && fact?.isReplaying !== true;
 
 /** Formats the cluster's health as a one-line summary. */
 export function formatHealth({ health, reason, survives }: HealthReport): string {
@@ -114,6 +120,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
     ...describeConnectivity(member, leader),
     ...(isRecovering ? ['is recovering lost log entries'] : []),
     ...(fact?.isDiskStalled === true ? ['has a stalled disk'] : []),
+    ...(isReplaying(member) ? ['is replaying the log'] : []),
     ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...describeCorruption(member),
     ...(member.machineProblems ?? []),

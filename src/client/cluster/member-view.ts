@@ -69,6 +69,14 @@ export type MemberView = {
   readonly figures: ServerDescription['figures'];
 };
 
+/** Whether a member that would otherwise be ready has yet to apply the leader's entries. */
+export const isReplaying = ({ standing, isFollowing, isRecovering, fact }: MemberView): boolean =>
+  isEstablished(standing) && isFollowing && !isRecovering && fact?.isReplaying === true;
+
+/** Returns how long a server may be silent. Either of the two may have asked for more time. */
+const getTimeoutMs = (leader: Fact, { neededTimeoutMs = 0 }: Fact): number =>
+  Math.max(leader.neededTimeoutMs ?? leader.timing.electionTimeoutMs, neededTimeoutMs);
+
 /** Builds a member's status from its own response and from the other servers' gossip. */
 export function buildMemberView(
   { id, ...endpoint }: ServerAddress,
@@ -131,7 +139,7 @@ function isFollowing(id: string, leader: ServerDescription | undefined): boolean
   if (fact.term !== leaderEntry.fact.term) return false;
   // A server that has just voted has not seen a heartbeat round of the new term yet.
   const lastRoundAgeMs = fact.seen.term === leaderEntry.fact.term ? fact.seenAgeMs : 0;
-  return ageMs + lastRoundAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;
+  return ageMs + lastRoundAgeMs <= getTimeoutMs(leaderEntry.fact, fact);
 }
 
 function assessFollowing(
@@ -160,9 +168,10 @@ function isNonVoterFollowing(
   const leaderFact = leader?.facts[0]?.fact;
   const entry = witness?.facts.find(({ fact }) => fact.owner === id);
   if (leaderFact === undefined || entry === undefined) return false;
-  const { term, timing } = leaderFact;
   const { fact, ageMs } = entry;
-  const hasRecentRound = fact.seen.term === term && fact.seenAgeMs <= timing.electionTimeoutMs;
+  const timing = { ...leaderFact.timing, electionTimeoutMs: getTimeoutMs(leaderFact, fact) };
+  const hasRecentRound =
+    fact.seen.term === leaderFact.term && fact.seenAgeMs <= timing.electionTimeoutMs;
   return hasRecentRound && ageMs <= getGossipTimeoutMs(timing, memberCount);
 }
 

@@ -36,6 +36,13 @@ export const clusterConditions = {
     summary: 'A server lost log entries and does not vote until it has caught up',
     remedy: 'Check its disk. It recovers by itself.',
   },
+  replaying: {
+    check: 'quorum',
+    severity: 'warning',
+    summary: 'A server is not ready, because it is still applying committed entries',
+    remedy:
+      'Wait before you restart another server. If it does not catch up, give it more CPU or a faster disk.',
+  },
   partitioned: {
     check: 'quorum',
     severity: 'error',

@@ -75,6 +75,12 @@ export const limitConditions = {
     remedy:
       'If jobs are refused, add workers, or raise the "maxJobs" of the queue, limits.jobsMaxBytes or the memory quota. Otherwise check the disks of the voters, or run fewer or less frequent schedules.',
   },
+  cpuLimited: {
+    check: 'limits',
+    severity: 'warning',
+    summary: 'A CPU limit delays a server, so requests and failovers take longer',
+    remedy: 'Raise or remove the CPU limit of its container or systemd unit.',
+  },
   processPaused: {
     check: 'limits',
     severity: 'warning',

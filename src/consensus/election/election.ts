@@ -1,4 +1,5 @@
 import { assert } from '../../common/assert.ts';
+import { shouldAwaitReply } from '../gossip/local-health.ts';
 import { installConfig } from '../membership/configuration.ts';
 import { deferCommit, oldLeaseRemainingMs, recordOldLeaseEnd } from '../reads/leader-lease.ts';
 import { appendAsLeader } from '../replication/append.ts';
@@ -7,7 +8,13 @@ import { getMsSinceLeaderChange } from '../state/leader-change.ts';
 import { lastPosition } from '../state/log.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
 import { nextRandomBetween } from '../state/random.ts';
-import { mayLead, mayVote, type Replica, usesTree } from '../state/replica.ts';
+import {
+  mayLead,
+  mayVote,
+  type Replica,
+  timeoutMultiplierMax,
+  usesTree,
+} from '../state/replica.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import { addMs, expediteHeartbeat, restartElectionTimer } from '../state/time.ts';
 import { baseFanOut, getRank } from '../state/topology.ts';
@@ -25,9 +32,6 @@ import { startRound } from './rounds.ts';
  * each server gossips; RequestVote only delivers them without delay. Gossip can be relayed, so a
  * server can be elected by voters that it cannot reach directly.
  */
-
-/** The longest a candidate waits for votes, in election timeouts. */
-const backoffFactorMax = 4;
 
 /** Starts a pre-vote after the election timeout expires. Changes no durable state. */
 export function startPreVote(replica: Replica, step: StepContext): void {
@@ -52,13 +56,19 @@ export function startPreVote(replica: Replica, step: StepContext): void {
 }
 
 /** Sends RequestVote to the members that have not yet granted their vote or pre-vote. */
-export function requestVotes(replica: Replica, step: StepContext): void {
+export function requestVotes(
+  replica: Replica,
+  step: StepContext,
+  { isRepeated = false } = {},
+): void {
   if (replica.role === 'preCandidate') preVoteForSelf(replica, step);
   // Gossip our state again, so that voters without a direct link to us also see the vote request.
   replica.ownFact.mustRepublish = true;
   for (const peer of chooseVoteRecipients(replica, step.now)) {
     if (replica.election.tally.has(peer) || findMember(replica.config, peer) === undefined)
       continue;
+    const link = isRepeated ? replica.peers.get(peer) : undefined;
+    if (link !== undefined && shouldAwaitReply(replica, link, step.now)) continue;
     send(step, peer, { type: 'requestVote' });
   }
 }
@@ -102,8 +112,11 @@ function campaign(replica: Replica, step: StepContext, isTransferee = false): vo
   deferCommit(replica, step.now, oldLeaseRemainingMs(replica, step.now));
   // Back off after each lost election: votes relayed over slow links can take longer than one
   // timeout.
-  const waitMs =
-    replica.timings.electionTimeoutMs * Math.min(backoffFactorMax, 2 ** replica.election.lostCount);
+  const backoffFactor = Math.min(timeoutMultiplierMax, 2 ** replica.election.lostCount);
+  const waitMs = Math.max(
+    replica.timings.electionTimeoutMs,
+    backoffFactor * replica.configuredTimings.electionTimeoutMs,
+  );
   replica.election.deadline = addMs(
     step.now,
     nextRandomBetween(replica.random, waitMs / 2, waitMs),
@@ -163,6 +176,8 @@ function considerVote(replica: Replica, step: StepContext, candidate: Fact): voi
   replica.vote = candidate.owner;
   replica.leases.isOlderReleased = candidate.isTransferee;
   replica.election.preVote = undefined;
+  // This write includes a term that we have just adopted, and each write blocks for two syncs.
+  if (step.effects.at(-1)?.type === 'persistVote') step.effects.pop();
   step.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });
   restartElectionTimer(replica, step.now);
   emit(step, { type: 'voteGranted', candidate: candidate.owner, term: replica.term });
@@ -211,6 +226,8 @@ function becomeLeader(replica: Replica, step: StepContext): void {
   replica.election.lostCount = 0;
   replica.election.preVoteFailedAt.clear();
   replica.pulling.stream = undefined;
+  // A leader holds every committed entry, so it is ready if it has applied its whole log.
+  replica.replay.isReplaying &&= replica.appliedIndex < replica.log.lastIndex;
   // Give the configuration our term, so that it supersedes any that an older leader still creates.
   const { id, clusterId: previousClusterId } = replica.config;
   const clusterId = deriveClusterId(replica.config);
@@ -232,7 +249,7 @@ function becomeLeader(replica: Replica, step: StepContext): void {
     memberRequests: [],
     catchUpIndex: replica.commit.index,
     timestampOrigin: undefined,
-    durableIndexSum: 0,
+    lastIndexSum: 0,
     joinerSeenAt: undefined,
     applicants: new Map(),
     forcedJoiners: new Set(),

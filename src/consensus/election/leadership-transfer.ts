@@ -2,7 +2,7 @@ import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
 import { lastPosition } from '../state/log.ts';
 import { comparePositions, isSamePosition } from '../state/position.ts';
 import { getVoters, isDesiredVoter } from '../state/quorum.ts';
-import { isLinkUp, type Replica } from '../state/replica.ts';
+import { getPeerTimeoutMs, isLinkUp, type Replica } from '../state/replica.ts';
 import type { LeaderState } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
@@ -52,6 +52,7 @@ export function transferBeforeRemoval(replica: Replica, step: StepContext): void
   if (leadership === undefined || leadership.transfer !== undefined) return;
   const transferee = chooseTransferee(replica, step.now);
   if (transferee === undefined || step.now < leadership.nextTransferAt) return;
+  if (findTransferProblem(replica, step.now, transferee) !== undefined) return;
   leadership.nextTransferAt = addMs(
     step.now,
     transferRetryElectionTimeouts * timings.electionTimeoutMs,
@@ -76,11 +77,14 @@ function findTransferProblem(
   }
   if (replica.facts.get(transferee)?.fact.divergedAt !== undefined)
     return `the state of ${transferee} differs from the majority's and is not repaired yet`;
-  return isLinkUp(replica, transferee, now) ? undefined : `${transferee} cannot be reached`;
+  if (!isLinkUp(replica, transferee, now)) return `${transferee} cannot be reached`;
+  if (replica.facts.get(transferee)?.fact.isReplaying !== true) return undefined;
+  return `${transferee} is still replaying its log; try again when it is ready`;
 }
 
 /**
- * Picks the reachable voter with the most up-to-date log. The lowest round-trip time breaks ties.
+ * Picks the reachable voter with the most up-to-date log, among the ready ones if there are any.
+ * The lowest round-trip time breaks ties.
  */
 function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
   const getRoundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
@@ -93,7 +97,9 @@ function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefine
     .filter(({ divergedAt }) => divergedAt === undefined)
     .sort(
       (a, b) =>
-        comparePositions(b.durable, a.durable) || getRoundTripMs(a.owner) - getRoundTripMs(b.owner),
+        Number(a.isReplaying === true) - Number(b.isReplaying === true) ||
+        comparePositions(b.durable, a.durable) ||
+        getRoundTripMs(a.owner) - getRoundTripMs(b.owner),
     );
   return bestVoter?.owner;
 }
@@ -120,14 +126,15 @@ export function advanceTransfer(replica: Replica, step: StepContext): void {
 
 /** Abandons a transfer after one election timeout, so that writes can resume. */
 export function abandonExpiredTransfer(replica: Replica, step: StepContext): void {
-  const { leadership, timings } = replica;
+  const { leadership } = replica;
   const transfer = leadership?.transfer;
   if (leadership === undefined || transfer === undefined) return;
-  if (step.now - transfer.startedAt < timings.electionTimeoutMs) return;
+  const timeoutMs = getPeerTimeoutMs(replica, transfer.to);
+  if (step.now - transfer.startedAt < timeoutMs) return;
   leadership.transfer = undefined;
   const { id, to } = transfer;
   emit(step, { type: 'transferAbandoned', to });
   if (id === undefined) return;
-  const problem = `${to} did not take over within ${timings.electionTimeoutMs} ms`;
+  const problem = `${to} did not take over within ${timeoutMs} ms`;
   respond(step, id, { type: 'refused', reason: 'noTransfer', problem });
 }

@@ -2,7 +2,7 @@ import { getLiveVoters } from '../state/live-voters.ts';
 import { lastPosition } from '../state/log.ts';
 import { compareConfigIds, comparePositions } from '../state/position.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
-import { distantPast, type Replica } from '../state/replica.ts';
+import { distantPast, mayCampaign, type Replica } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import type { Fact, MonotonicMs } from '../state/types.ts';
 import { hasRecentLeaderContact } from './rounds.ts';
@@ -37,14 +37,22 @@ export function considerPreVote(replica: Replica, step: StepContext, candidate: 
     replica.role !== 'leader' &&
     !hasRecentLeaderContact(replica, step.now) &&
     isEligibleCandidate(replica, candidate);
-  if (wouldVote) grantPreVote(replica, step, candidate);
+  if (wouldVote && !isAboutToOutrank(replica, candidate)) grantPreVote(replica, step, candidate);
 }
 
-type Candidate = Pick<Fact, 'owner' | 'last'>;
+/** A ready follower first waits for its own timeout, or a replaying server could win by being early. */
+const isAboutToOutrank = (replica: Replica, { isReplaying }: Fact): boolean =>
+  isReplaying === true &&
+  replica.role === 'follower' &&
+  !replica.replay.isReplaying &&
+  mayCampaign(replica);
 
-const getOwnCandidacy = ({ identity, log }: Replica): Candidate => ({
+type Candidate = Pick<Fact, 'owner' | 'last' | 'isReplaying'>;
+
+const getOwnCandidacy = ({ identity, log, replay }: Replica): Candidate => ({
   owner: identity.id,
   last: lastPosition(log),
+  isReplaying: replay.isReplaying,
 });
 
 /** Pre-votes for this server, unless we have already pre-voted for a higher-ranked candidate. */
@@ -78,13 +86,14 @@ function getPreVoteHolder(replica: Replica, now: MonotonicMs): Candidate | undef
 
 /**
  * Whether pre-candidate `a` is preferred over `b`. Servers whose pre-vote has not timed out since
- * the last known leader come first, then the one that timed out longest ago. Ties go to the most
- * up-to-date log, then to the lowest server ID.
+ * the last known leader come first, then the one that timed out longest ago. Ties go to a server
+ * that is not replaying, then to the most up-to-date log, then to the lowest server ID.
  */
 function ranksBefore({ election }: Replica, a: Candidate, b: Candidate): boolean {
   const aFailedAt = election.preVoteFailedAt.get(a.owner) ?? distantPast;
   const bFailedAt = election.preVoteFailedAt.get(b.owner) ?? distantPast;
   if (aFailedAt !== bFailedAt) return aFailedAt < bFailedAt;
+  if (Boolean(a.isReplaying) !== Boolean(b.isReplaying)) return !a.isReplaying;
   const logOrder = comparePositions(a.last, b.last);
   return logOrder === 0 ? a.owner < b.owner : logOrder > 0;
 }

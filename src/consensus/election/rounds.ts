@@ -1,8 +1,9 @@
 import { assert } from '../../common/assert.ts';
+import { isDiskOvertaken } from '../gossip/disk-health.ts';
 import { recordLeaderLease } from '../reads/leader-lease.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { compareRounds } from '../state/position.ts';
-import { isQuorum, reachedByQuorum } from '../state/quorum.ts';
+import { reachedByQuorum } from '../state/quorum.ts';
 import { type Replica, usesTree } from '../state/replica.ts';
 import type { LeaderState } from '../state/replica-state.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
@@ -11,13 +12,13 @@ import type { Fact, KnownFact, Member, MonotonicMs } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
 
 /**
- * Starts the leader's next heartbeat round. Returns false without starting one if the disk is
- * stalled, so that followers replace a leader that is reachable but cannot write.
+ * Starts the leader's next heartbeat round. Returns false without starting one if only this
+ * server's disk has stalled, so that followers replace a leader that cannot write.
  */
 export function startRound(replica: Replica, step: StepContext): boolean {
   const { leadership, term } = replica;
   assert(leadership !== undefined, 'a server must be the leader to start a heartbeat round');
-  if (replica.disk.isStalled) return false;
+  if (isDiskOvertaken(replica)) return false;
   leadership.round += 1;
   leadership.rounds.push({ round: leadership.round, startedAt: step.now });
   replica.evidence.seen = { term, round: leadership.round };
@@ -140,15 +141,13 @@ function pruneConfirmedRounds(leadership: LeaderState): void {
   leadership.rounds.splice(0, index);
 }
 
-/** A leader's own pauses lengthen the quorum check by at most this many election timeouts. */
-const excusedTimeoutsMax = 2;
-
 /**
  * Returns how late the rounds since the confirmed one have started. A leader that is paused or busy
  * sends rounds and reads acknowledgements late, which says nothing about its followers.
  */
-function measureOwnDelayMs({ timings, disk }: Replica, leadership: LeaderState, now: MonotonicMs) {
-  if (disk.isStalled) return 0;
+function measureOwnDelayMs(replica: Replica, leadership: LeaderState, now: MonotonicMs): number {
+  if (isDiskOvertaken(replica)) return 0;
+  const { timings } = replica;
   let delayMs = 0;
   let previousAt = leadership.confirmedAt;
   for (const { startedAt } of [...leadership.rounds, { startedAt: now }]) {
@@ -156,7 +155,7 @@ function measureOwnDelayMs({ timings, disk }: Replica, leadership: LeaderState, 
     if (lateMs > timings.heartbeatIntervalMs / 4) delayMs += lateMs;
     previousAt = startedAt;
   }
-  return Math.min(delayMs, excusedTimeoutsMax * timings.electionTimeoutMs);
+  return delayMs;
 }
 
 /**
@@ -174,7 +173,5 @@ export function checkQuorum(replica: Replica, step: StepContext): void {
   const timeoutMs = Math.max(timings.leaseMs, timings.electionTimeoutMs);
   if (unconfirmedForMs <= timeoutMs) return;
   if (unconfirmedForMs <= timeoutMs + measureOwnDelayMs(replica, leadership, step.now)) return;
-  // A sole voter has only been paused, and its next round confirms itself.
-  const isSoleVoter = isQuorum(replica.config, new Set([replica.identity.id]));
-  if (!isSoleVoter || replica.disk.isStalled) becomeFollower(replica, step, 'noQuorum');
+  becomeFollower(replica, step, 'noQuorum');
 }

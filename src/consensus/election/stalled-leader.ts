@@ -30,13 +30,13 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   if (leadership === undefined) return;
   const otherVoters = getLiveVoters(replica, step.now);
   // A voter that is catching up counts as progress, even though new entries cannot commit yet.
-  const durableIndexSum = otherVoters.reduce((sum, { durable }) => sum + durable.index, 0);
+  const lastIndexSum = otherVoters.reduce((sum, { last }) => sum + last.index, 0);
   const [oldestBatch] = leadership.uncommitted;
   const isAwaitingCommit = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
   // Most followers in a tree do not pull from a new leader yet, even if nothing else reaches it.
   if (isTreeForming(replica, step.now)) leadership.progressAt = step.now;
-  if (!isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum) {
-    leadership.durableIndexSum = durableIndexSum;
+  if (!isAwaitingCommit || lastIndexSum !== leadership.lastIndexSum) {
+    leadership.lastIndexSum = lastIndexSum;
     leadership.progressAt = step.now;
     return;
   }
@@ -51,6 +51,11 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
     new Set<NodeId>(otherVoters.map(({ owner }) => owner)),
   );
   if (isNeededForQuorum || step.now - leadership.progressAt <= timeoutMs) return;
+  // The entries have arrived, and the followers' disks would be as slow under another leader.
+  const receivers = otherVoters
+    .filter(({ last }) => last.term === replica.term && last.index >= oldestBatch.lastIndex)
+    .map(({ owner }) => owner);
+  if (isQuorum(replica.config, new Set([replica.identity.id, ...receivers]))) return;
   becomeFollower(replica, step, 'fruitless');
   election.deadline = addMs(step.now, 2 * timings.electionTimeoutMs);
 }

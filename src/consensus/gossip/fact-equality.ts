@@ -39,6 +39,9 @@ const isSameLogState = (a: Fact, b: Fact): boolean =>
   a.diskRoom?.roomBytes === b.diskRoom?.roomBytes &&
   a.diskRoom?.isReserveLow === b.diskRoom?.isReserveLow &&
   a.isDiskStalled === b.isDiskStalled &&
+  a.neededTimeoutMs === b.neededTimeoutMs &&
+  a.isReplaying === b.isReplaying &&
+  a.isSavingSnapshot === b.isSavingSnapshot &&
   a.divergedAt === b.divergedAt &&
   a.isRecovering === b.isRecovering;
 

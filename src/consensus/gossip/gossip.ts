@@ -17,6 +17,7 @@ import type {
   NodeId,
 } from '../state/types.ts';
 import { hasSameContent } from './fact-equality.ts';
+import { getNeededTimeoutMs } from './local-health.ts';
 import { buildIncarnationFact } from './peer-incarnations.ts';
 import { selectRelayedFacts } from './relay.ts';
 
@@ -146,6 +147,9 @@ export function buildOwnFact(
     pullerCount: replica.pullers.size,
     cutoffPuller: usesTree(replica) ? getCutoffPuller(replica) : undefined,
     isDiskStalled: replica.disk.isStalled,
+    neededTimeoutMs: getNeededTimeoutMs(replica),
+    isReplaying: replica.replay.isReplaying,
+    isSavingSnapshot: replica.ownFact.isSavingSnapshot === true,
     diskRoom: replica.ownFact.diskRoom,
     isRecovering: replica.recovery.isRecovering,
     divergedAt: replica.recovery.divergence?.index,

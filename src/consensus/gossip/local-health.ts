@@ -1,53 +1,75 @@
-import { isLeaderSuspected } from '../election/rounds.ts';
-import { linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
+import {
+  getPeerNeedMs,
+  linkTimeoutMs,
+  type Replica,
+  timeoutMultiplierMax,
+  usesTree,
+} from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
-import { addMs } from '../state/time.ts';
 import type { MonotonicMs } from '../state/types.ts';
 
 /*
- * Local health awareness (Lifeguard, Dadgar et al. 2018). An overloaded server cannot tell a failed
- * peer from its own backlog, and every false suspicion causes elections and connections that add to
- * the load. In a large cluster, a server whose heartbeat timer fires late therefore lengthens its
- * election timeout, and with it every failure detector, and sends fewer heartbeats. No safety rule
- * depends on either.
+ * Local health awareness (Lifeguard, Dadgar et al. 2018). A slow server cannot tell a failed peer
+ * from its own backlog, and every false suspicion causes elections and connections that add to the
+ * load. Each server therefore measures how late its timer fires and how long its disk takes, and
+ * gossips the election timeout that it needs. `adaptive-timeout.ts` combines those needs.
  */
 
 /** A heartbeat timer counts as late after this fraction of its interval. */
 const lateFraction = 0.25;
-/** The election timeout grows to at most this multiple of the configured one. */
-const multiplierMax = 5;
-/** A late timer raises the multiplier by 1. This many punctual ones lower it by 1. */
+/** A round trip takes several iterations of the event loop, and some take far longer than this one. */
+const timeoutPerLateness = 20;
+/** A false suspicion costs a large cluster many connections, so any lateness counts this much. */
+const treeMultiplierMin = 5;
+/** This many punctual timers lower the needed timeout by the configured one. */
 const recoveryHeartbeats = 10;
+/** Between a vote request and its reply, two servers each block for two syncs. */
+const timeoutPerSync = 5;
 
 /** Whether a heartbeat timer has recently fired late. */
-export const isOverloaded = ({ timings, configuredTimings }: Replica): boolean =>
-  timings.electionTimeoutMs > configuredTimings.electionTimeoutMs;
+export const isOverloaded = ({ health }: Replica): boolean => health.overloadMs > 0;
 
-/** Adjusts the election timeout to the lateness of the heartbeat timer, which must be due. */
-export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
-  const { configuredTimings, timings, election } = replica;
-  const { electionTimeoutMs: configuredMs, heartbeatIntervalMs } = configuredTimings;
-  const isLate = now - replica.heartbeatDeadline > lateFraction * heartbeatIntervalMs;
-  const changeMs = isLate && usesTree(replica) ? configuredMs : -configuredMs / recoveryHeartbeats;
-  const electionTimeoutMs = Math.max(
-    configuredMs,
-    Math.min(multiplierMax * configuredMs, timings.electionTimeoutMs + changeMs),
+/** Returns how late the heartbeat timer is, or 0 within the ordinary inaccuracy of timers. */
+export function measureLatenessMs(replica: Replica, now: MonotonicMs): number {
+  const lateMs = now - replica.heartbeatDeadline;
+  // The first tick waits for the rest of the server to start.
+  if (replica.heartbeatDeadline === replica.bootedAt) return 0;
+  return lateMs > lateFraction * replica.timings.heartbeatIntervalMs ? lateMs : 0;
+}
+
+/** Records the lateness of a heartbeat timer that is due. */
+export function recordLateness(replica: Replica, lateMs: number): void {
+  const { configuredTimings, health } = replica;
+  const configuredMs = configuredTimings.electionTimeoutMs;
+  const currentMs = configuredMs + health.overloadMs;
+  const treeMs = lateMs > 0 && usesTree(replica) ? treeMultiplierMin * configuredMs : 0;
+  const raisedMs = Math.min(
+    Math.max(treeMs, timeoutPerLateness * lateMs),
+    // One pause, however long, only doubles the timeout: it is not steady slowness.
+    2 * currentMs,
+    timeoutMultiplierMax * configuredMs,
   );
-  if (electionTimeoutMs === timings.electionTimeoutMs) return;
-  replica.timings = { ...configuredTimings, electionTimeoutMs };
-  // A leader that refuses connections has exited, however slow we are.
-  if (!isLeaderSuspected(replica)) {
-    election.deadline = addMs(election.deadline, electionTimeoutMs - timings.electionTimeoutMs);
-  }
+  const loweredMs = Math.max(configuredMs, currentMs - configuredMs / recoveryHeartbeats);
+  health.overloadMs = Math.round(Math.max(raisedMs, loweredMs) - configuredMs);
+}
+
+/** Returns the election timeout that this server needs, if the configured one is too short. */
+export function getNeededTimeoutMs(replica: Replica): number | undefined {
+  const { electionTimeoutMs: configuredMs } = replica.configuredTimings;
+  const neededMs = Math.max(
+    configuredMs + replica.health.overloadMs,
+    Math.min(timeoutMultiplierMax * configuredMs, timeoutPerSync * replica.disk.syncMs),
+  );
+  return neededMs > configuredMs ? Math.ceil(neededMs) : undefined;
 }
 
 /**
  * Whether to send heartbeats and vote requests in this interval, and records that they are sent. An
- * overloaded server skips up to three intervals in a row, which its longer link timeout allows for.
+ * overloaded server skips some intervals, which its longer link timeout allows for.
  */
 export function takeProbeTurn(replica: Replica, now: MonotonicMs): boolean {
   const { configuredTimings, timings, contacts, pullers, role } = replica;
-  const multiplier = timings.electionTimeoutMs / configuredTimings.electionTimeoutMs;
+  const multiplier = 1 + replica.health.overloadMs / configuredTimings.electionTimeoutMs;
   const intervalMs = (multiplier - 1.5) * timings.heartbeatIntervalMs;
   // The heartbeats of the leader and of sync sources carry rounds or news of a subtree.
   const isLeaf = role !== 'leader' && pullers.size === 0;
@@ -57,12 +79,13 @@ export function takeProbeTurn(replica: Replica, now: MonotonicMs): boolean {
 }
 
 /**
- * Whether an overloaded follower should wait for the peer's reply before it sends another periodic
- * heartbeat. After an election all voters probe the leader. If their heartbeats arrived faster than
- * it can process them, the backlog would delay its disk writes until it is deposed.
+ * Whether to wait for the peer's reply to an earlier heartbeat before sending it another periodic
+ * request. Requests that arrive faster than a slow peer can process them would delay its real work
+ * without bound. An overloaded follower waits for any peer, because all voters probe a new leader.
  */
-export const shouldAwaitReply = (replica: Replica, peer: Peer, now: MonotonicMs): boolean =>
-  isOverloaded(replica) &&
-  replica.role !== 'leader' &&
-  peer.confirmedAt < peer.probedAt &&
-  now - peer.probedAt < linkTimeoutMs(replica.timings) / 2;
+export function shouldAwaitReply(replica: Replica, peer: Peer, now: MonotonicMs): boolean {
+  if (peer.confirmedAt >= peer.probedAt || peer.probedAt === now) return false;
+  const isSlowFollower = isOverloaded(replica) && replica.role !== 'leader';
+  const ownWaitMs = isSlowFollower ? linkTimeoutMs(replica.timings) / 2 : 0;
+  return now - peer.probedAt < Math.max(ownWaitMs, getPeerNeedMs(replica, peer.id) / 4);
+}

@@ -54,7 +54,7 @@ function addGossipedBoots(replica: Replica): void {
  * restart, this is all we can send the member to let it detect a rollback of its data.
  */
 export function buildIncarnationFact(
-  { knownBoots, config, timings }: Replica,
+  { knownBoots, config, configuredTimings: timings }: Replica,
   id: NodeId,
 ): GossipEntry[] {
   const knownBoot = knownBoots.get(id);

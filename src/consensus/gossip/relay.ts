@@ -70,9 +70,10 @@ function takeRefreshes({ refreshOrder }: Peer, facts: KnownFact[], count: number
   return dueFacts;
 }
 
-/** Whether the server has restarted, changed its part in an election or moved in the tree. */
+/** Whether the fact has a change that other servers act on, such as a restart, a vote or a move. */
 const hasStructuralChange = (before: Fact, after: Fact): boolean =>
   hasElectionChange(before, after) ||
+  before.isSavingSnapshot !== after.isSavingSnapshot ||
   before.source !== after.source ||
   before.depth !== after.depth ||
   before.cutoffPuller !== after.cutoffPuller ||

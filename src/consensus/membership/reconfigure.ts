@@ -13,7 +13,7 @@ import {
   quorumSize,
   reachedByQuorum,
 } from '../state/quorum.ts';
-import type { Replica } from '../state/replica.ts';
+import { getPeerTimeoutMs, type Replica } from '../state/replica.ts';
 import type { LeaderState, MemberRequest } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import type { Config, Event, Member, MonotonicMs, NodeId, RequestResult } from '../state/types.ts';
@@ -171,7 +171,7 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
   if (id === replica.identity.id) return true;
   const memberGossip = replica.facts.get(id);
   if (memberGossip === undefined || memberGossip.fact.directoryId !== directoryId) return false;
-  return now - memberGossip.writtenAt < replica.configuredTimings.electionTimeoutMs;
+  return now - memberGossip.writtenAt < getPeerTimeoutMs(replica, id);
 }
 
 /** Makes at most one configuration change. No voter loses its vote before all learners vote. */
@@ -219,8 +219,8 @@ function promoteLearner(replica: Replica, step: StepContext, config: Config): bo
 }
 
 /**
- * Whether the member is in our term and durably holds all entries committed as of the last
- * heartbeat.
+ * Whether the member is in our term, is not replaying, and durably holds all entries committed as
+ * of the last heartbeat.
  */
 function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
   const fact = replica.facts.get(id)?.fact;
@@ -229,6 +229,7 @@ function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
   }
   if (!supportsFeatureLevel(replica, fact)) return false;
   if (!hasMachines(replica, fact)) return false;
+  if (fact.isReplaying) return false;
   const isCurrentTerm = fact.term === replica.term && fact.durable.term === replica.term;
   return isCurrentTerm && fact.durable.index >= (replica.leadership?.catchUpIndex ?? 0);
 }

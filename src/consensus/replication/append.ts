@@ -1,10 +1,11 @@
 import { assert } from '../../common/assert.ts';
+import { recordLogSync } from '../gossip/disk-health.ts';
 import { recordTruncation } from '../recovery/log-loss.ts';
 import { compactPayloads } from '../state/copy-payloads.ts';
 import { appendToLog, lastPosition, totalEntryBytes, truncateLog } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
-import type { Entry, Event, LogIndex, NodeId, WallMs } from '../state/types.ts';
+import type { Entry, Event, LogIndex, MonotonicMs, NodeId, WallMs } from '../state/types.ts';
 
 type PersistedEvent = Extract<Event, { type: 'persisted' }>;
 type EntryContent = Pick<Entry, 'kind' | 'payload'>;
@@ -109,10 +110,11 @@ export function dropPullers(replica: Replica, step: StepContext, fromIndex: numb
  * would mark the replacement durable too early, and a power failure could lose an acknowledged
  * entry.
  */
-export function onPersisted(replica: Replica, event: PersistedEvent): void {
+export function onPersisted(replica: Replica, event: PersistedEvent, now: MonotonicMs): void {
   if (event.logGeneration !== replica.log.generation) return;
   if (event.index <= replica.durableIndex) return;
   assert(event.index <= replica.log.lastIndex, 'the durable index must not exceed the last index');
+  recordLogSync(replica, event.index, now);
   replica.durableIndex = event.index;
   replica.disk.unpersisted = replica.disk.unpersisted.filter(
     ({ lastIndex }) => lastIndex > event.index,

@@ -1,4 +1,5 @@
 import { assert } from '../../common/assert.ts';
+import { recordOvertakenWrites } from '../gossip/disk-health.ts';
 import { hasPosition, lastPosition, positionAt, termAt } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
@@ -85,6 +86,7 @@ function setPendingCommit(replica: Replica, peerCommit: Position): void {
 function setCommit(replica: Replica, step: StepContext, position: Position): void {
   assert(position.index > replica.commit.index, 'the commit index must increase');
   replica.commit = position;
+  recordOvertakenWrites(replica, step.now);
   emit(step, { type: 'committed', position, isLeader: replica.role === 'leader' });
 }
 

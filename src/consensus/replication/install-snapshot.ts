@@ -3,6 +3,7 @@ import { counterMax } from '../../common/types.ts';
 import { becomeFollower, observeTerm } from '../election/roles.ts';
 import { counterJumpMax } from '../gossip/bounds-check.ts';
 import { recordTruncation } from '../recovery/log-loss.ts';
+import { startReplay } from '../recovery/replay.ts';
 import { compactLog, hasPosition, positionAt, resetLog } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
@@ -30,6 +31,7 @@ export function onCompacted(replica: Replica, baseIndex: LogIndex): void {
 export function startSnapshotFetch(replica: Replica, step: StepContext, source: NodeId): void {
   dropSource(replica, step, 'logCut');
   replica.pulling.fetchingFrom = source;
+  startReplay(replica);
   step.effects.push({ type: 'fetchSnapshot', source });
   emit(step, { type: 'snapshotWanted', source });
 }

@@ -1,4 +1,4 @@
-import { linkTimeoutMs, type Replica } from '../state/replica.ts';
+import { isLinkUp, type Replica } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
 import type { MonotonicMs, NodeId, PullBatch } from '../state/types.ts';
 
@@ -41,13 +41,13 @@ export function recordBatchLatency(
 
 /** Returns how long to wait for entries from the source; `minTimeoutMs` if its link is down. */
 export function getPullTimeoutMs(
-  { peers, timings }: Replica,
+  replica: Replica,
   source: NodeId,
   minTimeoutMs: number,
   now: MonotonicMs,
 ): number {
-  const peer = peers.get(source);
-  if (peer === undefined || now - peer.confirmedAt >= linkTimeoutMs(timings)) return minTimeoutMs;
+  const peer = replica.peers.get(source);
+  if (peer === undefined || !isLinkUp(replica, source, now)) return minTimeoutMs;
   const latencyMs = now - peer.latency.sampledAt > sampleLifetimeMs ? 0 : peer.latency.latencyMs;
   // Allow at least a round trip. A follower with a diverged log receives only refusals at first, so
   // it has no latency sample and would otherwise abandon every distant source too early.

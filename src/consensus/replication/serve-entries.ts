@@ -5,7 +5,7 @@ import {
   readTail,
   totalEntryBytes,
 } from '../state/log.ts';
-import { type Replica, usesTree } from '../state/replica.ts';
+import { getPeerNeedMs, getPeerTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
 import type { Puller } from '../state/replica-state.ts';
 import { type StepContext, send } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
@@ -141,7 +141,10 @@ export function refusePull(
 export function servePullers(replica: Replica, step: StepContext): void {
   serveDeferredPulls(replica, step);
   for (const puller of replica.pullers.values()) {
-    if (step.now - puller.heardAt > maxIdleElectionTimeouts * replica.timings.electionTimeoutMs) {
+    if (
+      step.now - puller.heardAt >
+      maxIdleElectionTimeouts * getPeerTimeoutMs(replica, puller.id)
+    ) {
       replica.pullers.delete(puller.id);
       continue;
     }
@@ -184,9 +187,11 @@ function servePuller(replica: Replica, step: StepContext, puller: Puller): void 
  * In a replication tree, a new heartbeat round brings the keepalive forward. The round then reaches
  * the deepest followers at once instead of aging by an interval at each hop.
  */
-function getKeepaliveIntervalMs(replica: Replica, { sentAt }: Puller): number {
+function getKeepaliveIntervalMs(replica: Replica, { id, sentAt }: Puller): number {
   const hasNewRound = usesTree(replica) && replica.evidence.seenAt > sentAt;
-  return replica.timings.heartbeatIntervalMs / (hasNewRound ? 2 : 1);
+  const intervalMs = replica.timings.heartbeatIntervalMs / (hasNewRound ? 2 : 1);
+  // A slow follower waits longer, and has no time for more.
+  return Math.max(intervalMs, getPeerNeedMs(replica, id) / 10);
 }
 
 /** Returns when the follower must be sent the new commit position, even without new entries. */

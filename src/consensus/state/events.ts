@@ -47,6 +47,10 @@ export type Event =
       readonly commandLevel: number;
       readonly stateBytes?: number;
     }
+  /** A write of the metadata has blocked the process for this long. */
+  | { readonly type: 'metadataWritten'; readonly durationMs: number }
+  /** The host has started or finished a snapshot. */
+  | { readonly type: 'savingSnapshot'; readonly isSaving: boolean }
   /** The result of `readEntries`. Empty if the log changed during the read. */
   | {
       readonly type: 'entriesRead';

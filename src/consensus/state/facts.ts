@@ -135,6 +135,11 @@ export type Fact = {
    */
   readonly cutoffPuller?: NodeId | undefined;
   readonly isDiskStalled: boolean;
+  /** Set if the server's CPU or disk is too slow for the configured election timeout. */
+  readonly neededTimeoutMs?: number | undefined;
+  /** Whether the server's applied state is too far behind to serve requests. */
+  readonly isReplaying?: boolean;
+  readonly isSavingSnapshot?: boolean;
   /** Set if the server is short of disk space. */
   readonly diskRoom?: DiskRoom | undefined;
   /**

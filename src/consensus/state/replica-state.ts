@@ -174,8 +174,8 @@ export type LeaderState = {
   catchUpIndex: LogIndex;
   /** The clock readings at the term's first proposal, from which entry timestamps are computed. */
   timestampOrigin: TimestampOrigin | undefined;
-  /** The sum of the other live voters' durable indexes. A change indicates replication progress. */
-  durableIndexSum: number;
+  /** The sum of the other live voters' last indexes. A change indicates replication progress. */
+  lastIndexSum: number;
   progressAt: MonotonicMs;
   /** The configuration version, the last log index and the time when a joining server appeared. */
   joinerSeenAt:
@@ -287,11 +287,43 @@ export type PullState = {
 /** A pull request from a follower that is slightly ahead of us. It waits for us to catch up. */
 export type DeferredPull = { readonly request: PullEntries; readonly expiresAt: MonotonicMs };
 
-/** Tracks pending log writes to detect a stalled disk. */
+/** How slow this server and its peers are (see local-health.ts and adaptive-timeout.ts). */
+export type HealthState = {
+  /** How much longer than the configured election timeout this server needs for lack of CPU. */
+  overloadMs: number;
+  /** The election timeout that the fastest majority of the voters needs. */
+  majorityTimeoutMs: number;
+};
+
+/** Whether the applied state is far behind (see replay.ts). */
+export type ReplayState = {
+  isReplaying: boolean;
+  /** The index to apply next, and since when it has been known. Undefined without a leader. */
+  target: { readonly index: LogIndex; readonly setAt: MonotonicMs } | undefined;
+};
+
+/** An append that is not durable yet. */
+export type PendingWrite = {
+  readonly lastIndex: LogIndex;
+  readonly bytes: number;
+  /** A pause of the process moves this time. */
+  appendedAt: MonotonicMs;
+  /** How long the other voters took to commit it without us, if they have. */
+  committedAfterMs?: number;
+  /** It stays set if the timeout grows later. */
+  isOverdue?: boolean;
+};
+
+/** Tracks log writes to measure the disk (see disk-health.ts). */
 export type DiskState = {
-  /** Appends that are not durable yet, oldest first. A pause of the process moves `appendedAt`. */
-  unpersisted: { readonly lastIndex: LogIndex; readonly bytes: number; appendedAt: MonotonicMs }[];
+  /** Oldest first. */
+  unpersisted: PendingWrite[];
   isStalled: boolean;
+  /** How long syncs currently take; 0 if unknown. */
+  syncMs: number;
+  /** The duration and the end of the latest sync. */
+  lastSyncMs: number;
+  syncedAt: MonotonicMs;
   /** The log generation of the latest completed write. Earlier removals are durable. */
   persistedGeneration: number;
 };
@@ -329,6 +361,7 @@ export type OwnGossipState = {
   /** Like `note`, for the hashes of this server's replicated state. */
   hashNote?: string;
   diskRoom?: Fact['diskRoom'];
+  isSavingSnapshot?: boolean;
   /** The wall clock minus the monotonic clock, as of the host's latest reading. */
   wallOffsetMs?: number;
   /** The host's latest report about its custom state machines, if it has any. */

@@ -9,6 +9,7 @@ import type {
   DiskState,
   ElectionState,
   FreshnessState,
+  HealthState,
   JoinState,
   LeaderEvidence,
   LeaderState,
@@ -19,6 +20,7 @@ import type {
   PullState,
   RecoveryState,
   RemovalState,
+  ReplayState,
 } from './replica-state.ts';
 import { isLargeCluster } from './topology.ts';
 import type {
@@ -43,7 +45,7 @@ import type {
 export type Replica = {
   readonly identity: Identity;
   readonly configuredTimings: Timings;
-  /** The timings in effect. Overload lengthens the election timeout (see local-health.ts). */
+  /** The timings in effect. Slowness lengthens the election timeout (see adaptive-timeout.ts). */
   timings: Timings;
   readonly limits: Limits;
   readonly random: RandomState;
@@ -103,6 +105,8 @@ export type Replica = {
   readonly freshness: FreshnessState;
   readonly pulling: PullState;
   readonly disk: DiskState;
+  readonly health: HealthState;
+  readonly replay: ReplayState;
   readonly recovery: RecoveryState;
   readonly newcomer: JoinState;
   readonly departure: RemovalState;
@@ -158,9 +162,23 @@ export const usesTree = ({ peers }: Replica): boolean => isLargeCluster(peers.si
 export const linkTimeoutMs = ({ heartbeatIntervalMs, electionTimeoutMs }: Timings): number =>
   Math.max(3 * heartbeatIntervalMs, electionTimeoutMs / 2);
 
+/** Slowness lengthens the election timeout to at most this multiple of the configured one. */
+export const timeoutMultiplierMax = 32;
+
+/** Returns the election timeout that a slow peer has asked for, or 0. */
+export const getPeerNeedMs = ({ facts, configuredTimings }: Replica, peer: NodeId): number =>
+  Math.min(
+    facts.get(peer)?.fact.neededTimeoutMs ?? 0,
+    timeoutMultiplierMax * configuredTimings.electionTimeoutMs,
+  );
+
+/** Returns the election timeout by which to judge one peer, which may be slower than the others. */
+export const getPeerTimeoutMs = (replica: Replica, peer: NodeId): number =>
+  Math.max(replica.timings.electionTimeoutMs, getPeerNeedMs(replica, peer));
+
 export function isLinkUp(replica: Replica, peer: NodeId, now: MonotonicMs): boolean {
-  const confirmedAt = replica.peers.get(peer)?.confirmedAt;
-  return confirmedAt !== undefined && now - confirmedAt < linkTimeoutMs(replica.timings);
+  const silentMs = now - (replica.peers.get(peer)?.confirmedAt ?? distantPast);
+  return silentMs < linkTimeoutMs(replica.timings) || silentMs < getPeerNeedMs(replica, peer) / 2;
 }
 
 /**
@@ -179,6 +197,10 @@ export const mayVote = (replica: Replica): boolean =>
 /** Whether this server may campaign: it may vote and is not diverged (safety rule 12). */
 export const mayLead = (replica: Replica): boolean =>
   replica.recovery.divergence === undefined && mayVote(replica);
+
+/** Whether this server starts a pre-vote when its election timeout expires. */
+export const mayCampaign = (replica: Replica): boolean =>
+  replica.role !== 'leader' && !replica.disk.isStalled && mayLead(replica);
 
 export const isVoter = (replica: Replica): boolean =>
   isMember(replica.config, replica.identity) &&

@@ -27,7 +27,7 @@ function readLocally(member: EtcdMember): void {
 
 /** Unlike `readLocally`, it fails while the port cannot serve calls yet. */
 function readSerializably(member: EtcdMember): void {
-  if (!member.isReady)
+  if (!member.isReady || member.context.host.view().isReplaying)
     throw new Error('this member has not replayed its log and published its etcd address yet');
   readLocally(member);
 }

@@ -5,7 +5,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 
 /**
  * Throws the 503 error for `/readyz` unless the cluster serves requests and `ownServer`, the server
- * that hosts this gateway (if any), is a member.
+ * that hosts this gateway (if any), is a member and is not replaying.
  */
 export function assertReady(view: ClusterView, ownServer: string | undefined): void {
   if (view.hasUpgradeOutage) throw new ClusterError('level', view.reason);
@@ -24,6 +24,10 @@ export function assertReady(view: ClusterView, ownServer: string | undefined): v
     const detail = `the data directory of ${ownServer} is not part of the cluster`;
     const hint = `If its old directory is lost, run "gossip-raft member replace ${ownServer}".`;
     throw new RequestProblem('notMember', detail, hint);
+  }
+  if (localMember.fact?.isReplaying) {
+    const progress = `at entry ${localMember.fact.applied} of ${view.commitIndex}`;
+    throw new ClusterError('tooStale', `${ownServer} is replaying the log, ${progress}`);
   }
 }
 

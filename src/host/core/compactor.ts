@@ -25,17 +25,21 @@ export type CompactorOptions = {
  */
 export class Compactor {
   readonly #options: CompactorOptions;
-  /** Index of the newest snapshot. The next compaction goes up to this index. */
+  /** Index of the newest snapshot. */
   #snapshotIndex: number;
+  /** The next compaction goes up to this index. */
+  #retainedIndex: number;
   /** Serializes compactions. */
   #compactionQueue: Promise<unknown> = Promise.resolve();
 
   constructor(options: CompactorOptions) {
     this.#options = options;
     this.#snapshotIndex = options.snapshotIndex;
+    this.#retainedIndex = options.snapshotIndex;
   }
 
-  async snapshotSaved({ index }: Position): Promise<void> {
+  /** With `keepsLog`, it only archives, and the snapshot does not count as the previous one. */
+  async snapshotSaved({ index }: Position, keepsLog = false): Promise<void> {
     const { sources, archiveMaxBytes } = this.#options;
     const { archive, state } = sources;
     // Drop first, so that trimmed and expired entries are not copied to the archive.
@@ -47,8 +51,10 @@ export class Compactor {
     await archive.add(readUnarchivedBatches(sources, index), index);
     await archive.drop(archiveMaxBytes);
     getJournal(state).places.dropThrough(archive.throughIndex);
-    const previousIndex = this.#snapshotIndex as LogIndex;
     this.#snapshotIndex = index;
+    if (keepsLog) return;
+    const previousIndex = this.#retainedIndex as LogIndex;
+    this.#retainedIndex = index;
     await this.#compactBefore(previousIndex);
   }
 

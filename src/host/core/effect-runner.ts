@@ -1,15 +1,15 @@
 import { unreachable } from '../../common/assert.ts';
 import type { Effect, LogIndex, Message } from '../../consensus/state/types.ts';
-import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
+import type { LogStore } from '../../storage/log-store.ts';
 import type { Counters } from './counters.ts';
-import type { HostListener, Observer, Outbox } from './environment.ts';
+import type { HostListener, MetadataWriter, Observer, Outbox } from './environment.ts';
 import type { Host } from './host.ts';
 import type { HostContext } from './host-context.ts';
 import { PauseHistory } from './pause-history.ts';
 
 export type EffectRunnerOptions = {
   readonly context: HostContext;
-  readonly metadata: MetadataStore;
+  readonly metadata: MetadataWriter;
   readonly outbox: Outbox;
   readonly observer: Observer;
   readonly listener: HostListener;
@@ -26,7 +26,12 @@ export function createEffectRunner({
   observer,
   listener,
 }: EffectRunnerOptions): (effect: Effect) => void {
-  const persist = (write: () => void): void => persistOrFail(write, listener);
+  const persist = (write: () => void): void => {
+    const startedAt = host.now();
+    persistOrFail(write, listener);
+    const durationMs = host.now() - startedAt;
+    if (durationMs > 0) host.dispatch({ type: 'metadataWritten', durationMs });
+  };
   const remember = (patch: Extract<Effect, { type: 'remember' }>['what']): void => {
     const { committed, ...others } = patch;
     // The periodic save of the commit position must not stop the heartbeats while the disk is busy.

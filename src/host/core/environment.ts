@@ -13,7 +13,7 @@ import type {
 } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import type { LogStore } from '../../storage/log-store.ts';
+import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
 
 /*
  * The clock, timers and I/O that are injected into a host. The server passes real implementations
@@ -52,6 +52,11 @@ export type Outbox = {
   /** Sends a message to a peer, best effort. Never throws or blocks. */
   send(message: Message): void;
 };
+
+export type MetadataWriter = Pick<
+  MetadataStore,
+  'persistVote' | 'persistConfig' | 'update' | 'saveCommit'
+>;
 
 /** A log store that supports compaction. */
 export type CompactableLog = LogStore & {

@@ -17,19 +17,22 @@ export type SnapshotterOptions = {
     position: Position,
     savedSnapshot: SavedSnapshot,
     durationMs: number,
+    keepsLog: boolean,
   ) => Promise<void>;
+  /** Called when a snapshot starts, and when it has ended together with its compaction. */
+  readonly onSaving?: (isSaving: boolean) => void;
   readonly onFailure: (error: Error) => void;
   /** Resolves when the half-applied entry has ended. */
   readonly waitForEntry: () => Promise<void>;
 };
 
 /**
- * Takes periodic snapshots, so that a restart does not replay the whole log. The state is captured
- * synchronously and written in the background.
+ * Takes snapshots, at the latest when the log has grown by its limit. `SnapshotScheduler` normally
+ * starts them earlier. The state is captured synchronously and written in the background.
  */
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
-  #bytesSinceSnapshot = 0;
+  #bytesSinceCompaction = 0;
   /** Forces a snapshot right after an upgrade. State in the 0.1 format is never snapshotted. */
   #isSnapshotForced = false;
   #lastSizeBytes: number;
@@ -52,21 +55,24 @@ export class Snapshotter {
 
   /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
   onApplied(state: ReplicatedState, entry: Entry): void {
-    this.#bytesSinceSnapshot += entry.payload.length;
+    this.#bytesSinceCompaction += entry.payload.length;
     if (state.legacy !== undefined) {
       this.#isSnapshotForced = true;
       return;
     }
-    const intervalBytes = Math.max(this.#options.intervalBytes, this.#lastSizeBytes);
-    const thresholdBytes = this.#isSnapshotForced ? 0 : intervalBytes;
-    if (
-      this.#bytesSinceSnapshot < thresholdBytes ||
-      this.#activeSave !== undefined ||
-      this.#isPaused ||
-      this.#isStopped
-    )
-      return;
-    void this.#startSave(state, { term: entry.term, index: entry.index });
+    if (this.#isSnapshotForced || this.logShare >= 1)
+      this.startIfIdle(state, { term: entry.term, index: entry.index });
+  }
+
+  /** The log's growth since the last compaction, as a fraction of its limit. */
+  get logShare(): number {
+    return this.#bytesSinceCompaction / Math.max(this.#options.intervalBytes, this.#lastSizeBytes);
+  }
+
+  /** Starts a snapshot of `state`, which is at `position`, if none is in progress. */
+  startIfIdle(state: ReplicatedState, position: Position, { keepsLog = false } = {}): void {
+    if (this.#isBusy(state) || this.#isPaused || this.#isStopped) return;
+    if (state.legacy === undefined) void this.#startSave(state, position, keepsLog);
   }
 
   /** Records that a peer's snapshot has become the newest one. */
@@ -85,8 +91,7 @@ export class Snapshotter {
   ): Promise<void> {
     while (this.#isBusy(state)) await (this.#activeSave ?? this.#options.waitForEntry());
     if (this.#lastIndex >= index) return;
-    if (state.legacy === undefined && !this.#isPaused && !this.#isStopped)
-      void this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
+    this.startIfIdle(state, positionAt(state.appliedIndex as LogIndex));
     await this.#activeSave;
     if (this.#lastIndex < index) throw new Error('this server could not save a snapshot');
   }
@@ -123,23 +128,25 @@ export class Snapshotter {
     return this.#activeSave !== undefined || isMidEntry;
   }
 
-  #startSave(state: ReplicatedState, position: Position): Promise<void> {
-    this.#bytesSinceSnapshot = 0;
+  #startSave(state: ReplicatedState, position: Position, keepsLog = false): Promise<void> {
+    if (!keepsLog) this.#bytesSinceCompaction = 0;
     this.#isSnapshotForced = false;
-    const save = this.#save(state, position);
+    const save = this.#save(state, position, keepsLog);
     this.#activeSave = save.catch(this.#options.onFailure).finally(() => {
       this.#activeSave = undefined;
+      this.#options.onSaving?.(false);
     });
+    this.#options.onSaving?.(true);
     return save;
   }
 
-  async #save(state: ReplicatedState, position: Position): Promise<void> {
+  async #save(state: ReplicatedState, position: Position, keepsLog: boolean): Promise<void> {
     const { store, clock, onSaved } = this.#options;
     const startedAt = clock.monotonicNow();
     const savedSnapshot = await store.save(position, captureState(state), () => this.#isStopped);
     if (savedSnapshot === undefined) return;
     this.#lastSizeBytes = savedSnapshot.sizeBytes;
     this.#lastIndex = Math.max(this.#lastIndex, position.index);
-    await onSaved(position, savedSnapshot, clock.monotonicNow() - startedAt);
+    await onSaved(position, savedSnapshot, clock.monotonicNow() - startedAt, keepsLog);
   }
 }

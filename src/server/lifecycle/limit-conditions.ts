@@ -7,13 +7,15 @@ import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';
 import { listBackupConditions } from '../../host/time/backup-age.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { createSlownessSource } from './slowness-conditions.ts';
 
 /**
- * Reports the server's connections, file descriptors, client buffers and waiting claims, and the
+ * Reports the server's slowness, connections, file descriptors, client buffers and waiting claims, and the
  * cluster's tables and backup age.
  */
 export function reportServerLimits(context: ServerContext, grpc: GrpcServer): void {
   const { conditions, nodeId: owner, dispatcher, applyLoop, host } = context;
+  conditions.addSource(createSlownessSource(host.view()));
   conditions.addSource(() => [
     ...grpc.listConnections().flatMap(usage =>
       reportUsage('connections', usage, {

@@ -58,6 +58,7 @@ export function openTransport(
     isMember,
     self: nodeId as NodeId,
     silenceMs: silentElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
+    getSilenceMs: peer => silentElectionTimeoutsMax * raftView.peerTimeoutMs(peer),
     idleMs: idleElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
     listener,
     security,

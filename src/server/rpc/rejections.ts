@@ -92,6 +92,17 @@ export function refuseIfUpgrading(context: ServerContext): Refused | undefined {
   return refusal && hostRejectionToRefusal(refusal);
 }
 
+/**
+ * Rejects writers while the leader replays its log. Their writes would time out behind the replay, and
+ * lengthen it. Clients of every release retry this reason.
+ */
+export function refuseIfReplaying({ host }: ServerContext): Refused | undefined {
+  const { role, isReplaying, identity, appliedIndex, lastIndex } = host.view();
+  if (role !== 'leader' || !isReplaying) return undefined;
+  const detail = `the leader ${identity.id} is replaying its log, at entry ${appliedIndex} of ${lastIndex}`;
+  return createRefusal('REFUSAL_TRANSFERRING', detail);
+}
+
 /** Converts a rejection of the consensus core to its wire form. */
 export function coreRejectionToRefusal(result: RequestResult): Refused {
   assert(result.type === 'refused', 'the result from the consensus core must be a rejection');

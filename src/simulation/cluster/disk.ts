@@ -74,6 +74,8 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   readonly #latencyOptions: SimulationOptions['disk'];
   readonly #random: Random;
   #busyUntilMs = 0;
+  /** When the last scheduled sync of a slow server starts. Writes join it until then. */
+  #syncStartMs = 0;
   #snapshot: SimulatedSnapshot | undefined;
   #metadata = initialMetadata;
   /** Copies of the directory taken before each start, newest first. */
@@ -149,7 +151,11 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   }
 
   /** Schedules a write and returns its completion time. Writes complete in order. */
-  scheduleWrite(nowMs: number): number {
+  scheduleWrite(nowMs: number, syncMs = 0): number {
+    if (syncMs > 0 && nowMs > this.#syncStartMs) {
+      this.#syncStartMs = Math.max(nowMs, this.#busyUntilMs);
+      this.#busyUntilMs = this.#syncStartMs + syncMs;
+    }
     const { latencyMs, jitterMs } = this.#latencyOptions;
     const durationMs = (latencyMs + this.#random.next() * jitterMs) * this.latencyFactor;
     this.#busyUntilMs = Math.max(nowMs + durationMs, this.#busyUntilMs);

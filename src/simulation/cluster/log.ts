@@ -5,6 +5,7 @@ import type { LogStore } from '../../storage/log-store.ts';
 import type { Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
 import { type Environment, neverSettles, type ProcessLifetime } from './environment.ts';
+import type { Slowness } from './slowness.ts';
 
 /** The probability that a log read is served from memory, without disk latency. */
 const cacheHitRate = 0.7;
@@ -14,7 +15,7 @@ export type SimulatedLogOptions = {
   readonly disk: SimulatedDisk;
   readonly random: Random;
   readonly env: Environment;
-  readonly owner: { appended(entries: readonly Entry[]): void };
+  readonly owner: { readonly slowness: Slowness; appended(entries: readonly Entry[]): void };
 };
 
 /** The log of one server process: an in-memory store with simulated disk latency. */
@@ -96,8 +97,8 @@ export class SimulatedLog implements CompactableLog {
 
   /** Schedules the completion of `count` writes. A slow write delays all later ones. */
   #scheduleWrites(count: number): void {
-    const { lifetime, disk, env } = this.#options;
-    env.queue.push(disk.scheduleWrite(env.now()), () => {
+    const { lifetime, disk, env, owner } = this.#options;
+    env.queue.push(disk.scheduleWrite(env.now(), owner.slowness.syncMs), () => {
       if (!lifetime.hasExited) this.#store.completeWrites(count);
     });
   }

@@ -3,7 +3,7 @@ import { Scheduler } from '../../common/scheduling/scheduler.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Entry, Message } from '../../consensus/state/types.ts';
-import type { Archive, Clock, Timers } from '../../host/core/environment.ts';
+import type { Archive, Clock, MetadataWriter, Timers } from '../../host/core/environment.ts';
 import { LogCompactedError } from '../../host/core/journal-reader.ts';
 import {
   type ConsistencyOptions,
@@ -26,6 +26,7 @@ import type { Environment, ProcessLifetime } from './environment.ts';
 import { SimulatedLog } from './log.ts';
 import type { PlantedDivergence } from './planted-divergence.ts';
 import type { QueryRequest } from './replies.ts';
+import type { Slowness } from './slowness.ts';
 import { SimulatedSnapshots } from './snapshots.ts';
 
 export type ProcessOptions = {
@@ -45,6 +46,7 @@ export type ProcessOptions = {
 
 export type ProcessOwner = {
   readonly planted: PlantedDivergence;
+  readonly slowness: Slowness;
   /** Called after the consensus core has processed an event, before the resulting effects run. */
   beforeEffects(): void;
   /** Called after an event's effects have run or a simulated power loss has interrupted them. */
@@ -281,7 +283,7 @@ export class SimulatedProcess implements ProcessLifetime {
         env,
         owner,
       }),
-      metadata: disk,
+      metadata: this.#createMetadataWriter(),
       archive: disk.archive,
       snapshotStore: new SimulatedSnapshots(this, this.#options),
       outbox: {
@@ -293,6 +295,7 @@ export class SimulatedProcess implements ProcessLifetime {
       observer: {
         applied: (entry, items) => {
           const { index } = entry;
+          this.stall(owner.slowness.applyMs);
           env.applied?.(id, entry, items, this.host.applyLoop.state);
           env.checker.checkApply(id, index, items);
           if (items.some(({ result }) => isStale(result))) env.coverage.increment('stale effects');
@@ -320,6 +323,20 @@ export class SimulatedProcess implements ProcessLifetime {
       },
       retention: { maxBytes: undefined, maxAgeMs: undefined },
     });
+  }
+
+  #createMetadataWriter(): MetadataWriter {
+    const { disk, owner } = this.#options;
+    const update: MetadataWriter['update'] = patch => {
+      disk.update(patch);
+      this.stall(2 * owner.slowness.syncMs);
+    };
+    return {
+      update,
+      persistVote: (term, vote) => update({ term, vote }),
+      persistConfig: config => update({ config }),
+      saveCommit: committed => Promise.resolve(disk.update({ committed })),
+    };
   }
 
   #shouldPauseEntry(): boolean {
@@ -359,6 +376,7 @@ export class SimulatedProcess implements ProcessLifetime {
       if ('replacesThrough' in effect) this.#options.env.flushPromises();
       runEffect(effect);
     }
+    this.stall(this.#options.owner.slowness.stepMs);
     this.#options.owner.afterEffects(crashIndex !== undefined);
   }
 
@@ -404,12 +422,13 @@ export class SimulatedProcess implements ProcessLifetime {
         };
       },
       yieldToEventLoop: () => this.resolveAfter(this.#drawYieldMs(), () => undefined),
-      slice: (_maxMs, scope) => {
+      slice: (maxMs, scope) => {
         if (scope === 'entry') return () => this.#shouldPauseEntry();
+        const endsAtMs = this.now() + maxMs;
         let remainingEntries: number = this.#extraRandom.pick(applyBatchSizes);
         return () => {
           remainingEntries -= 1;
-          return remainingEntries <= 0;
+          return remainingEntries <= 0 || this.now() >= endsAtMs;
         };
       },
     };

@@ -23,12 +23,14 @@ import type { Environment, PeerData } from './environment.ts';
 import { PlantedDivergence } from './planted-divergence.ts';
 import { type ProcessOwner, SimulatedProcess } from './process.ts';
 import { ServerEndpoint } from './server-endpoint.ts';
+import { noSlowness } from './slowness.ts';
 
 /** A simulated server. It owns the clock and the disk, which outlive its successive processes. */
 export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNode {
   readonly id: NodeId;
   startCount = 0;
   stepCount = 0;
+  slowness = noSlowness;
   readonly #env: Environment;
   readonly #random: Random;
   readonly #clock: SimulatedClock;

@@ -9,6 +9,7 @@ import {
   type PeerData,
   type ProcessLifetime,
 } from './environment.ts';
+import type { Slowness } from './slowness.ts';
 
 export type SimulatedSnapshotsOptions = {
   readonly id: NodeId;
@@ -16,6 +17,7 @@ export type SimulatedSnapshotsOptions = {
   readonly random: Random;
   readonly env: Environment;
   readonly commandLevel: number;
+  readonly owner: { readonly slowness: Slowness };
 };
 
 /** A snapshot store that saves to the simulated disk and fetches from the disks of peers. */
@@ -36,9 +38,9 @@ export class SimulatedSnapshots implements SnapshotStore {
     records: Iterable<Uint8Array>,
     isStopped: () => boolean,
   ): Promise<SavedSnapshot | undefined> {
-    const { disk, random } = this.#options;
+    const { disk, random, owner } = this.#options;
     if (this.#lifetime.hasExited) return neverSettles;
-    return this.#lifetime.resolveAfter(random.between(0, 20), () => {
+    return this.#lifetime.resolveAfter(random.between(0, 20) + 2 * owner.slowness.syncMs, () => {
       if (isStopped()) return undefined;
       disk.save(position, records);
       // Report a size of 0 to keep snapshots frequent: servers take large snapshots less often.

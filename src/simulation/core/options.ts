@@ -64,6 +64,7 @@ export const faultKinds = [
   'olderDisk',
   'loseSnapshot',
   'diverge',
+  'slowServers',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -75,6 +76,7 @@ export const clockFaultKinds: readonly FaultKind[] = ['sleep', 'setClock'];
 export const independentFaultKinds: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot', 'diverge'] as const),
   ...clockFaultKinds,
+  'slowServers',
 ];
 
 /** Rare fault kinds that are added to a plan a few times, on top of the regular faults. */

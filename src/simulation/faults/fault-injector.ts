@@ -1,6 +1,7 @@
 import { getVoters, isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
+import { noSlowness } from '../cluster/slowness.ts';
 import type { Network } from '../core/network.ts';
 import { Random } from '../core/random.ts';
 import type { Fault } from './fault-plan.ts';
@@ -78,6 +79,8 @@ export class FaultInjector {
       case 'sleep':
         server.suspend();
         return () => server.resume();
+      case 'slowServers':
+        return this.#slowDown(server, randomFraction);
       case 'setClock':
         server.setWallClock();
         return undefined;
@@ -122,6 +125,23 @@ export class FaultInjector {
       default:
         return this.#applyDiskFault(kind, server, randomFraction);
     }
+  }
+
+  /** Slows the steps, syncs or entries of one server or of all. */
+  #slowDown(server: SimulatedServer, randomFraction: number): () => void {
+    const random = new Random(Math.floor(randomFraction * 2 ** 31));
+    const { heartbeatIntervalMs, electionTimeoutMs } = this.#env.options.timings;
+    const draw = (maxMs: number): number => (random.chance(0.5) ? random.between(0, maxMs) : 0);
+    const slowness = {
+      stepMs: draw(heartbeatIntervalMs / 4),
+      syncMs: draw(electionTimeoutMs),
+      applyMs: draw(heartbeatIntervalMs),
+    };
+    const servers = random.chance(0.5) ? this.#servers : [server];
+    for (const slowServer of servers) slowServer.slowness = slowness;
+    return () => {
+      for (const slowServer of servers) slowServer.slowness = noSlowness;
+    };
   }
 
   #applyDiskFault(

@@ -45,6 +45,9 @@ export function writeFact(fact: Fact): Buffer {
   writer.count(55, fact.divergedAt ?? 0);
   if (fact.diskRoom) writer.counts(65, fact.diskRoom.roomBytes, Number(fact.diskRoom.isReserveLow));
   writer.count(85, fact.wallMs ?? 0);
+  writer.count(86, fact.neededTimeoutMs ?? 0);
+  writer.flag(87, fact.isReplaying === true);
+  writer.flag(88, fact.isSavingSnapshot === true);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -137,6 +140,9 @@ const createBlankFact = (): PartialFact => ({
   pullerCount: 0,
   cutoffPuller: undefined,
   isDiskStalled: false,
+  neededTimeoutMs: undefined,
+  isReplaying: false,
+  isSavingSnapshot: false,
   diskRoom: undefined,
   isRecovering: false,
   divergedAt: undefined,
@@ -280,6 +286,16 @@ const logReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(22, 'count')]: (reader, fact) => {
     fact.isDiskStalled = reader.count() !== 0;
+  },
+  [makeTag(86, 'count')]: (reader, fact) => {
+    fact.neededTimeoutMs =
+      requireCount<number>(reader.count(), 'fact.neededTimeoutMs') || undefined;
+  },
+  [makeTag(87, 'count')]: (reader, fact) => {
+    fact.isReplaying = reader.count() !== 0;
+  },
+  [makeTag(88, 'count')]: (reader, fact) => {
+    fact.isSavingSnapshot = reader.count() !== 0;
   },
   [makeTag(65, 'bytes')]: (reader, fact) => {
     const { first, second } = readIntegerPair(reader, 'fact.diskRoom');

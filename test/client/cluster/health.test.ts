@@ -1,6 +1,7 @@
 import test from 'ava';
 import { mergeViews } from '../../../src/client/cluster/cluster-view.ts';
 import { formatHealth } from '../../../src/client/cluster/health.ts';
+import { assertReady } from '../../../src/gateway/cluster/readiness.ts';
 import { buildView, healthCases, staleAgeMs } from './health-cases.ts';
 
 for (const [title, overrides, health, reason, survives] of healthCases) {
@@ -76,4 +77,25 @@ test('mergeViews reports RED health and an unknown membership status for every s
     members.map(({ standing }) => standing),
     ['unknown', 'unknown'],
   );
+});
+
+test('a replaying follower is not ready, and a replaying leader makes the cluster unavailable', t => {
+  const replaying = { own: { isReplaying: true } };
+  const view = buildView({ n0: {}, n1: replaying, n2: {} });
+  t.like(view, { health: 'YELLOW', reason: 'n1 is replaying the log', survives: 0 });
+  t.throws(() => assertReady(view, 'n1'), { code: 'tooStale' });
+  t.notThrows(() => assertReady(view, 'n2'));
+  t.is(buildView({ n0: replaying, n1: {}, n2: {} }).health, 'RED');
+});
+
+test('a stalled disk makes the cluster unavailable only if a majority needs it', t => {
+  const n0 = { own: { isDiskStalled: true } };
+  t.is(buildView({ n0, n1: {}, n2: {} }).health, 'YELLOW');
+  t.is(buildView({ n0, n1: {}, n2: { factAgeMs: staleAgeMs, isReachable: false } }).health, 'RED');
+});
+
+test('a slow server counts as following for as long as the timeout that it needs', t => {
+  const assess = (factAgeMs: number): string =>
+    buildView({ n0: {}, n1: { factAgeMs, own: { neededTimeoutMs: 5000 } }, n2: {} }).health;
+  t.deepEqual([4000, 6000].map(assess), ['GREEN', 'YELLOW']);
 });

@@ -2,6 +2,7 @@ import test from 'ava';
 import type { Term } from '../../../src/consensus/state/types.ts';
 import {
   at,
+  commitOnFollowers,
   fact,
   fireElectionTimer,
   limits,
@@ -201,14 +202,14 @@ test('a sole voter confirms a quorum read at once', t => {
   t.regex(JSON.stringify(stepAt(server, 1501, { type: 'read', id: 7 })), /"readable"/);
 });
 
-test('a busy leader does not count its own delays against its followers, up to a limit', t => {
+test('a busy leader does not count its own delays against its followers, but steps down in the end', t => {
   const countTimeouts = (intervals: number): number => {
     const server = replica({ terms: [1] });
     makeLeader(server, 1000);
     const startMs = server.leadership?.confirmedAt ?? 0;
     const { heartbeatIntervalMs, electionTimeoutMs } = server.timings;
     let nowMs: number = startMs;
-    while (server.role === 'leader' && nowMs < 60_000) {
+    while (server.role === 'leader' && nowMs < 200_000) {
       nowMs += intervals * heartbeatIntervalMs;
       persistAll(server, nowMs);
       stepAt(server, nowMs, { type: 'tick' });
@@ -217,8 +218,8 @@ test('a busy leader does not count its own delays against its followers, up to a
   };
   const [punctual = 0, slow = 0, verySlow = 0] = [1, 2, 8].map(countTimeouts);
   t.true(punctual > 1 && punctual < 1.3);
-  t.true(slow > 2 && slow < 2.5);
-  t.true(verySlow > 3 && verySlow < 4.7);
+  t.true(slow > 4 && slow < 4.5);
+  t.true(verySlow > 112 && verySlow < 114);
 });
 
 test('an isolated leader steps down (check-quorum), but a leader whose heartbeat acknowledgements are relayed by a peer does not', t => {
@@ -261,6 +262,7 @@ test('a leader whose log write stalls stops starting heartbeat rounds and emits 
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 5 as never,
   });
+  commitOnFollowers(server, 1010);
   for (let nowMs = 1100; nowMs <= 1500; nowMs += 100) stepAt(server, nowMs, { type: 'tick' });
   const roundBefore = server.leadership?.round;
 
@@ -283,6 +285,7 @@ test('the largest pending write gets 100 ms per MiB before the disk counts as st
     const proposals = [{ id, payload: new Uint8Array(1 + mebibytes * 2 ** 20) }];
     stepAt(server, 1010, { type: 'propose', proposals, wallMs: 5 as never });
   }
+  commitOnFollowers(server, 1010);
   for (let nowMs = 1100; nowMs <= 1800; nowMs += 100) stepAt(server, nowMs, { type: 'tick' });
   t.false(server.disk.isStalled);
   stepAt(server, 1900, { type: 'tick' });
@@ -348,7 +351,7 @@ test('a candidate doubles its election timeout after each lost election, up to a
   const server = replica({ term: 3 });
   const waits: number[] = [];
   let nowMs = 3000;
-  for (let lost = 0; lost < 6; lost += 1) {
+  for (let lost = 0; lost < 7; lost += 1) {
     fireElectionTimer(server, nowMs);
     const { term: current } = server;
     const support = { term: current, sequence: 10 + lost, support: nodeId('n0') };
@@ -357,7 +360,7 @@ test('a candidate doubles its election timeout after each lost election, up to a
     waits.push(server.election.deadline - nowMs);
     nowMs = server.election.deadline;
   }
-  const bounds = [1000, 2000, 4000, 4000, 4000, 4000];
+  const bounds = [1000, 2000, 4000, 8000, 16_000, 32_000, 32_000];
   for (const [index, waitMs] of waits.entries()) {
     const bound = bounds[index] ?? 0;
     t.true(waitMs >= bound / 2 && waitMs <= bound, `wait ${index} of ${waitMs} ms`);

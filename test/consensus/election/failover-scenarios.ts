@@ -9,6 +9,7 @@ import type {
 } from '../../../src/consensus/state/types.ts';
 import {
   at,
+  commitOnFollowers,
   directoryIdFor,
   emittedTypes,
   fact,
@@ -305,8 +306,8 @@ export const failoverScenarios: readonly Scenario[] = [
   {
     title: 'a stalled disk is reported although the process pauses, and stays reported',
     holds: () =>
-      listDiskEvents([1100, 1200, 1300, 2000, 2100, 2200, 2500, 2600]) ===
-      'processPaused 2000, diskStalled 2200',
+      listDiskEvents([1100, 1200, 1300, 2000, 2100, 2200, 2300, 2400, 2500, 2600, 2900, 3000]) ===
+      'processPaused 2000, diskStalled 2600',
   },
   {
     title: 'a leader whose replication stalls steps down and delays its next campaign',
@@ -388,6 +389,7 @@ function createLeaderWithPendingWrite(): Replica {
   persistAll(server, 1001);
   const proposals = [{ id: 1, payload: new Uint8Array(1) }];
   stepAt(server, 1010, { type: 'propose', proposals, wallMs: 5 as never });
+  commitOnFollowers(server, 1010);
   return server;
 }
 

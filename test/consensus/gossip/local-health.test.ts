@@ -5,7 +5,7 @@ const getTimeouts = ({ replicas }: SimulatedCluster): number[] => [
   ...new Set(replicas.map(({ timings }) => timings.electionTimeoutMs)),
 ];
 
-test('overload lengthens the election timeout up to five times, until the load ends', async t => {
+test('slight overload lengthens the election timeout of a large cluster five times, until the load ends', async t => {
   const cluster = await SimulatedCluster.start({ voters: 7 });
   await cluster.overload(10, 300);
   t.deepEqual(getTimeouts(cluster), [5000]);
@@ -20,8 +20,10 @@ test('an overloaded server gossips its configured timeouts', async t => {
   t.true(facts.every(({ fact }) => fact.timing.electionTimeoutMs === 1000));
 });
 
-test('a cluster of five keeps its configured election timeout under overload', async t => {
-  const cluster = await SimulatedCluster.start({ voters: 5 });
+test('a small cluster lengthens its election timeout in proportion to its delays, up to a limit', async t => {
+  const cluster = await SimulatedCluster.start({ voters: 3 });
   await cluster.overload(10, 300);
-  t.deepEqual(getTimeouts(cluster), [1000]);
+  t.deepEqual(getTimeouts(cluster), [2100]);
+  await cluster.overload(10, 5000);
+  t.deepEqual(getTimeouts(cluster), [32_000]);
 });

@@ -16,6 +16,7 @@ export type ClusterShape = {
   readonly nonVoters?: number;
   readonly depthMax?: number;
   readonly seed?: number;
+  readonly compactionKeeps?: number;
 };
 
 /** Uses the server's default settings on a fast network without faults. */
@@ -24,6 +25,7 @@ function buildOptions({
   nonVoters = 0,
   depthMax = 3,
   seed = 1,
+  compactionKeeps,
 }: ClusterShape): SimulationOptions {
   const base = optionsForSeed(1);
   const [batchMaxBytes, windowBytes] = [2 ** 20, 2 ** 23];
@@ -45,7 +47,7 @@ function buildOptions({
     workload: { ...base.workload, ttlMs: 0, hasStore: false, hasJobs: false, hasServices: false },
     clients: { count: 1, pauseMs: 100, timeoutMs: 1000, batchMax: 1, readerCount: 0 },
     ...{ faultKinds: [], upgradesAtMs: [], neighbour: 'none', hasUnequalLeases: false },
-    ...{ clockDrift: 0, snapshotInterval: 0, compactionKeeps: undefined },
+    ...{ clockDrift: 0, snapshotInterval: 0, compactionKeeps },
   };
 }
 

@@ -1,6 +1,7 @@
+import { conditionRegistry } from '../../../common/conditions/registry.ts';
 import { quorumSize } from '../../../consensus/state/quorum.ts';
 import type { ClusterView } from '../cluster-view.ts';
-import { isEstablished, type MemberView } from '../member-view.ts';
+import { isEstablished, isReplaying, type MemberView } from '../member-view.ts';
 import { type Check, error, type Finding, warning } from './finding.ts';
 
 /** Checks that there is a leader with a quorum, and that every member takes part. */
@@ -67,6 +68,10 @@ function findMemberProblems(member: MemberView, leader: string | undefined): Fin
   if (isRecovering) {
     const cause = `${id} lost log entries and does not vote until it has caught up`;
     return [error('recovering', [id], cause, `Check the disk of ${id}. It recovers by itself.`)];
+  }
+  if (isReplaying(member)) {
+    const cause = `${id} is replaying the log, at entry ${fact?.applied} of ${fact?.last.index}`;
+    return [warning('replaying', [id], cause, conditionRegistry.replaying.remedy)];
   }
   if (leader === undefined || !isEstablished(standing) || isFollowing) return [];
   const cause = `${id} is partitioned from the leader ${leader}`;

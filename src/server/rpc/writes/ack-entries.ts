@@ -11,7 +11,7 @@ import type { ServerContext } from '../../core/server-context.ts';
 import { readCredentialStatus } from '../../security/gateway-credentials.ts';
 import { denyStream, endStreamWith } from '../end-stream.ts';
 import type { ServerStreamHandler } from '../handlers.ts';
-import { createRefusal, notLeaderRefusal } from '../rejections.ts';
+import { createRefusal, notLeaderRefusal, refuseIfReplaying } from '../rejections.ts';
 import { AckStream } from './ack-stream.ts';
 import { refuseUnappliedSession, sessionOwnerRule } from './write-access.ts';
 
@@ -21,7 +21,10 @@ export const ackEntries =
   call => {
     const { requests, host, callers, access, applyLoop, writes } = context;
     const { sessionId, isBulkSession, door: endpoint } = call.request;
-    const refusal = checkSession(context, sessionId) ?? refuseUnappliedSession(context, sessionId);
+    const refusal =
+      checkSession(context, sessionId) ??
+      refuseIfReplaying(context) ??
+      refuseUnappliedSession(context, sessionId);
     if (refusal !== undefined) {
       endStreamWith(call, { ended: refusal });
       return;
@@ -33,7 +36,9 @@ export const ackEntries =
     const ackStream = new AckStream(call, {
       intervalMs: host.view().timings.heartbeatIntervalMs,
       isBusy: () =>
-        host.view().isCommitting || applyLoop.isPaused || writes.hasWaiters || scheduler.isBusy,
+        host.view().lastIndex > applyLoop.state.appliedIndex ||
+        writes.hasWaiters ||
+        scheduler.isBusy,
     });
     const unsubscribe = requests.subscribe(sessionId, {
       acknowledged: ({ sequence, position, result }) => {

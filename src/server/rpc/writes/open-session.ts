@@ -8,6 +8,7 @@ import {
   coreRejectionToRefusal,
   createRefusal,
   notLeaderRefusal,
+  refuseIfReplaying,
   refuseIfUpgrading,
 } from '../rejections.ts';
 
@@ -27,7 +28,7 @@ export const openSession =
       return;
     }
     // A full disk does not prevent this, because a client needs a session to delete or revoke.
-    const refusal = refuseIfUpgrading(context);
+    const refusal = refuseIfUpgrading(context) ?? refuseIfReplaying(context);
     if (refusal !== undefined) {
       reply({ refused: refusal });
       return;

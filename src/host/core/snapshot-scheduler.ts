@@ -1,0 +1,105 @@
+import { getVoters, quorumSize } from '../../consensus/state/quorum.ts';
+import type { LogIndex } from '../../consensus/state/types.ts';
+import type { HostContext } from './host-context.ts';
+import { whenWhole } from './whole-state.ts';
+
+/** A snapshot is due at this share of the log's limit, which leaves time to wait for other servers. */
+const dueLogShare = 0.75;
+/** A snapshot is also due once a restart would replay for this long, and longer than a save takes. */
+const replayMaxMs = 2000;
+/** Such a snapshot follows a pause of this many saves, so that it takes at most a tenth of the time. */
+const pauseSaves = 9;
+/** Servers that are due together start in this many turns. */
+const turnCount = 5;
+
+type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'snapshotter'>;
+
+/**
+ * Starts snapshots so that a restart replays only briefly. All servers apply the same entries and
+ * are due at the same time, so they take turns: a majority of the voters keeps its full speed.
+ */
+export class SnapshotScheduler {
+  readonly #context: Context;
+  #entryStartedAtMs = 0;
+  /** The time spent applying entries since the last snapshot. */
+  #applyMs = 0;
+  #saveStartedAtMs: number | undefined;
+  #lastSave: { readonly durationMs: number; readonly endedAtMs: number } | undefined;
+  /** Set while a snapshot is due. */
+  #cancelWait: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  onApplying(): void {
+    this.#entryStartedAtMs = this.#context.host.now();
+  }
+
+  onApplied(): void {
+    this.#applyMs += this.#context.host.now() - this.#entryStartedAtMs;
+    if (this.#cancelWait === undefined) this.#waitIfDue(0);
+  }
+
+  onSaving(isSaving: boolean): void {
+    const { host } = this.#context;
+    const nowMs = host.now();
+    if (isSaving) this.#applyMs = 0;
+    else
+      this.#lastSave = { durationMs: nowMs - (this.#saveStartedAtMs ?? nowMs), endedAtMs: nowMs };
+    this.#saveStartedAtMs = isSaving ? nowMs : undefined;
+    host.dispatch({ type: 'savingSnapshot', isSaving });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelWait?.();
+  }
+
+  get #isLogLong(): boolean {
+    return this.#context.snapshotter.logShare >= dueLogShare;
+  }
+
+  get #isDue(): boolean {
+    return (
+      this.#isLogLong || this.#applyMs >= Math.max(replayMaxMs, this.#lastSave?.durationMs ?? 0)
+    );
+  }
+
+  /** A turn lasts two heartbeat intervals, in which gossip shows that another server has started. */
+  #waitIfDue(freeTurns: number): void {
+    this.#cancelWait = undefined;
+    if (!this.#isDue || this.#isStopped) return;
+    const { host, timers, applyLoop } = this.#context;
+    this.#cancelWait = timers.after(2 * host.view().timings.heartbeatIntervalMs, () =>
+      whenWhole(applyLoop, () => this.#takeTurn(freeTurns)),
+    );
+  }
+
+  #takeTurn(freeTurns: number): void {
+    const { host, applyLoop, snapshotter } = this.#context;
+    const view = host.view();
+    const rank = view.config?.members.findIndex(({ id }) => id === view.identity.id) ?? 0;
+    const isFree = this.#isDue && this.#mayStart();
+    if (isFree && freeTurns >= rank % turnCount) {
+      // Followers and backups need the recent log. Its growth before a restart is unknown, so the
+      // first snapshot compacts it, or a server that restarts often never would.
+      const keepsLog = !this.#isLogLong && this.#lastSave !== undefined;
+      const { state } = applyLoop;
+      snapshotter.startIfIdle(state, view.positionAt(state.appliedIndex as LogIndex), { keepsLog });
+    }
+    this.#waitIfDue(isFree ? freeTurns + 1 : 0);
+  }
+
+  #mayStart(): boolean {
+    const { host } = this.#context;
+    const [view, nowMs] = [host.view(), host.now()];
+    if (view.isReplaying || this.#saveStartedAtMs !== undefined) return false;
+    const { durationMs = 0, endedAtMs = nowMs } = this.#lastSave ?? {};
+    if (!this.#isLogLong && nowMs - endedAtMs < pauseSaves * durationMs) return false;
+    const voterCount = getVoters(view.config).length;
+    const savers = view.liveVoters(nowMs).filter(({ isSavingSnapshot }) => isSavingSnapshot);
+    return savers.length < Math.max(1, voterCount - quorumSize(voterCount));
+  }
+}

@@ -1,0 +1,6 @@
+import { slownessCases } from '../../simulation/slowness/slowness-cases.ts';
+import type { Checker } from '../checker.ts';
+
+export const checkers: readonly Checker[] = [
+  { name: 'slow servers', focus: 'slowness', cases: () => slownessCases },
+];
