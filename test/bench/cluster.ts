@@ -12,12 +12,14 @@ import { benchMoves } from './moves.ts';
 import { benchReport, benchScale } from './report.ts';
 import { benchServices } from './services.ts';
 import { benchSimulatedScale } from './simulated-scale.ts';
+import { benchSlow } from './slow/slow.ts';
 import { benchSteps } from './steps.ts';
 
 /*
  * Entry point for the benchmarks that run real clusters: `npm run bench -- jobs`, `-- many-jobs
  * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones`, `-- scale`,
- * `-- simulated-scale`, `-- latency`, `-- regression`, `-- careless`, `-- client`, `-- steps` and `-- report`.
+ * `-- simulated-scale`, `-- latency`, `-- regression`, `-- careless`, `-- client`, `-- slow`,
+ * `-- steps` and `-- report`.
  */
 
 const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
@@ -34,6 +36,7 @@ const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>>
   scale: benchScale,
   services: benchServices,
   'simulated-scale': benchSimulatedScale,
+  slow: benchSlow,
   steps: benchSteps,
   zones: benchZones,
 };

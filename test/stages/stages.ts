@@ -63,6 +63,7 @@ const exclusive = [
   'e2e/service-proxy.',
   'e2e/service-restarts.',
   'e2e/services.',
+  'e2e/slow-cluster.',
   'e2e/ttl-leader-changes.',
   'e2e/volumes.',
   'e2e/watchers.',

@@ -16,18 +16,24 @@ const source = 'test/bench/comparison/cloud-delays.c';
 const sampleCount = 100;
 const block = Buffer.alloc(4096, 'x');
 
-/** Whether this process was started by `rerunWithCloudDelays`. */
+/** Whether this process was started by `runWithDelays`. */
 export const hasCloudDelays = process.env[markerVariable] !== undefined;
 
 /** Runs this program again with the delays, and returns its exit code. It has no network access. */
-export async function rerunWithCloudDelays(): Promise<number> {
+export const rerunWithCloudDelays = (): Promise<number> => runWithDelays(cloud, process.argv);
+
+/** Like `rerunWithCloudDelays`, for any command and delays. */
+export async function runWithDelays(
+  delays: typeof cloud,
+  command: readonly string[],
+): Promise<number> {
   const scope = new TeardownScope();
   try {
     const program = join(createTempDirectory(scope), 'cloud-delays');
     execFileSync('cc', ['-O2', '-Wall', '-o', program, source], { stdio: 'inherit' });
-    const delaysUs = [cloud.syncMs, cloud.roundTripMs].map(ms => String(1000 * ms));
+    const delaysUs = [delays.syncMs, delays.roundTripMs].map(ms => String(1000 * ms));
     const env = { ...process.env, [markerVariable]: '1' };
-    const child = spawn(program, [...delaysUs, ...process.argv], { env, stdio: 'inherit' });
+    const child = spawn(program, [...delaysUs, ...command], { env, stdio: 'inherit' });
     const [code] = (await once(child, 'exit')) as [number | null];
     return code ?? 1;
   } finally {
