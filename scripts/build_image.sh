@@ -45,4 +45,5 @@ mkdir -p "$work/context/app" "$work/context/data"
 node scripts/deploy/pack.js "$work/app.tar.gz" "$platform"
 tar -xzf "$work/app.tar.gz" -C "$work/context/app"
 chmod -R a+rX "$work/context"
-"$engine" build --build-arg "BASE=$base" --tag "$image" --file scripts/Containerfile "$work/context"
+"$engine" build --network none --build-arg "BASE=$base" \
+  --tag "$image" --file scripts/Containerfile "$work/context"

@@ -24,7 +24,9 @@ const threads = [
 
 const { metafile } = await build({
   ...programOptions,
-  entryPoints: ['cli/main', 'cli/support/import-file', ...threads].map(name => `src/${name}.ts`),
+  entryPoints: ['cli/main', 'cli/startup/warm-cache', 'cli/support/import-file', ...threads].map(
+    name => `src/${name}.ts`,
+  ),
   entryNames: '[name]',
   outdir: folder,
   splitting: true,

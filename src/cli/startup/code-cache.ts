@@ -1,4 +1,13 @@
-import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import Module, { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { cachedDataVersionTag, deserialize, serialize } from 'node:v8';
@@ -16,6 +25,7 @@ type Entries = Map<string, Buffer>;
 type Compile = (this: Module, source: string, path: string, format?: string) => unknown;
 
 const checksumBytes = 4;
+const filePrefix = `${process.version}-${process.arch}-`;
 
 export type CachedModule = {
   readonly exports: unknown;
@@ -36,7 +46,7 @@ export function requireWithCodeCache(path: string, directory: string): CachedMod
     return { exports: createRequire(path)(path), saveCache: () => undefined };
   }
   // The tag covers V8's version and flags and the CPU's features.
-  const cachePath = join(directory, `${cachedDataVersionTag()}.bin`);
+  const cachePath = join(directory, `${filePrefix}${cachedDataVersionTag()}.bin`);
   const loader = new CachingLoader(path, readEntries(cachePath));
   const saveCache = (): void => {
     // Under sudo, the cache would leave files in the installation that its owner cannot delete.
@@ -127,7 +137,7 @@ function tryCompile(
 
 function readEntries(path: string): Entries {
   try {
-    const bytes = readFileSync(path);
+    const bytes = readFileSync(existsSync(path) ? path : findSimilarCache(path));
     const payload = bytes.subarray(checksumBytes);
     // V8 does not verify bytecode, and a corrupt copy can crash it.
     if (zlib.crc32(payload) === bytes.readUInt32LE()) return deserialize(payload);
@@ -135,6 +145,16 @@ function readEntries(path: string): Entries {
     // A missing or unreadable cache only costs time.
   }
   return new Map();
+}
+
+/**
+ * An image may have been built on a CPU with other features. They change the tag but not the
+ * bytecode, and V8 itself rejects bytecode from other flags.
+ */
+function findSimilarCache(path: string): string {
+  const names = readdirSync(dirname(path));
+  const similar = names.find(name => name.startsWith(filePrefix) && name.endsWith('.bin'));
+  return similar === undefined ? path : join(dirname(path), similar);
 }
 
 function writeEntries(path: string, createEntries: () => Entries): void {

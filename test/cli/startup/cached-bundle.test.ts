@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, realpathSync, statSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
@@ -15,7 +16,7 @@ test('each default import of the CommonJS bundle is what an ES module would rece
   }
 });
 
-test('a server caches the bytecode of its bundle, and a restart accepts the cache', async t => {
+test('a server caches the bytecode of its bundle, and a restart accepts that cache or a warmed one', async t => {
   const cluster = await TestCluster.create(t, { count: 1 });
   const root = join(realpathSync(cluster.folder), 'program');
   const programFiles = readdirSync('dist').filter(name => /\.c?js$/.test(name));
@@ -33,9 +34,14 @@ test('a server caches the bytecode of its bundle, and a restart accepts the cach
     return join(directory, readdirSync(directory).join());
   };
   const path = await startAndStop();
-  const { mtimeMs } = statSync(path);
+  const { mtimeMs, size } = statSync(path);
   for (const name of [join(root, 'dist/cli.cjs'), 'node_modules/koa/']) {
     t.true(readFileSync(path).includes(name), name);
   }
   t.is(statSync(await startAndStop()).mtimeMs, mtimeMs);
+
+  execFileSync(process.execPath, [join(root, 'dist/warm-cache.js')]);
+  const warmed = statSync(path);
+  t.true(warmed.size > size);
+  t.is(statSync(await startAndStop()).mtimeMs, warmed.mtimeMs);
 });

@@ -5,6 +5,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -48,6 +49,16 @@ test('the first load writes the cache, and the second leaves it unchanged', t =>
   const { mtimeMs } = statSync(getCachePath());
   t.is(run(), '1');
   t.is(statSync(getCachePath()).mtimeMs, mtimeMs);
+});
+
+test('a cache from a CPU with other features is used, and one from other V8 flags is not', t => {
+  const { run, directory, getCachePath } = createProgram();
+  run();
+  renameSync(getCachePath(), getCachePath().replace(/\d+\.bin$/, '0.bin'));
+  t.is(run(), '1');
+  t.is(readdirSync(directory).length, 1);
+  t.is(run({ NODE_OPTIONS: '--max-old-space-size=500' }), '1');
+  t.is(readdirSync(directory).length, 2);
 });
 
 test('a changed dependency of the same length runs its new code', t => {

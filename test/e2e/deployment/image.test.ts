@@ -58,6 +58,7 @@ if (isIsolated) {
     async t => {
       const flags = ['run', '--network=none', '--entrypoint=node', 'gossip-raft', '-p'];
       t.is(await podman.run(...flags, 'fs.mkdirSync("/data/n0"), process.getuid()'), '10001');
+      t.regex(await podman.run(...flags, 'fs.readdirSync("dist/code-cache").join()'), /\.bin$/);
       await t.throwsAsync(podman.run(...flags, 'fs.mkdirSync("/app/x")'), { message: /EACCES/ });
     },
   );
