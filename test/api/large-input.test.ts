@@ -126,6 +126,19 @@ test('a transaction of many job batches takes a step per batch in every stage', 
   t.true(countSteps(readTransactionsInSteps([payload])).stepCount >= 40);
 });
 
+test('a transaction of many small operations is decoded in steps of a few kilobytes', t => {
+  const then = Array.from({ length: 1000 }, () => ({
+    op: 'put',
+    key: 'a',
+    value: 'x'.repeat(200),
+  }));
+  const body = runToEnd(validateTransactionBody({ then }));
+  const transaction = runToEnd(parseTransaction(body, Buffer.from(JSON.stringify({ then }))));
+  const payload = encodeCommand(transactCommand({ session: 1, sequence: 1 }, transaction));
+  const stepBytes = payload.length / countSteps(decodeCommandInSteps(payload)).stepCount;
+  t.true(stepBytes > 2000 && stepBytes < 8000, `${stepBytes} bytes per step`);
+});
+
 test('stepwise validation names an invalid operation as the schema does', t => {
   for (const operation of [{ op: 'get' }, { op: 'get', key: 'a', kye: 1 }, { op: 'nothing' }, []]) {
     const body = createBody(operation);

@@ -17,7 +17,7 @@ export type Codec<Value> = {
   write(writer: ByteWriter, value: Value): void;
   /** Throws MalformedBytes. */
   read(reader: ByteReader): Value;
-  /** Like `read`, but yields after each `pausable` part. Absent if the value has none. */
+  /** Like `read`, but yields between `pausable` parts. Absent if the value has none. */
   readonly readInSteps?: ((reader: ByteReader) => Steps<Value>) | undefined;
 };
 

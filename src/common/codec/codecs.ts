@@ -156,12 +156,18 @@ export const optional = <Value>(codec: Codec<Value>): Codec<Value | undefined> =
   read: reader => (flag.read(reader) ? codec.read(reader) : undefined),
 });
 
-/** Marks a part of a large value, after which `decodeInSteps` yields. */
+/** A yield passes through every enclosing codec, which costs more than decoding a small part. */
+const stepBytes = 4096;
+const countStepsLeft = (reader: ByteReader): number =>
+  Math.floor(reader.remainingBytes / stepBytes);
+
+/** Marks a part of a large value, after which `decodeInSteps` may yield. */
 export const pausable = <Value>(codec: Codec<Value>): Codec<Value> => ({
   ...codec,
   *readInSteps(reader) {
+    const stepsLeft = countStepsLeft(reader);
     const value = codec.read(reader);
-    yield;
+    if (countStepsLeft(reader) < stepsLeft) yield;
     return value;
   },
 });

@@ -72,7 +72,7 @@ class LogScanner implements LogFiles {
   readonly #segmentFirstIndexes: readonly number[];
   readonly #snapshotIndex: number;
   #lastEntryBytes = 0;
-  #readBuffer = Buffer.alloc(0);
+  #readBuffer: Buffer = Buffer.alloc(0);
 
   constructor(options: ReadOptions, watermark: LogWatermark | undefined, openFiles: Set<LogFile>) {
     this.#options = options;
@@ -159,10 +159,15 @@ class LogScanner implements LogFiles {
     }
   }
 
-  /** Reuses one buffer for all segments, because every 64 MiB of new buffers triggers a full GC. */
+  /**
+   * Reuses one buffer for all segments. Its memory is shared, because 64 MiB of ordinary buffers
+   * make V8 collect the whole heap, which already holds the snapshot's state.
+   */
   #getReadBuffer(sizeBytes: number): Buffer {
     if (sizeBytes > this.#readBuffer.length)
-      this.#readBuffer = Buffer.allocUnsafeSlow(Math.ceil(bufferHeadroomFactor * sizeBytes));
+      this.#readBuffer = Buffer.from(
+        new SharedArrayBuffer(Math.ceil(bufferHeadroomFactor * sizeBytes)),
+      );
     return this.#readBuffer.subarray(0, sizeBytes);
   }
 
