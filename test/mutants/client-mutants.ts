@@ -8,6 +8,10 @@ const keeper = 'sdk/client/lease-keeper.ts';
 /** Mutants of `createClient` and of the journal stream that it reads. */
 export const clientMutants: readonly Mutant[] = [
   clientMutant(
+    'shared reads: a large result does not stop the others',
+    inFile('gateway/calls/shared-reads.ts', 'window.close()', 'window.widen()'),
+  ),
+  clientMutant(
     'createClient: a call in a shared request loses its idempotency key',
     inFile('gateway/calls/route.ts', 'call.idempotencyKey', 'undefined'),
   ),

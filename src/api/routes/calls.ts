@@ -59,7 +59,7 @@ export const callsGroup = {
                 call: integer.describe('The position in `calls`, from 0.'),
                 status: integer.describe(
                   `The HTTP status. ${repeatAloneStatus} asks to repeat a read in its own ` +
-                    `request, because its response has over ${sharedReadMaxLength} characters.`,
+                    `request, usually because its response has over ${sharedReadMaxLength} characters.`,
                 ),
                 body: z.unknown().describe("The route's response or error."),
               }),

@@ -1,11 +1,6 @@
 import { IncomingMessage } from 'node:http';
 import { RequestProblem } from '../../api/core/problem.ts';
-import {
-  repeatAloneStatus,
-  type SharedCall,
-  shareableRoutes,
-  sharedReadMaxLength,
-} from '../../api/core/shared-calls.ts';
+import { type SharedCall, shareableRoutes } from '../../api/core/shared-calls.ts';
 import { callsGroup } from '../../api/routes/calls.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -13,15 +8,14 @@ import { FastExchange } from '../http/fast-exchange.ts';
 import { inheritSchedule, requeue } from '../http/guards/request-scheduler.ts';
 import { gatewayRoute, type Route } from '../http/route.ts';
 import { serveRequest } from '../http/serve-request.ts';
+import { ReadWindow } from './read-window.ts';
 import { ResultStream } from './result-stream.ts';
+import { type CallResponse, getSharedReads } from './shared-reads.ts';
 
 type Target = { readonly route: Route; readonly pattern: RegExp };
 
 /** The characters of the calls that start together. */
 const turnMaxLength = 32 * 1024;
-/** Further reads must come alone, where the limit on connections bounds them. */
-const runningReadsMax = 1024;
-const repeatAlone = { status: repeatAloneStatus, json: 'null' };
 
 /**
  * Creates `POST /v1/calls`. Each call passes the limits and the handler of a request of
@@ -34,13 +28,15 @@ export function createCallsRoute(routes: readonly Route[]): Route {
       route,
       pattern: new RegExp(`^${route.key.replaceAll(/\{\w+\}/g, '([^/?]+)')}(?:\\?|$)`),
     }));
-  const runningReads = new Set<Exchange>();
   return gatewayRoute(callsGroup, 'POST /v1/calls', (ctx, context, { body: { calls } }) => {
     const results = new ResultStream(ctx, context, calls.length);
+    const reads = getSharedReads(context);
+    const window = new ReadWindow();
     const start = (call: SharedCall, index: number): void => {
       const { exchange, route } = openCall(ctx, call, targets);
-      runCall(exchange, context, route, runningReads).then(
-        ({ status, json }) => results.add(index, status, json),
+      const run = () => runCall(exchange, context, route);
+      (route?.isWrite === false ? reads.run(exchange, window, run) : run()).then(
+        ({ status, json }) => results.add(index, status, json.toString()),
         (error: Error) => {
           context.onError(exchange.state.requestId, error);
           ctx.res.destroy();
@@ -95,24 +91,14 @@ async function runCall(
   exchange: Exchange,
   context: GatewayContext,
   route: Route | undefined,
-  reads: Set<Exchange>,
-) {
-  const isRead = route?.isWrite === false;
-  if (isRead && reads.size >= runningReadsMax) return repeatAlone;
-  if (isRead) reads.add(exchange);
-  try {
-    await serveRequest(exchange, context, {
-      run: () => (route === undefined ? rejectRoute(exchange) : route.run(exchange, context)),
-      routeName: () => route?.path ?? 'none',
-    });
-  } finally {
-    reads.delete(exchange);
-  }
+): Promise<CallResponse> {
+  await serveRequest(exchange, context, {
+    run: () => (route === undefined ? rejectRoute(exchange) : route.run(exchange, context)),
+    routeName: () => route?.path ?? 'none',
+  });
   const { status, body } = exchange;
   const json = typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body);
-  return isRead && json.length > sharedReadMaxLength
-    ? repeatAlone
-    : { status, json: json.toString() };
+  return { status, json };
 }
 
 function rejectRoute({ method, path }: Exchange): never {

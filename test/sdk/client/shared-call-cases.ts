@@ -13,6 +13,8 @@ import { range } from './streams.ts';
 type Setup = {
   readonly client: Client;
   readonly url: string;
+  /** The names of the queries that the gateway has sent to the cluster. */
+  readonly queries: string[];
   /** The paths of the requests after the one with which the gateway has offered to share. */
   readonly paths: readonly string[];
 };
@@ -23,6 +25,7 @@ type Proxy = (...exchange: Parameters<RequestListener>) => unknown;
 async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy): Promise<void> {
   const end = new AbortController();
   const ended = once(end.signal, 'abort');
+  const queries: string[] = [];
   const gateway = new InMemoryGateway(context => {
     const { transact } = context.client;
     context.client.transact = (transaction, options) =>
@@ -30,10 +33,12 @@ async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy):
         ? new Promise(() => undefined)
         : transact(transaction, options);
     const { query } = context.client;
-    context.client.query = (name, fields, ...options) =>
-      JSON.stringify(fields).includes('"slow"')
+    context.client.query = (name, fields, ...options) => {
+      queries.push(name);
+      return JSON.stringify(fields).includes('"slow"')
         ? ended.then(() => query(name, fields, ...options))
         : query(name, fields, ...options);
+    };
     return createApp(context);
   });
   const paths: string[] = [];
@@ -47,7 +52,7 @@ async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy):
   try {
     await client.kv.get('a');
     paths.length = 0;
-    await run({ client, paths, url });
+    await run({ client, paths, url, queries });
     assert.deepEqual(gateway.errors, []);
   } finally {
     end.abort();
@@ -59,7 +64,48 @@ async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy):
 const incrementTwoKeys = ({ kv }: Client, options = {}) =>
   Promise.all([kv.increment('a', 1, options), kv.increment('b', 2, options)]);
 
+/** Sends reads of keys in one request, and returns the response once its first results are known. */
+function shareReads(url: string, searches: readonly string[], deadlineMs = 60_000) {
+  const calls = searches.map(search => ({ method: 'GET', path: `/v1/kv?${search}`, deadlineMs }));
+  const headers = { 'content-type': 'application/json' };
+  return fetch(`${url}/v1/calls`, { method: 'POST', headers, body: JSON.stringify({ calls }) });
+}
+
 export const sharedCallCases: readonly Case[] = [
+  {
+    title: 'a shared request runs only the first of its large reads, and all of its small ones',
+    run: () =>
+      withGateway(async ({ client, url, queries }) => {
+        await client.kv.put('large', 'x'.repeat(40_000));
+        for (const [search, status, queryCount] of [
+          ['prefix=large', 303, 1],
+          ['prefix=large&limit=1', 303, 1],
+          ['prefix=small', 200, 64],
+        ] as const) {
+          queries.length = 0;
+          const text = await (
+            await shareReads(
+              url,
+              range(64).map(() => search),
+            )
+          ).text();
+          assert.deepEqual(
+            text.match(/(?<="status":)\d+/g),
+            range(64).map(() => `${status}`),
+          );
+          assert.equal(queries.length, queryCount, search);
+        }
+      }),
+  },
+  {
+    title: 'a shared read that waits behind a slow page is told to travel alone',
+    run: () =>
+      withGateway(async ({ url }) => {
+        const { body } = await shareReads(url, ['prefix=slow', 'prefix=a'], 3000);
+        const chunk = await body?.getReader().read();
+        assert.match(Buffer.from(chunk?.value).toString(), /"call":1,"status":303/);
+      }),
+  },
   {
     title: 'concurrent calls share a request and keep their own outcomes, and a lone call does not',
     run: () =>
@@ -81,7 +127,10 @@ export const sharedCallCases: readonly Case[] = [
       'while 1,024 shared reads are running, further reads travel alone and writes still share',
     run: () =>
       withGateway(async ({ client, paths, url }) => {
-        const slowReads = range(32).map(() => ({ method: 'GET', path: '/v1/kv?prefix=slow' }));
+        const slowReads = range(32).map(() => ({
+          method: 'GET',
+          path: '/v1/kv?prefix=slow&limit=1',
+        }));
         // The last call fails at once, and so starts the response.
         const body = JSON.stringify({ calls: [...slowReads, { method: 'GET', path: '/none' }] });
         const request = { method: 'POST', body, headers: { 'content-type': 'application/json' } };

@@ -1,0 +1,58 @@
+import { repeatAloneStatus, sharedReadMaxLength } from '../../api/core/shared-calls.ts';
+import type { GatewayContext } from '../http/context.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { peekDeadlineMs } from '../http/request/parameters.ts';
+import type { ReadWindow } from './read-window.ts';
+
+export type CallResponse = { readonly status: number; readonly json: string | Buffer };
+
+/** Further reads must come alone, where the limit on connections bounds them. */
+const runningReadsMax = 1024;
+/** After a large result, even reads of one item start gradually for this long. */
+const cautionMs = 5000;
+/** A read needs the rest of its deadline to be repeated alone. */
+const waitFraction = 1 / 3;
+const repeatAlone = { status: repeatAloneStatus, json: 'null' };
+
+const byGateway = new WeakMap<object, SharedReads>();
+
+/** The gateways of a process share their routes, but each has its own limits. */
+export function getSharedReads({ gatewayClient }: GatewayContext): SharedReads {
+  const reads = byGateway.get(gatewayClient) ?? new SharedReads();
+  byGateway.set(gatewayClient, reads);
+  return reads;
+}
+
+/** Bounds the work that a gateway does for the reads of shared requests. */
+class SharedReads {
+  #runningCount = 0;
+  #cautiousUntilMs = 0;
+
+  /** Returns the response of `read`, or one that asks the client to repeat the call alone. */
+  async run(
+    call: Exchange,
+    window: ReadWindow,
+    read: () => Promise<CallResponse>,
+  ): Promise<CallResponse> {
+    if (this.#runningCount >= runningReadsMax) return repeatAlone;
+    const mayBeLarge = readsPage(call) || performance.now() < this.#cautiousUntilMs;
+    this.#runningCount += 1;
+    try {
+      if (mayBeLarge && !(await window.enter(waitFraction * peekDeadlineMs(call.req))))
+        return repeatAlone;
+      const response = await read();
+      if (response.json.length > sharedReadMaxLength) {
+        this.#cautiousUntilMs = performance.now() + cautionMs;
+        window.close();
+        return repeatAlone;
+      }
+      if (mayBeLarge) window.widen();
+      return response;
+    } finally {
+      this.#runningCount -= 1;
+    }
+  }
+}
+
+const readsPage = ({ method, req }: Exchange): boolean =>
+  method === 'GET' && !/[?&]limit=[01](?:&|$)/.test(req.url ?? '');
