@@ -1,11 +1,19 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import { mebibyte } from '../../common/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
+import { totalMachineBytes } from '../../machines/runtime/quota/memory-usage.ts';
 import type { Compactor } from '../core/compactor.ts';
 import type { Archive, CompactableLog, Observer } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { createStreamSweeper, listConsumerConditions } from './dropped-entries.ts';
 import { JournalRetention, type Retention } from './journal-retention.ts';
 import { LogPurger } from './log-purger.ts';
+
+const purgeTurnCount = 3;
+/** All turns fit into the minute between two purges. */
+const turnMaxSeconds = 20;
+/** The speed of a snapshot on a busy server. */
+const snapshotBytesPerSecond = 16 * mebibyte;
 
 export type RetentionOptions = {
   readonly log: CompactableLog;
@@ -29,6 +37,7 @@ export function createRetention(
     clock,
     purger: new LogPurger({ ...context, log }, compactor),
     isDiskFull: isDiskFull ?? (() => false),
+    getPurgeDelayMs: () => getPurgeDelayMs(context),
     onPass: createStreamSweeper(context, archive),
     onFailure: error => observer.retentionFailed(error),
   });
@@ -37,6 +46,14 @@ export function createRetention(
   context.conditions.addSource(() => retention.listConditions(context.host.view().identity.id));
   context.conditions.addSource(() => listConsumerConditions(context, archive));
   return retention;
+}
+
+/** A trim makes a purge, and so a snapshot, due on all servers at once. They take turns by rank. */
+function getPurgeDelayMs({ host, applyLoop }: HostContext): number {
+  const { config, identity } = host.view();
+  const rank = config?.members.filter(({ id, isVoter }) => isVoter && id < identity.id).length ?? 0;
+  const seconds = Math.floor(totalMachineBytes(applyLoop.state.states) / snapshotBytesPerSecond);
+  return (rank % purgeTurnCount) * Math.min(seconds, turnMaxSeconds) * 1000;
 }
 
 /** Ages count only as far as the log's timestamps, so an idle new leader must write one. */

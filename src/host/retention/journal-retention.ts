@@ -39,6 +39,8 @@ export type JournalRetentionOptions = {
   readonly clock: Clock;
   readonly purger: Pick<LogPurger, 'purge' | 'stop'>;
   readonly isDiskFull: () => boolean;
+  /** How long a purge that is due waits for those of other servers. Default: not at all. */
+  readonly getPurgeDelayMs?: () => number;
   readonly onFailure: (error: Error) => void;
   /** Called after each periodic attempt to drop entries. */
   readonly onPass?: () => void;
@@ -56,6 +58,8 @@ export class JournalRetention {
   /** No file holds an entry before this one. */
   #purgedBefore = 1;
   #purgedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the purge that waits for its turn became due. */
+  #dueAtMs: number | undefined;
   #failure: { readonly message: string; readonly sinceMs: number } | undefined;
   #tasks: Promise<unknown> = Promise.resolve();
   #cancelTimer: (() => void) | undefined;
@@ -175,15 +179,27 @@ export class JournalRetention {
       sources.archive.expireBefore(await findFirstSeqWithin(sources, limits.maxBytes));
       await this.#dropFiles();
     }
-    if (!this.#needsPurge) return;
+    if (!this.#takePurgeTurn()) return;
     const { expiredBefore } = sources.archive;
-    this.#purgedAtMs = clock.monotonicNow();
     // If the check cannot read the files, assume the worst.
     const isInLog = await logHoldsDroppedEntries(sources).catch(() => true);
     if (isInLog) await purger.purge();
     await this.#purgeArchive(expiredBefore);
     this.#purgedBefore = expiredBefore;
     this.#failure = undefined;
+  }
+
+  /** Returns whether a purge is due and may start now. */
+  #takePurgeTurn(): boolean {
+    const { clock, isDiskFull, getPurgeDelayMs } = this.#options;
+    const nowMs = clock.monotonicNow();
+    this.#dueAtMs = this.#needsPurge ? (this.#dueAtMs ?? nowMs) : undefined;
+    if (this.#dueAtMs === undefined) return false;
+    if (!isDiskFull() && nowMs < this.#dueAtMs + (getPurgeDelayMs?.() ?? 0)) return false;
+    // Count the interval without the delay, or the servers' turns would drift into each other.
+    this.#purgedAtMs = this.#dueAtMs;
+    this.#dueAtMs = undefined;
+    return true;
   }
 
   async #dropFiles(): Promise<void> {

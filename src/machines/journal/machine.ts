@@ -50,18 +50,20 @@ const trimOperation = stepwiseOperation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
-  cost: countStreams,
+  cost: (trim, states) =>
+    trim.before <= getState(states, journalSlot).firstSeq ? 1 : countStreams(trim, states),
   *apply(draft, { before }) {
     const state = draft.get(journalSlot);
     const { firstSeq, lastSeq } = state;
     draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
-    const firstKept = Math.max(firstSeq, before);
+    // The trim to `firstSeq` has already forgotten every stream that this one could.
+    if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
     draft.set(journalSlot, {
       ...state,
       ...(yield* forgetStreams(state, before)),
-      firstSeq: firstKept,
+      firstSeq: before,
     });
-    return { trimmedCount: firstKept - firstSeq, firstKept, lastSeq };
+    return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };
   },
   text: ({ before }) => `TRIM ${before}`,
 });

@@ -10,7 +10,7 @@ import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { formatTransaction } from '../../../src/machines/runtime/encoding/command-text.ts';
 import { parseCommandLine } from '../../../src/machines/runtime/encoding/parse-command-text.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import { singleOperation, transactionCost } from '../../../src/machines/runtime/transaction.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import {
   type ModelJournalEntry,
@@ -229,6 +229,19 @@ export const streamCases: readonly Case[] = [
         }
       });
       assert.deepEqual(seqs, [2, 3, 4, 5]);
+    },
+  },
+  {
+    title: 'a repeated trim is admitted as a cheap write, and visits no stream',
+    async run() {
+      const server = await createServer(undefined, 'a', 'b', 'c');
+      const { state } = server.sources;
+      server.trim(2);
+      const getCost = (before: number) =>
+        transactionCost(state.states, singleOperation({ op: 'journal.trim', before }));
+      assert.deepEqual([getCost(2), getCost(3)], [1, 4]);
+      getJournalState(state).streams.entries = () => assert.fail('the streams were visited');
+      server.trim(2);
     },
   },
   {

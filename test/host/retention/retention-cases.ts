@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../../src/host/core/environment.ts';
 import { firstRetainedSeq } from '../../../src/host/core/journal-reader.ts';
-import { JournalRetention } from '../../../src/host/retention/journal-retention.ts';
+import {
+  JournalRetention,
+  type JournalRetentionOptions,
+} from '../../../src/host/retention/journal-retention.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { JournalFixture } from '../core/journal-fixture.ts';
@@ -9,7 +12,10 @@ import { JournalFixture } from '../core/journal-fixture.ts';
 const hourMs = 3_600_000;
 
 /** Retention of one hour on a journal with two entries, with a manual clock and timer. */
-async function createRetention(prepare: (server: JournalFixture) => Promise<void> | void) {
+async function createRetention(
+  prepare: (server: JournalFixture) => Promise<void> | void,
+  options: Partial<JournalRetentionOptions> = {},
+) {
   const server = await JournalFixture.create();
   server.post(2);
   await prepare(server);
@@ -33,6 +39,7 @@ async function createRetention(prepare: (server: JournalFixture) => Promise<void
     },
     isDiskFull: () => false,
     onFailure: () => undefined,
+    ...options,
   });
   retention.start();
   const passAfter = async (elapsedMs: number): Promise<void> => {
@@ -58,6 +65,29 @@ export const retentionCases: readonly Case[] = [
       assert.deepEqual([firstRetainedSeq(server.sources), purges.count], [1, 0]);
       await passAfter(2000);
       assert.deepEqual([firstRetainedSeq(server.sources), purges.count], [3, 1]);
+    },
+  },
+  {
+    title: 'a purge after a trim waits for the turn of its server, which recurs every minute',
+    async run() {
+      const { server, retention, purges, passAfter } = await createRetention(
+        server => server.trim(2),
+        { getPurgeDelayMs: () => 20_000 },
+      );
+      const countAfter = (elapsedMs: number) => passAfter(elapsedMs).then(() => purges.count);
+      assert.deepEqual([await countAfter(0), await countAfter(20_000)], [0, 1]);
+      server.trim(3);
+      retention.onTrimmed();
+      assert.deepEqual([await countAfter(40_000), await countAfter(20_000)], [1, 2]);
+    },
+  },
+  {
+    title: 'a purge on a full disk does not wait for its turn',
+    async run() {
+      const options = { getPurgeDelayMs: () => 20_000, isDiskFull: () => true };
+      const { purges, passAfter } = await createRetention(server => server.trim(2), options);
+      await passAfter(0);
+      assert.equal(purges.count, 1);
     },
   },
   {
