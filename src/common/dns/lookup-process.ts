@@ -7,7 +7,8 @@ import type { Addresses } from './name-resolver.ts';
 
 const processesMax = 64;
 const processTimeoutMs = 120_000;
-const notFoundExitCode = 2;
+/** getent has this one code for an unknown name and for a name server that fails. */
+const noResultExitCode = 2;
 
 let processCount = 0;
 
@@ -23,7 +24,7 @@ export async function lookUpInProcess(name: string): Promise<Addresses | undefin
   processCount += 1;
   const { exitCode, output = '' } = (await runGetent(name).catch(() => undefined)) ?? {};
   processCount -= 1;
-  if (exitCode === notFoundExitCode) throw createNotFoundError(name);
+  if (exitCode === noResultExitCode) throw createNoResultError(name);
   const addresses = [...new Set(output.match(/^\S+/gm))]
     .map(address => ({ address, family: isIP(address) }))
     .filter(({ family }) => family !== 0);
@@ -32,6 +33,12 @@ export async function lookUpInProcess(name: string): Promise<Addresses | undefin
 
 export const createNotFoundError = (hostname: string): Error =>
   Object.assign(new Error(`${hostname} has no address`), { code: 'ENOTFOUND', hostname });
+
+/** `reason` replaces the code in messages, which would claim that the name is unknown. */
+export const createNoResultError = (hostname: string): Error =>
+  Object.assign(createNotFoundError(hostname), {
+    reason: 'either the name server failed, or it has no address for the name',
+  });
 
 async function runGetent(name: string): Promise<{ exitCode: unknown; output: string }> {
   const child = spawn('/usr/bin/getent', ['ahosts', name], { stdio: ['ignore', 'pipe', 'ignore'] });

@@ -76,8 +76,8 @@ export class NameResolver {
         this.#record(name, lookup, undefined);
         return addresses;
       },
-      (cause: NodeJS.ErrnoException) => {
-        const failure = `the DNS lookup of ${name} failed (${cause.code})`;
+      (cause: NodeJS.ErrnoException & { readonly reason?: string }) => {
+        const failure = `the DNS lookup of ${name} failed (${cause.reason ?? cause.code})`;
         this.#record(name, lookup, failure);
         throw Object.assign(new Error(failure, { cause }), cause);
       },

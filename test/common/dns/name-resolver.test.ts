@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { get } from 'node:http';
 import test from 'ava';
 import { lookup } from '../../../src/common/dns/lookup.ts';
+import { createNoResultError } from '../../../src/common/dns/lookup-process.ts';
 import { type Addresses, NameResolver } from '../../../src/common/dns/name-resolver.ts';
 import { readSources } from '../../architecture/sources.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
@@ -53,6 +54,16 @@ test('the previous result stands in for a slow lookup until that has ended', asy
   finish(Promise.resolve(second));
   await until('the new address', async () => (await resolver.resolve('quick')) === second);
   t.is(calls.filter(call => call.startsWith('thread')).length, 2);
+});
+
+test('a failure of getent does not claim that the name is unknown', async t => {
+  const { resolver, calls, finish } = createResolver();
+  resolver.isolateNewNames();
+  const result = resolver.resolve('dead');
+  await until('the lookup', () => calls.length === 1);
+  finish(Promise.reject(createNoResultError('dead')));
+  await t.throwsAsync(result, { code: 'ENOTFOUND', message: /name server failed/ });
+  t.notRegex(resolver.describeFailure('dead') ?? '', /ENOTFOUND/);
 });
 
 test('a slowly failing name is reported, and recovers', async t => {
