@@ -1,6 +1,7 @@
 /*
  * `npm run bench:backup [-- GIGABYTES]` measures a continuous backup to SeaweedFS: its CPU time beside
- * that of three servers, and its memory and uploads for a large journal.
+ * that of three servers, and its memory and uploads for a large journal. With the argument `gaps`,
+ * it counts the gaps under saturating writes, while the servers keep deleting their log.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -8,6 +9,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatBytes } from '../../src/common/format-bytes.ts';
+import { mebibyte } from '../../src/common/types.ts';
 import { connect } from '../../src/sdk/client.ts';
 import { startBackup } from '../fixtures/backup-process.ts';
 import { runCli } from '../fixtures/cli-runner.ts';
@@ -19,6 +21,7 @@ import { readCpuTimeUs } from './queue-targets.ts';
 
 const journalBytes = Number(process.argv[2] ?? 2) * 1e9;
 const [turns, turnMs, writerCount] = [3, 10_000, 32];
+const [trimsPerRun, trimPauseMs] = [6, 3000];
 const scope = new TeardownScope();
 const printRow = (...cells: string[]) => process.stdout.write(`| ${cells.join(' | ')} |\n`);
 
@@ -106,9 +109,53 @@ async function measureJournal({ env }: Seaweed): Promise<void> {
   printRow('Restore', '', '', '', ((performance.now() - startMs) / 1000).toFixed(1));
 }
 
+async function measureGaps({ env }: Seaweed, batchSize: number): Promise<void> {
+  const target = `s3://bucket/gaps-${batchSize}/`;
+  const cluster = await TestCluster.start(scope, {
+    timing: 'wan',
+    retention: { entriesMaxBytes: 32 * mebibyte },
+  });
+  const run = async (...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await runCli([...args, '--config', 'client.json'], {
+      env,
+      cwd: cluster.folder,
+    });
+    assert.equal(code, 0, stdout + stderr);
+    return stdout;
+  };
+  const backup = startBackup([target, '--follow', '--url', cluster.url], env);
+  scope.teardown(async () => void (await backup.stop('SIGKILL')));
+  await backup.waitFor(/following/);
+  const batch = Array.from({ length: batchSize }, createEvent);
+  const startMs = performance.now();
+  let [entryCount, trimCount] = [0, 0];
+  const write = async () => {
+    while (trimCount < trimsPerRun)
+      if ((await cluster.put(batch)).status === 200) entryCount += batchSize;
+  };
+  const trim = async () => {
+    for (; trimCount < trimsPerRun; trimCount += 1) {
+      await wait(trimPauseMs);
+      await run('trim', '--before', `${entryCount + 1}`);
+      // Trims alone delete the log only once a minute.
+      await run('snapshot');
+    }
+  };
+  await Promise.all([trim(), ...Array.from({ length: writerCount }, write)]);
+  const rate = Math.round((1000 * entryCount) / (performance.now() - startMs));
+  assert.equal(await backup.stop(), 0, backup.output());
+  await cluster.kill(...cluster.ids, 'client');
+  const { ranges } = JSON.parse(await run('restore', target, '--dry-run', '--json'));
+  printRow(...[batchSize, rate, trimCount, ranges.length - 1].map(String));
+  if (ranges.length > 1) process.stderr.write(backup.output());
+}
+
 try {
   const seaweed = await Seaweed.create(scope);
-  await measureCpu(seaweed);
+  if (process.argv[2] === 'gaps') {
+    printRow('Entries per request', 'Entries per second', 'Trims', 'Gaps');
+    for (const batchSize of [1, 1000]) await measureGaps(seaweed, batchSize);
+  } else await measureCpu(seaweed);
   if (journalBytes > 0) await measureJournal(seaweed);
 } finally {
   await scope.end();

@@ -38,7 +38,7 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'continuous backup: pruning deletes the base before the cutoff',
-    inFile('cli/backup/continuous/catalog.ts', 'firstNewer - 1', 'firstNewer'),
+    inFile('cli/backup/continuous/prune.ts', ' || logMs > cutoffMs', ''),
   ),
   mutant(
     'continuous backup: pruning deletes a partly trimmed journal object',
@@ -64,7 +64,7 @@ export const backupMutants: readonly Mutant[] = [
     'continuous backup: the log before a new base is skipped',
     inFile(
       'cli/backup/continuous/target-writer.ts',
-      '(await this.#continueBeforeBase(ranges)) ?? buffer',
+      '(await continueRange(previous)) ?? buffer',
       'buffer',
     ),
   ),
@@ -82,7 +82,11 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'continuous backup: overlapping segments are applied twice',
-    inFile('cli/backup/continuous/replay.ts', 'if (entry.index < nextIndex) continue;', ''),
+    inFile(
+      'cli/backup/continuous/read-entries.ts',
+      'entry.index === nextIndex &&',
+      'entry.index > base.index &&',
+    ),
   ),
   mutant(
     'continuous backup: the age is reset while uploads fail',
@@ -95,5 +99,93 @@ export const backupMutants: readonly Mutant[] = [
   mutant(
     'continuous backup: the log reveals invitations',
     inFile('machines/runtime/access/blank-invitations.ts', 'return copy;', 'return payload;'),
+  ),
+  mutant(
+    'continuous backup: a time after a wrong clock selects the step',
+    inFile('cli/backup/continuous/find-time.ts', "kind !== 'skipped'", "kind === 'skipped'"),
+  ),
+  mutant(
+    'continuous backup: a repeated time selects its first point',
+    inFile(
+      'cli/backup/continuous/find-time.ts',
+      'crossings.length === 1 ? crossings : []',
+      'crossings',
+    ),
+  ),
+  mutant(
+    'continuous backup: a wrong clock stands in for a time that is not stored',
+    inFile('cli/backup/continuous/find-time.ts', ' && !this.#isDisturbed', ''),
+  ),
+  mutant(
+    'continuous backup: a step back is hidden within a segment',
+    inFile('cli/backup/continuous/log-buffer.ts', 'entry.wallMs < lastMs', 'entry.wallMs < 0'),
+  ),
+  mutant(
+    'continuous backup: pruning measures ages on the wall clock',
+    inFile('cli/backup/continuous/prune.ts', 'clock.nowMs;', 'clock.wallMs;'),
+  ),
+  mutant(
+    'continuous backup: pruning relies on a damaged base',
+    inFile(
+      'cli/backup/continuous/inspector.ts',
+      'objects.some(({ key }) => this.damagedKeys.has(key))',
+      'false',
+    ),
+  ),
+  mutant(
+    'continuous backup: every base checks the same journal objects',
+    inFile('cli/backup/continuous/inspector.ts', 'share.at(-1)?.first ?? 0', '0'),
+  ),
+  mutant(
+    'continuous backup: a damaged journal object is reused',
+    inFile(
+      'cli/backup/continuous/store-base.ts',
+      'task.catalog.without(task.damagedKeys)',
+      'task.catalog',
+    ),
+  ),
+  mutant(
+    'continuous backup: equal terms prove equal entries',
+    inFile(
+      'cli/backup/continuous/history-guard.ts',
+      'isSameEntry(stored, entry)',
+      'stored.term === entry.term',
+    ),
+  ),
+  mutant(
+    'continuous backup: the journal of another history is reused',
+    inFile(
+      'cli/backup/continuous/history-guard.ts',
+      '(digests.get(seq) ?? digest) !== digest',
+      'false',
+    ),
+  ),
+  mutant(
+    'continuous backup: the journal of an interrupted base is trusted',
+    inFile('cli/backup/continuous/history-guard.ts', ' && isCovered', ''),
+  ),
+  mutant(
+    'continuous backup: a compacted log is continued without a comparison',
+    inFile('cli/backup/continuous/compare-states.ts', 'hash === cluster.hash', 'true'),
+  ),
+  mutant(
+    'continuous backup: a refusal is forgotten',
+    inFile('cli/backup/continuous/history-guard.ts', 'fork !== undefined && ', 'false && '),
+  ),
+  mutant(
+    'continuous backup: the log is not compared after an outage',
+    inFile('cli/backup/continuous/follow.ts', '!wasSilent ||', 'true ||'),
+  ),
+  mutant(
+    'continuous backup: overlapping segments may differ',
+    inFile('cli/backup/continuous/read-entries.ts', '!agrees(entry)', 'false'),
+  ),
+  mutant(
+    'continuous backup: journal entries are left out without the flag',
+    inFile('cli/backup/continuous/read-point.ts', ' && allowsJournalLoss', ''),
+  ),
+  mutant(
+    'continuous backup: a listing may end early',
+    inFile('cli/backup/continuous/s3-response.ts', 'XMLValidator.validate(text) === true', 'true'),
   ),
 ];

@@ -3,6 +3,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, dataDirOption, integerParser, machineOption } from '../support/options.ts';
 import { isTarget } from './continuous/open-store.ts';
+import type { RestoreOptions } from './restore-backup.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
 export function addBackupCommands(program: Command): void {
@@ -67,40 +68,74 @@ function addRestoreCommand(program: Command): void {
         ['at', 'index', 'out', 'server'],
       ),
     )
+    .addOption(
+      new Option('--list', "print a target's operations with their log index and time").conflicts([
+        'at',
+        'index',
+        'out',
+        'server',
+        'dryRun',
+      ]),
+    )
+    .option('--since <time>', 'start --list at a time, or a duration ago, such as 2h')
+    .option('--until <time>', 'end --list before a time, or a duration ago')
+    .addOption(
+      new Option(
+        '--allow-journal-loss',
+        'restore a target without its damaged journal entries, and name them',
+      ).conflicts(['dryRun', 'list']),
+    )
     .addOption(machineOption())
     .option('--from-text <file>', 'replay a logs.txt into a running, empty cluster instead')
     .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())
     .addOption(dataDirOption())
-    .action(async (file: string | undefined, options, command: Command) => {
-      checkRestoreFlags(file, command);
-      if (options.fromText !== undefined) {
-        if (file !== undefined)
-          throw new StartupError('pass either a backup file or --from-text, not both');
-        const { restoreText } = await import('./restore-text.ts');
-        await restoreText(options.fromText, options);
-        return;
-      }
-      if (file === undefined)
-        throw new StartupError('missing backup file; usage: gossip-raft restore FILE');
-      if (command.getOptionValueSource('url') === 'cli')
-        throw new StartupError(
-          'a backup is restored to local directories; use --config, not --url',
-        );
-      if (isTarget(file)) {
-        const { restoreTarget } = await import('./continuous/restore-target.ts');
-        return restoreTarget(file, options);
-      }
-      const { restoreBackup } = await import('./restore-backup.ts');
-      await restoreBackup(file, options);
-    });
+    .action(restore);
+}
+
+async function restore(
+  file: string | undefined,
+  options: RestoreOptions & { readonly fromText?: string },
+  command: Command,
+): Promise<void> {
+  checkRestoreFlags(file, command);
+  if (options.fromText !== undefined) {
+    if (file !== undefined)
+      throw new StartupError('pass either a backup file or --from-text, not both');
+    const { restoreText } = await import('./restore-text.ts');
+    await restoreText(options.fromText, options);
+    return;
+  }
+  if (file === undefined)
+    throw new StartupError('missing backup file; usage: gossip-raft restore FILE');
+  if (command.getOptionValueSource('url') === 'cli')
+    throw new StartupError('a backup is restored to local directories; use --config, not --url');
+  if (isTarget(file)) {
+    const { restoreTarget } = await import('./continuous/restore-target.ts');
+    return restoreTarget(file, options);
+  }
+  const { restoreBackup } = await import('./restore-backup.ts');
+  await restoreBackup(file, options);
 }
 
 function checkRestoreFlags(file: string | undefined, command: Command): void {
-  const { at, index, out, dryRun, machine } = command.opts();
-  if (!isTarget(file ?? '')) refuseTargetFlags({ at, index, out, machine, 'dry-run': dryRun });
-  if ((out ?? dryRun) !== undefined && command.getOptionValueSource('dataDir') === 'cli')
-    throw new StartupError('--out and --dry-run create no directories; leave out --data-dir');
+  const { at, index, out, dryRun, machine, list, since, until, allowJournalLoss } = command.opts();
+  if (!isTarget(file ?? ''))
+    refuseTargetFlags({
+      at,
+      index,
+      out,
+      machine,
+      list,
+      'dry-run': dryRun,
+      'allow-journal-loss': allowJournalLoss,
+    });
+  if ((since ?? until) !== undefined && list === undefined)
+    throw new StartupError('--since and --until need --list; to restore a time, pass --at');
+  if ((out ?? dryRun ?? list) !== undefined && command.getOptionValueSource('dataDir') === 'cli')
+    throw new StartupError(
+      '--list, --out and --dry-run create no directories; leave out --data-dir',
+    );
 }
 
 function refuseTargetFlags(values: Readonly<Record<string, unknown>>): void {

@@ -3,6 +3,7 @@ import { decodeCommand } from '../../machines/runtime/command.ts';
 import { formatCommand } from '../../machines/runtime/encoding/command-text.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import { formatLegacyCommand } from '../../machines/runtime/legacy/old-text.ts';
+import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 
 /** Formats a log entry as text, with one line for each request batched in it. */
@@ -14,4 +15,11 @@ export function formatEntry(
   return isLegacyCommand(payload)
     ? [formatLegacyCommand(payload)]
     : formatCommand(decodeCommand(payload), results);
+}
+
+/** Returns the prefix that marks a request without effect, so that readers can skip its line. */
+export function noEffectPrefix(item: AppliedItem | undefined): string {
+  if (item === undefined || item.hadEffect) return '';
+  const { type } = item.result;
+  return type === 'done' || type === 'remembered' ? 'REPEATED ' : 'REFUSED ';
 }

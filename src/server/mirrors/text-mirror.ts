@@ -22,7 +22,7 @@ import type { Command } from '../../machines/runtime/command.ts';
 import { formatCommand } from '../../machines/runtime/encoding/command-text.ts';
 import { continuationMarker } from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
-import { formatEntry } from './format-entry.ts';
+import { formatEntry, noEffectPrefix } from './format-entry.ts';
 import { deleteTextRecords, mirrorDirectoryName } from './text-files.ts';
 import { measureLogPrefix } from './text-log-prefix.ts';
 
@@ -287,10 +287,3 @@ export class TextMirror {
 
 const truncateOperation = (operation: string): string =>
   operation.length <= operationMaxLength ? operation : `${operation.slice(0, operationMaxLength)}…`;
-
-/** Returns the prefix that marks a request without effect, so that readers can skip its line. */
-function noEffectPrefix(item: AppliedItem | undefined): string {
-  if (item === undefined || item.hadEffect) return '';
-  const { type } = item.result;
-  return type === 'done' || type === 'remembered' ? 'REPEATED ' : 'REFUSED ';
-}

@@ -198,6 +198,60 @@ test.serial("the manual's steps return the cluster to an earlier time", async t 
   await backup.waitFor(new RegExp(`following .*${(await cluster.view()).cluster_id}`));
 });
 
+test.serial(
+  'a user finds a deletion, and restores the point before it from a damaged target',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const { run } = createCliRunner(() => cluster);
+    const target = join(cluster.folder, 'target/');
+    const succeed = async (...args: Parameters<typeof run>): Promise<string> => {
+      const { code, text } = await run(...args);
+      t.is(code, 0, text);
+      return text;
+    };
+    for (const n of [1, 2, 3]) {
+      await cluster.put([{ n }], {}, '/put_all?stream=s');
+      await cluster.put([{ n }], {}, `/put_all?stream=only${n}`);
+      await succeed('snapshot');
+      await succeed('backup', target);
+    }
+    await cluster.send('PUT', '/v1/kv/orders/1', 'x');
+    await cluster.send('DELETE', '/v1/kv?prefix=orders/');
+    t.notRegex(await succeed('backup', target), /gap/);
+    const names = readdirSync(target, { recursive: true, encoding: 'utf8' });
+    writeFileSync(target + names.find(name => /journal-0+3-4/.test(name)), 'damaged');
+    await cluster.kill('n0', 'client');
+    cluster.wipe('n0');
+
+    const listing = await succeed('restore', target, '--list', '--since', '1h');
+    t.log(listing);
+    const index = `${Number(/^(\d+)\t\S+Z\tDEL.*orders/m.exec(listing)?.[1]) - 1}`;
+    t.regex(
+      await succeed('restore', target, '--list', '--json'),
+      /^{"index":\d+,"time":"\S+Z","operation":"SET orders\/1 x/m,
+    );
+    t.like(await run('restore', target, '--index', index), { code: 1 });
+    t.regex(
+      await succeed('restore', target, '--index', index, '--allow-journal-loss'),
+      /entries 3 to 4 are lost/,
+    );
+    cluster.startServer('n0');
+    cluster.startGateway();
+    await cluster.leader();
+    t.is((await cluster.send('GET', '/v1/kv/orders/1')).body, 'x');
+    t.deepEqual(
+      (await cluster.entries()).map(({ data }) => data),
+      [{ n: 1 }, { lost: true }, { n: 3 }].flatMap(data => [data, data]),
+    );
+    t.is((await succeed('log', '--stream', 's')).trim(), '1\t{"n":1}\n5\t{"n":3}');
+    t.is((await succeed('log', '--stream', 'only2')).trim(), '');
+    for (const n of [4, 5]) {
+      t.notRegex(await succeed('backup', target), /gap/);
+      await cluster.put([{ n }]);
+    }
+  },
+);
+
 test('wrong arguments are refused with the correction', async t => {
   const failures = {
     'backup file --follow': /--follow needs .* final slash/,
@@ -210,6 +264,11 @@ test('wrong arguments are refused with the correction', async t => {
     'restore absent/ --at yesterday': /expected a duration/,
     'restore absent/ --at 1h --index 1': /cannot be used with/,
     'restore absent/ --time 1h': /unknown option '--time'.*--help/,
+    'restore file --list': /--list needs .* final slash/,
+    'restore file --allow-journal-loss': /loss needs .* final slash/,
+    'restore absent/ --since 1h': /need --list/,
+    'restore absent/ --list --since 1h --until 2h': /must be earlier/,
+    'restore absent/ --list --at 1h': /cannot be used with/,
     'restore absent/ --dry-run': /holds no backup/,
   };
   for (const [line, message] of Object.entries(failures)) {

@@ -133,7 +133,15 @@ async function storeExtraBase(cluster: TestCluster, store: S3Store): Promise<voi
     await Catalog.read(store, `${clusterId}/`),
   ];
   const { signal } = new AbortController();
-  await storeBase({ source, writer, catalog, signal, onStart: () => undefined });
+  await storeBase({
+    source,
+    writer,
+    catalog,
+    damagedKeys: new Set(),
+    checkedSeq: 0,
+    signal,
+    onStart: () => undefined,
+  });
 }
 
 async function readServerLog(directory: string): Promise<Entry[]> {

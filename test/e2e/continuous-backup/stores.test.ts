@@ -10,6 +10,9 @@ import { MemoryStore } from '../../cli/backup/continuous/harness.ts';
 import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
 import { Seaweed } from '../../fixtures/seaweed.ts';
 
+// AWS's credential provider reads the environment of the process.
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+
 const byText = (a: string, b: string): number => a.localeCompare(b);
 
 async function checkConformance(t: ExecutionContext, store: ObjectStore): Promise<void> {

@@ -7,19 +7,19 @@ import { stopOnSignal } from '../../support/stop-on-signal.ts';
 import { type BackupOptions, recordCompletion } from '../backup.ts';
 import { followCluster, stoppedEarlyError } from './follow.ts';
 import { openStore } from './open-store.ts';
+import { defaultMaxAgeMs } from './retry-limit.ts';
 import { openSource } from './source.ts';
 import { updateTarget } from './target-writer.ts';
 
 type TargetOptions = BackupOptions & { readonly follow?: boolean; readonly keep?: number };
 
-const followMaxAgeMs = 5 * 60_000;
 /** The age reaches 10 s between two reports, so a lower limit would raise false alarms. */
 const followMaxAgeMinMs = 15_000;
 const stopMaxMs = 20_000;
 
 /** `gossip-raft backup TARGET`: brings a continuous backup up to date, and with `--follow` keeps it so. */
 export async function backUpToTarget(target: string, options: TargetOptions): Promise<void> {
-  const { follow, keep: keepMs, maxAge: maxAgeMs = followMaxAgeMs } = options;
+  const { follow, keep: keepMs, maxAge: maxAgeMs = defaultMaxAgeMs } = options;
   if (follow && maxAgeMs > 0 && maxAgeMs < followMaxAgeMinMs)
     throw new StartupError(
       `with --follow, --max-age must be at least ${followMaxAgeMinMs / 1000}s`,

@@ -2,13 +2,15 @@ import { type BackupObject, type ObjectKind, parseObject } from './objects.ts';
 import type { ObjectStore } from './store.ts';
 
 export type Base = BackupObject<'base'>;
-type Interval = { readonly first: number; readonly last: number };
+export type Interval = { readonly first: number; readonly last: number };
 
 /** Consecutive log indexes, each of which can be restored. `term` is that of the last one. */
 export type RestorableRange = Interval & {
   readonly term: number;
   readonly fromMs: number;
   readonly toMs: number;
+  /** The timestamp of its last command. `toMs` is later if a base was stored after a pause. */
+  readonly wallMs: number;
   readonly bases: readonly Base[];
 };
 
@@ -19,19 +21,28 @@ export class Catalog {
   readonly objects: readonly BackupObject[];
   readonly log: readonly BackupObject<'log'>[];
   readonly journal: readonly BackupObject<'journal'>[];
+  readonly summaries: readonly BackupObject<'summary'>[];
+  readonly fork: BackupObject<'fork'> | undefined;
+  /** All bases, including those that have lost objects. */
+  readonly listedBases: readonly Base[];
   /** The bases that have all their objects, oldest first. */
   readonly bases: readonly Base[];
   /** Oldest first. */
   readonly ranges: readonly RestorableRange[];
   readonly #stateParts: readonly BackupObject<'state'>[];
+  readonly #allowsJournalLoss: boolean;
 
-  constructor(folder: string, objects: readonly BackupObject[]) {
+  constructor(folder: string, objects: readonly BackupObject[], allowsJournalLoss = false) {
+    this.#allowsJournalLoss = allowsJournalLoss;
     this.folder = folder;
     this.objects = objects.toSorted((a, b) => (a.key < b.key ? -1 : 1));
     this.log = this.#select('log');
     this.journal = this.#select('journal');
     this.#stateParts = this.#select('state').sort((a, b) => a.part - b.part);
-    this.bases = this.#select('base')
+    this.summaries = this.#select('summary');
+    this.fork = this.#select('fork').at(-1);
+    this.listedBases = this.#select('base');
+    this.bases = this.listedBases
       .filter(base => this.#findMissingPart(base) === undefined)
       .sort((a, b) => a.index - b.index || a.toMs - b.toMs);
     this.ranges = this.#findRanges();
@@ -58,7 +69,7 @@ export class Catalog {
 
   /** The highest log index that was stored, even if it can no longer be restored. */
   get lastIndex(): number {
-    const baseIndex = this.#select('base').at(-1)?.index ?? 0;
+    const baseIndex = this.listedBases.at(-1)?.index ?? 0;
     return this.log.reduce((highest, { last }) => Math.max(highest, last), baseIndex);
   }
 
@@ -66,7 +77,30 @@ export class Catalog {
     return new Catalog(
       this.folder,
       this.objects.filter(({ key }) => !keys.has(key)),
+      this.#allowsJournalLoss,
     );
+  }
+
+  /** Returns a catalog in which a base needs only its state. */
+  allowJournalLoss(): Catalog {
+    return new Catalog(this.folder, this.objects, true);
+  }
+
+  /** Returns the term of a log entry at which a segment or a base ends. */
+  findTerm(index: number): number | undefined {
+    const segment = this.log.find(({ last }) => last === index);
+    return (segment ?? this.listedBases.find(base => base.index === index))?.term;
+  }
+
+  /** Lists the sequence numbers from `firstSeq` to `lastSeq` that no journal object holds. */
+  listLostEntries({ firstSeq, lastSeq }: Pick<Base, 'firstSeq' | 'lastSeq'>): Interval[] {
+    const lost: Interval[] = [];
+    for (let first = this.findMissingSeq(firstSeq); first <= lastSeq; ) {
+      const next = this.journal.find(object => object.first > first)?.first ?? Infinity;
+      lost.push({ first, last: Math.min(next - 1, lastSeq) });
+      first = this.findMissingSeq(next);
+    }
+    return lost;
   }
 
   listStateParts({ index, id }: Base): BackupObject<'state'>[] {
@@ -80,11 +114,11 @@ export class Catalog {
 
   /** Describes the objects that must have existed. A gap that ends at a base is not a loss. */
   listLosses(): string[] {
-    const losses = this.#select('base').flatMap(base => {
+    const losses = this.listedBases.flatMap(base => {
       const part = this.#findMissingPart(base);
       return part === undefined ? [] : [`${base.key} is damaged: it lacks ${part}`];
     });
-    const bases = this.#select('base').map(({ index }) => index);
+    const bases = this.listedBases.map(({ index }) => index);
     if (bases.length === 0) return ['every base is missing'];
     let storedIndex = 0;
     for (const { first, last } of this.log) {
@@ -96,12 +130,9 @@ export class Catalog {
     return losses;
   }
 
-  /** Lists the objects that neither the newest point nor any point from `cutoffMs` on needs. */
-  listExpired(cutoffMs: number): BackupObject[] {
-    const firstNewer = this.bases.findIndex(({ toMs }) => toMs > cutoffMs);
-    const keptBases = this.bases.slice(firstNewer < 0 ? -1 : Math.max(0, firstNewer - 1));
-    const [oldest] = keptBases;
-    if (oldest === undefined) return [];
+  /** Lists the objects that no point from the base `oldest` on needs. */
+  listExpired(oldest: Base): BackupObject[] {
+    const keptBases = this.listedBases.filter(({ index }) => index >= oldest.index);
     const firstKeptSeq = keptBases.reduce((seq, base) => Math.min(seq, base.firstSeq), Infinity);
     return this.objects.filter(object => {
       if (object.kind === 'journal') return object.last < firstKeptSeq;
@@ -118,7 +149,7 @@ export class Catalog {
   #findMissingPart(base: Base): string | undefined {
     if (this.listStateParts(base).length !== base.parts) return 'a part of its state';
     const seq = this.findMissingSeq(base.firstSeq);
-    return seq > base.lastSeq ? undefined : `journal entry ${seq}`;
+    return seq > base.lastSeq || this.#allowsJournalLoss ? undefined : `journal entry ${seq}`;
   }
 
   #findRanges(): RestorableRange[] {
@@ -128,8 +159,9 @@ export class Catalog {
       const segments = findChain(this.log, first + 1);
       const { last = first, term = baseTerm } = segments.at(-1) ?? {};
       const bases = this.bases.filter(({ index }) => index >= first && index <= last);
-      const toMs = [...bases, ...segments].reduce((ms, object) => Math.max(ms, object.toMs), 0);
-      ranges.push({ first, last, term, fromMs, toMs, bases });
+      const wallMs = segments.findLast(({ toMs }) => toMs > 0)?.toMs ?? fromMs;
+      const toMs = bases.findLast(({ index }) => index === last)?.toMs ?? wallMs;
+      ranges.push({ first, last, term, fromMs, toMs, wallMs, bases });
     }
     return ranges;
   }
@@ -151,6 +183,9 @@ export function findChain<Link extends Interval>(
   }
   return chain;
 }
+
+export const sumSizes = (objects: readonly BackupObject[]): number =>
+  objects.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 
 export const formatTime = (ms: number): string => new Date(ms).toISOString();
 

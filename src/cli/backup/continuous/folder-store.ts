@@ -43,23 +43,23 @@ export class FolderStore implements ObjectStore {
         await syncDirectory(dirname(child));
     } catch (error) {
       await rm(partialPath, { force: true }).catch(() => undefined);
-      this.#fail('write to', error);
+      this.#fail('write', key, error);
     }
   }
 
   remove(key: string): Promise<void> {
-    return rm(this.name + key, { force: true }).catch(error => this.#fail('delete from', error));
+    return rm(this.name + key, { force: true }).catch(error => this.#fail('delete', key, error));
   }
 
   #read<Result>(key: string, read: (path: string) => Promise<Result>): Promise<Result | undefined> {
     return read(this.name + key).catch(error =>
-      error.code === 'ENOENT' ? undefined : this.#fail('read', error),
+      error.code === 'ENOENT' ? undefined : this.#fail('read', key, error),
     );
   }
 
-  #fail(action: string, error: unknown): never {
+  #fail(action: string, key: string, error: unknown): never {
     const { code } = error as NodeJS.ErrnoException;
-    const advice = 'check that it is a folder, its permissions and its free space';
-    throw new StoreError(`cannot ${action} ${this.name} (${code}); ${advice}`, false, error);
+    const advice = 'check that the target is a folder, its permissions and its free space';
+    throw new StoreError(`cannot ${action} ${this.name}${key} (${code}); ${advice}`, false, error);
   }
 }

@@ -5,13 +5,11 @@ import { AbortScope, sleep } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { hourMs } from '../../../common/units.ts';
 import type { LogBuffer } from './log-buffer.ts';
+import { getBaseIntervalMs } from './prune.ts';
+import { RetryLimit } from './retry-limit.ts';
 import { StoreError } from './store.ts';
-import {
-  ForkedLogError,
-  getBaseIntervalMs,
-  TargetWriter,
-  type WriterOptions,
-} from './target-writer.ts';
+import { isSameEntry } from './stored-entry.ts';
+import { TargetWriter, type WriterOptions } from './target-writer.ts';
 
 const defaultTiming = {
   /** A trim or an erasure deletes the whole log, and gives its readers only 500 ms. */
@@ -21,6 +19,8 @@ const defaultTiming = {
   recordMs: 10_000,
   /** While it uploads, the backup checks this often that the target still has a base. */
   checkMs: 20_000,
+  /** After this long without a page, the cluster may have been replaced by a copy of itself. */
+  silenceMs: 3000,
 };
 const logBackoff = { firstMs: 100, maxMs: 2000 };
 /** A start can cost the store a listing, and the leader a copy of its state. */
@@ -33,19 +33,20 @@ export type FollowOptions = WriterOptions & {
 
 /** Keeps a target up to date until the signal aborts, and then uploads what it has pulled. */
 export async function followCluster(options: FollowOptions): Promise<void> {
+  const limit = new RetryLimit(options.maxAgeMs);
   let hasStarted = false;
   const onStarted = (): void => {
+    limit.reset();
     hasStarted = true;
   };
-  // Once the backup has worked, such a refusal may come from a store or a proxy that is restarting.
-  const isFatal = (error: unknown): boolean =>
-    error instanceof ForkedLogError || (!hasStarted && isWrongSetting(error));
   for (let retries = 0; !options.signal.aborted; retries += 1) {
     try {
       await new RangeFollower(options).run(onStarted);
       retries = -1;
     } catch (error) {
-      if (isFatal(error)) throw error;
+      // Once the backup has worked, such a refusal may come from a store or a proxy that is restarting.
+      if (!hasStarted && isWrongSetting(error)) throw error;
+      limit.add(error);
       if (options.signal.aborted) throw stoppedEarlyError((error as Error).message);
       options.report(`cannot start the backup: ${(error as Error).message}; retrying`);
       await sleep(computeBackoffMs(retries, startBackoff), options.signal);
@@ -72,6 +73,8 @@ class RangeFollower {
   readonly #end: AbortScope;
   /** The monotonic time at which the cluster had no change that the target lacks now. */
   #storedAtMs = Number.NEGATIVE_INFINITY;
+  /** The error with which one of the loops has ended the backup. */
+  #failure: unknown;
 
   constructor(options: FollowOptions) {
     this.#options = options;
@@ -83,21 +86,26 @@ class RangeFollower {
     const { source, store, report } = this.#options;
     let pulling: Promise<void> | undefined;
     const loops: Promise<void>[] = [];
+    const fail = (error: unknown): void => {
+      this.#failure ??= error;
+      this.#end.abort();
+    };
     try {
       const { clusterId } = await source.readLog();
       // A base must finish even if the log breaks off meanwhile, or a slow store would never get one.
       const target = new TargetWriter(this.#options, clusterId);
       const buffer = await target.resume(started => {
-        pulling = this.#pull(started);
+        pulling = this.#pull(started).catch(fail);
       });
       onStarted();
       report(
         `following the cluster from log entry ${buffer.storedIndex} into ${store.name}${clusterId}/`,
       );
-      loops.push(this.#record(), this.#maintain(target, buffer));
+      loops.push(this.#record().catch(fail), this.#maintain(target, buffer).catch(fail));
       await this.#upload(buffer);
       await pulling;
       await buffer.upload();
+      if (this.#failure !== undefined) throw this.#failure;
       if (await target.wasEmptied()) throw new StartupError(`${store.name} has lost its bases`);
     } finally {
       this.#end.abort();
@@ -107,10 +115,17 @@ class RangeFollower {
 
   async #pull(buffer: LogBuffer): Promise<void> {
     const { source, signal } = this.#options;
+    let pulledAtMs = performance.now();
     const pullPage = async (): Promise<number | undefined> => {
       if (buffer.isFull) return undefined;
+      const previousMs = pulledAtMs;
+      // A failure counts as a long silence.
+      pulledAtMs = Number.NEGATIVE_INFINITY;
       const page = await source.readLog(buffer.end.index);
-      if (!buffer.add(page)) this.#end.abort();
+      const wasSilent = performance.now() - previousMs > this.#timing.silenceMs;
+      const isSameLog = !wasSilent || (await this.#hasLastCommand(buffer));
+      if (isSameLog && buffer.add(page)) pulledAtMs = performance.now();
+      else this.#end.abort();
       return page.entries.length > 0 && buffer.end.index < page.appliedIndex
         ? 0
         : this.#timing.pullMs;
@@ -122,6 +137,12 @@ class RangeFollower {
         pullPage().catch(() => 0),
         wait(this.#timing.uploadMs, 0, { ref: false }),
       ]);
+  }
+
+  async #hasLastCommand({ lastCommand }: LogBuffer): Promise<boolean> {
+    if (lastCommand === undefined) return false;
+    const [entry] = (await this.#options.source.readLog(lastCommand.index - 1)).entries;
+    return entry !== undefined && isSameEntry(entry, lastCommand);
   }
 
   #upload(buffer: LogBuffer): Promise<void> {
@@ -163,7 +184,7 @@ class RangeFollower {
       const { storedIndex } = buffer;
       const isDue = performance.now() >= dueAtMs;
       if (isDue || (storedIndex > checkedIndex && (await target.wasEmptied()))) {
-        await target.prune(await target.renewBase(storedIndex));
+        await target.maintain(storedIndex);
         dueAtMs = performance.now() + intervalMs;
       }
       checkedIndex = storedIndex;
@@ -180,21 +201,26 @@ class RangeFollower {
     backoff: typeof logBackoff,
     step: () => Promise<number | undefined>,
   ): Promise<void> {
-    const { report } = this.#options;
+    const { report, maxAgeMs } = this.#options;
+    const limit = new RetryLimit(maxAgeMs);
     let [retries, lastProblem] = [0, ''];
     while (!this.#end.signal.aborted) {
       try {
         const pauseMs = await step();
         if (pauseMs !== undefined && retries > 0) {
           report(`can ${action} again`);
+          limit.reset();
           [retries, lastProblem] = [0, ''];
         }
         await sleep(pauseMs ?? this.#timing.pullMs, this.#end.signal);
       } catch (error) {
         if (this.#end.signal.aborted) return;
+        limit.add(error);
         const { message } = error as Error;
-        if (message !== lastProblem) report(`cannot ${action}: ${message}; retrying`);
-        lastProblem = message;
+        // The key of a refused segment changes as the buffer grows.
+        const problem = message.replace(/\S+\.gz/, '');
+        if (problem !== lastProblem) report(`cannot ${action}: ${message}; retrying`);
+        lastProblem = problem;
         await sleep(computeBackoffMs(retries, backoff), this.#end.signal);
         retries += 1;
       }

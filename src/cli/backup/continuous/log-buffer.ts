@@ -1,11 +1,11 @@
-import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import { mebibyte } from '../../../common/types.ts';
 import type { LogPage } from '../../../formats/log-page.ts';
-import { decodeCommand } from '../../../machines/runtime/command.ts';
 import { type ObjectWriter, objectTargetBytes } from './objects.ts';
+import { isBookkeeping, readClockStep, type StoredEntry } from './stored-entry.ts';
 
-type Entry = LogPage['entries'][number];
 type Position = { readonly index: number; readonly term: number };
+/** A log position, with the timestamp of the last command up to it. */
+export type LogStart = Position & { readonly wallMs: number };
 
 /** Bridges an outage of the store. Beyond it, the entries wait in the servers' logs. */
 const bufferMaxBytes = 64 * mebibyte;
@@ -15,14 +15,19 @@ const entryOverheadBytes = 300;
 export class LogBuffer {
   /** The last entry that was pulled. */
   end: Position;
+  /** The last command that was pulled. Unlike a no-op, it identifies the cluster's history. */
+  lastCommand: StoredEntry | undefined;
   /** The monotonic time at which that was the cluster's last entry. */
   currentAtMs = Number.NEGATIVE_INFINITY;
   readonly #writer: ObjectWriter;
-  readonly #entries: Entry[] = [];
+  readonly #entries: StoredEntry[] = [];
   #checkpoint: LogPage['checkpoint'];
   #sizeBytes = 0;
+  /** The timestamp of the last stored command. */
+  #storedMs: number;
 
-  constructor(writer: ObjectWriter, start: Position) {
+  constructor(writer: ObjectWriter, start: LogStart) {
+    this.#storedMs = start.wallMs;
     this.#writer = writer;
     this.end = start;
   }
@@ -39,7 +44,7 @@ export class LogBuffer {
     return this.#sizeBytes >= objectTargetBytes;
   }
 
-  /** Whether an entry is worth an upload. The backup's own reports are entries too, but are not. */
+  /** Whether an entry is worth an upload. */
   get hasChanges(): boolean {
     return !this.#entries.every(isBookkeeping);
   }
@@ -51,6 +56,7 @@ export class LogBuffer {
       this.#entries.push(entry);
       this.#sizeBytes += weigh(entry);
       this.end = entry;
+      if (entry.kind === 'command') this.lastCommand = entry;
     }
     this.#checkpoint = checkpoint ?? this.#checkpoint;
     if (this.end.index >= appliedIndex) this.currentAtMs = performance.now();
@@ -60,38 +66,36 @@ export class LogBuffer {
   /** Uploads at least the entries that the buffer holds now. After a failure, it keeps the rest. */
   async upload(): Promise<void> {
     for (const { index } = this.end; this.storedIndex < index; ) {
-      const entries: Entry[] = [];
-      let [sizeBytes, term, toMs] = [0, 0, 0];
-      for (const entry of this.#entries) {
-        if (sizeBytes >= objectTargetBytes) break;
-        entries.push(entry);
-        sizeBytes += weigh(entry);
-        term = entry.term;
-        toMs = Math.max(toMs, entry.wallMs);
-      }
+      const { entries, sizeBytes, term, toMs, lastMs } = this.#selectSegment();
       const [first, last] = [this.storedIndex + 1, this.storedIndex + entries.length];
       const segment = { entries, checkpoint: this.#checkpoint };
       await this.#writer.write('log', { first, last, term, toMs }, segment);
       this.#entries.splice(0, entries.length);
       this.#sizeBytes -= sizeBytes;
+      this.#storedMs = lastMs;
     }
   }
-}
 
-const weigh = ({ payload }: Entry): number => payload.length + entryOverheadBytes;
-
-function isBookkeeping({ kind, payload }: Entry): boolean {
-  if (kind === 'noop') return true;
-  try {
-    const command = decodeCommand(payload);
-    const [only, ...others] = command.type === 'tick' ? command.operations : [];
-    return (
-      others.length === 0 &&
-      (only?.op === 'auth.recordBackup' || only?.op === 'auth.recordTokenUse')
-    );
-  } catch (error) {
-    // The servers may be newer than this program, which still stores their entries.
-    if (error instanceof MalformedBytes) return false;
-    throw error;
+  /**
+   * A restore finds the steps of the clock from the keys. An entry that is dated before the previous
+   * one therefore gets its own segment, and otherwise `toMs` includes the time before a step.
+   */
+  #selectSegment() {
+    const entries: StoredEntry[] = [];
+    let [sizeBytes, term, toMs, lastMs] = [0, 0, 0, this.#storedMs];
+    for (const entry of this.#entries) {
+      const isEarlier = entry.kind === 'command' && entry.wallMs < lastMs;
+      if (sizeBytes >= objectTargetBytes || (isEarlier && entries.length > 0)) break;
+      entries.push(entry);
+      sizeBytes += weigh(entry);
+      term = entry.term;
+      lastMs = entry.wallMs || lastMs;
+      toMs = Math.max(toMs, entry.wallMs);
+      if (isEarlier) break;
+      toMs = Math.max(toMs, readClockStep(entry)?.fromMs ?? 0);
+    }
+    return { entries, sizeBytes, term, toMs, lastMs };
   }
 }
+
+const weigh = ({ payload }: StoredEntry): number => payload.length + entryOverheadBytes;

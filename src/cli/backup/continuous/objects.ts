@@ -32,13 +32,23 @@ const kinds = {
   journal: { numbers: ['first', 'last'], codec: itemsCodec },
   /** Log entries by index, with the last term and the latest timestamp. */
   log: { numbers: ['first', 'last', 'term', 'toMs'], codec: logSegmentCodec },
+  /**
+   * Facts about a base, in a key so that writers need not read them: its log time, the digest
+   * of journal entry `seq` (0 for none), and where its check ended.
+   */
+  summary: {
+    numbers: ['index', 'id', 'logMs', 'seq', 'digest', 'checkedSeq'],
+    codec: fields({}),
+  },
+  /** Records that a cluster with this ID contradicted the target, which ended at `index`. */
+  fork: { numbers: ['index'], codec: fields({}) },
 } as const;
 
 export type ObjectKind = keyof typeof kinds;
 type Numbers<Kind extends ObjectKind> = Readonly<
   Record<(typeof kinds)[Kind]['numbers'][number], number>
 >;
-type Content<Kind extends ObjectKind> = ValueOf<(typeof kinds)[Kind]['codec']>;
+export type Content<Kind extends ObjectKind> = ValueOf<(typeof kinds)[Kind]['codec']>;
 
 export type BackupObject<Kind extends ObjectKind = ObjectKind> = Kind extends unknown
   ? ListedObject &
@@ -60,7 +70,8 @@ export class DamagedObjectError extends StartupError {
 }
 
 /** Returns undefined for an object of another program or of a nested target. */
-export function parseObject({ key, sizeBytes }: ListedObject): BackupObject | undefined {
+export function parseObject(listed: ListedObject): BackupObject | undefined {
+  const { key } = listed;
   const [, kind = '', numberText = '', version, partialSuffix] =
     /^(?:[^/]+\/)?([a-z]+)-(\d+(?:-\d+)*)\.v(\d+)\.gz(\.\d+\.part)?$/.exec(key) ?? [];
   if (!Object.hasOwn(kinds, kind)) return undefined;
@@ -74,8 +85,7 @@ export function parseObject({ key, sizeBytes }: ListedObject): BackupObject | un
   if (values.length !== names.length) return undefined;
   const numbers = Object.fromEntries(names.map((name, index) => [name, values[index]]));
   return {
-    key,
-    sizeBytes,
+    ...listed,
     kind,
     isPartial: partialSuffix !== undefined,
     ...numbers,
@@ -93,11 +103,12 @@ export class ObjectWriter {
     this.clusterId = clusterId;
   }
 
+  /** Returns the object's key. */
   async write<Kind extends ObjectKind>(
     kind: Kind,
     numbers: Numbers<Kind>,
     content: Content<Kind>,
-  ): Promise<void> {
+  ): Promise<string> {
     const values = kinds[kind].numbers.map(name => Math.ceil(numbers[name as keyof Numbers<Kind>]));
     const [first, ...others] = values;
     const name = [kind, String(first).padStart(16, '0'), ...others].join('-');
@@ -105,6 +116,7 @@ export class ObjectWriter {
     const compressed = await promisify(gzip)(encode(withKey(kind), { key, content }), zlibOptions);
     await this.store.put(key, compressed);
     this.uploadedBytes += compressed.length;
+    return key;
   }
 }
 
@@ -113,7 +125,10 @@ export async function readObject<Kind extends ObjectKind>(
   store: ObjectStore,
   { kind, key }: { readonly kind: Kind; readonly key: string },
 ): Promise<Content<Kind>> {
-  const compressed = await store.get(key);
+  const compressed = await store.get(key).catch(error => {
+    if (error.cause?.code !== 'EIO') throw error;
+    throw new DamagedObjectError(store, key, 'is damaged: the disk cannot read it (EIO)');
+  });
   if (compressed === undefined) throw new DamagedObjectError(store, key, 'is missing');
   try {
     const stored = decode(withKey(kind), await promisify(gunzip)(compressed, zlibOptions));

@@ -1,12 +1,19 @@
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
 import { type Base, Catalog, describeRanges, formatTime } from './catalog.ts';
+import { type Crossing, findTime } from './find-time.ts';
+import { placeholder } from './join-batches.ts';
 import { DamagedObjectError } from './objects.ts';
-import { type Point, Replay, type ReplayInput } from './replay.ts';
+import { Replay, type ReplayInput } from './replay.ts';
 import type { ObjectStore } from './store.ts';
+
+/** A log index, or a time by the leader's clock. Without either, the newest point. */
+export type Point = { readonly index?: number | undefined; readonly atMs?: number | undefined };
 
 export type ReaderOptions = Pick<ReplayInput, 'store' | 'machines'> & {
   readonly report: (message: string) => void;
+  /** Restores a point although journal objects are damaged or missing. */
+  readonly allowsJournalLoss?: boolean | undefined;
 };
 
 /**
@@ -18,19 +25,32 @@ export async function readPoint<Result>(
   requested: Point,
   save: (backup: DecodedBackup) => Promise<Result>,
 ): Promise<Result> {
-  const { store, report } = options;
-  let catalog = selectCluster(store, await requireCatalogs(store), requested);
-  const point = isNewest(requested) ? { index: catalog.lastIndex } : requested;
-  for (;;) {
-    const base = findBase(catalog, point);
-    if (base === undefined) throw notStoredError(store, [catalog], point);
+  const { report } = options;
+  const { index, catalog: listed } = await locate(options, requested);
+  if (listed.fork !== undefined) {
+    report(
+      `warning: a copied or rolled-back cluster was refused after log entry ${listed.fork.index}; ` +
+        'this target does not have its writes',
+    );
+  }
+  for (let catalog = listed; ; ) {
+    const base = findBase(catalog, index) ?? findIncompleteBase(options, catalog, index);
     try {
       report(`replaying the log from the base at entry ${base.index}`);
       const replay = await Replay.load({ ...options, catalog, base });
-      await replay.advance(point);
+      await replay.advance(index);
       if (replay.verifiedIndex !== undefined)
         report(`the state hash equals the cluster's at log entry ${replay.verifiedIndex}`);
-      return await save(await replay.toBackup());
+      const { lost, ...backup } = await replay.toBackup();
+      const result = await save(backup);
+      for (const { first, last } of lost) {
+        const effect =
+          last < backup.header.firstSeq
+            ? 'the journal begins after them'
+            : `each is restored as ${placeholder}`;
+        report(`warning: journal entries ${first} to ${last} are lost; ${effect}`);
+      }
+      return result;
     } catch (error) {
       if (!(error instanceof DamagedObjectError)) throw error;
       report(error.message);
@@ -45,23 +65,78 @@ export async function requireCatalogs(store: ObjectStore): Promise<Catalog[]> {
   throw new StartupError(`${store.name} holds no backup; pass the target of "gossip-raft backup"`);
 }
 
-const isNewest = ({ index, atMs }: Point): boolean => (index ?? atMs) === undefined;
-
 /** Never guesses: the newest data in a target may be that of a test cluster or of an empty one. */
-function selectCluster(store: ObjectStore, catalogs: readonly Catalog[], point: Point): Catalog {
-  const matches = catalogs.filter(catalog => isNewest(point) || findBase(catalog, point));
-  const [match] = matches;
-  if (match === undefined) throw notStoredError(store, catalogs, point);
-  if (matches.length === 1) return match;
-  const problem = `${store.name} holds ${matches.length} clusters; pass the folder of one as the target:`;
-  throw new StartupError([problem, ...describeRanges(store, matches)].join('\n  '));
+export function requireOneCluster(store: ObjectStore, catalogs: readonly Catalog[]): Catalog {
+  const [only] = catalogs;
+  if (only !== undefined && catalogs.length === 1) return only;
+  const problem = `${store.name} holds ${catalogs.length} clusters; pass the folder of one as the target:`;
+  throw new StartupError([problem, ...describeRanges(store, catalogs)].join('\n  '));
 }
 
-function findBase({ ranges }: Catalog, { index, atMs = 0 }: Point): Base | undefined {
-  return ranges
-    .filter(({ last, toMs }) => (index === undefined ? atMs <= toMs : index <= last))
-    .flatMap(({ bases }) => bases)
-    .findLast(base => (index === undefined ? base.fromMs <= atMs : base.index <= index));
+async function locate(
+  options: ReaderOptions,
+  point: Point,
+): Promise<{ catalog: Catalog; index: number }> {
+  const { store } = options;
+  const { index, atMs } = point;
+  const catalogs = await requireCatalogs(store);
+  if (atMs !== undefined) return locateTime(options, catalogs, atMs);
+  const matches = catalogs.filter(
+    catalog => index === undefined || findBase(catalog.allowJournalLoss(), index),
+  );
+  if (matches.length === 0) throw notStoredError(store, catalogs, point);
+  const catalog = requireOneCluster(store, matches);
+  return { catalog, index: index ?? catalog.lastIndex };
+}
+
+async function locateTime(options: ReaderOptions, catalogs: readonly Catalog[], atMs: number) {
+  const { store } = options;
+  const matches = [];
+  for (const catalog of catalogs) {
+    const match = await findTime(options, catalog.allowJournalLoss(), atMs);
+    if (match.crossings.some(({ kind }) => kind !== 'gap')) matches.push({ ...match, catalog });
+  }
+  const [match] = matches;
+  if (match === undefined) throw notStoredError(store, catalogs, { atMs });
+  const catalog = requireOneCluster(
+    store,
+    matches.map(({ catalog }) => catalog),
+  );
+  if (match.index !== undefined) return { catalog, index: match.index };
+  const problem =
+    `the leader's clock has moved back, so ${formatTime(atMs)} does not identify one point of ` +
+    `${store.name}; check these with --list, and pass one instead of --at:`;
+  throw new StartupError([problem, ...match.crossings.map(describeCrossing)].join('\n  '));
+}
+
+const crossingTexts = {
+  shown: 'current',
+  skipped: 'before the clock stepped',
+  election: 'before a change of leader',
+  gap: 'before a gap',
+};
+
+const describeCrossing = ({ index, kind, fromMs, toMs }: Crossing): string =>
+  `--index ${index}: ${crossingTexts[kind]} from ${formatTime(fromMs)} to ${formatTime(toMs)}`;
+
+/** Lists the bases from which the stored log leads to an index, oldest first. */
+const listBases = ({ ranges }: Catalog, index: number): Base[] =>
+  ranges.flatMap(({ last, bases }) => bases.filter(base => base.index <= index && index <= last));
+
+const findBase = (catalog: Catalog, index: number): Base | undefined =>
+  listBases(catalog, index).at(-1);
+
+/** Takes the oldest base, because the log after it has a second copy of the journal entries. */
+function findIncompleteBase(
+  { store, allowsJournalLoss }: ReaderOptions,
+  catalog: Catalog,
+  index: number,
+): Base {
+  const [base] = listBases(catalog.allowJournalLoss(), index);
+  if (base !== undefined && allowsJournalLoss) return base;
+  const { message } = notStoredError(store, [catalog], { index });
+  const advice = '\nto restore everything but the lost journal entries, pass --allow-journal-loss';
+  throw new StartupError(base === undefined ? message : message + advice);
 }
 
 function notStoredError(
@@ -71,7 +146,7 @@ function notStoredError(
 ): StartupError {
   const earlier = catalogs
     .flatMap(({ ranges }) => ranges)
-    .sort((a, b) => a.toMs - b.toMs)
+    .sort((a, b) => (index === undefined ? a.toMs - b.toMs : a.last - b.last))
     .findLast(({ last, toMs }) => (index === undefined ? toMs < atMs : last < index));
   const ranges = describeRanges(store, catalogs);
   const advice =

@@ -7,7 +7,7 @@ import { runToEnd } from '../../../common/steps.ts';
 import type { Position } from '../../../common/types.ts';
 import type { Entry } from '../../../consensus/state/types.ts';
 import type { BackupItem } from '../../../formats/backup-items.ts';
-import { type ArchivedBatch, decodeBatch, sliceBatch } from '../../../formats/journal-batch.ts';
+import { type ArchivedBatch, decodeBatch } from '../../../formats/journal-batch.ts';
 import { createBatchLookup, getJournalState } from '../../../host/core/journal-reader.ts';
 import { hashScheme, hashState } from '../../../host/integrity/hash-state.ts';
 import { getAuthState } from '../../../machines/auth/state.ts';
@@ -21,18 +21,18 @@ import {
   StateBuilder,
 } from '../../../machines/runtime/encoding/snapshot-records.ts';
 import {
+  type AppliedItem,
   applyEntry,
   type ReplicatedState,
   UnreadableEntry,
 } from '../../../machines/runtime/replicated-state.ts';
 import { requireSupportedLevel } from '../../../server/snapshot/load-state.ts';
 import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
-import { type Base, type Catalog, findChain, formatTime } from './catalog.ts';
-import { type BackupObject, readObject, readObjects } from './objects.ts';
+import { type Base, type Catalog, findChain, formatTime, type Interval } from './catalog.ts';
+import { joinBatches } from './join-batches.ts';
+import { readObject, readObjects } from './objects.ts';
+import { readEntries } from './read-entries.ts';
 import type { ObjectStore } from './store.ts';
-
-/** Where a replay stops: after log entry `index`, or before the first entry later than `atMs`. */
-export type Point = { readonly index?: number | undefined; readonly atMs?: number | undefined };
 
 export type ReplayInput = {
   readonly store: ObjectStore;
@@ -58,9 +58,7 @@ export class Replay {
     this.#input = input;
     this.#state = state;
     this.#term = input.base.term;
-    // A leader up to 0.6.0 omits the invitations of a secured cluster from a base.
-    this.#isComparable =
-      state.level >= featureLevels.restoreJump || getAuthState(state.states).users.size === 0;
+    this.#isComparable = !mayOmitInvitations(state);
     state.definitions = input.machines;
   }
 
@@ -81,9 +79,7 @@ export class Replay {
 
   /** Returns undefined if the state is known to differ from the servers', in its invitations. */
   hash(): string | undefined {
-    if (!this.#isComparable || getAuthState(this.#state.states).invitations.size > 0)
-      return undefined;
-    return runToEnd(hashState(this.#state, () => createHash('sha256'))).hash;
+    return this.#isComparable ? hashComparableState(this.#state) : undefined;
   }
 
   /** Throws a StartupError unless the state has the hash that the cluster had at this index. */
@@ -100,68 +96,70 @@ export class Replay {
     this.verifiedIndex = appliedIndex;
   }
 
-  async advance({ index = Infinity, atMs = Infinity }: Point): Promise<void> {
+  /** Applies the log through `index`, and compares the state with the cluster's hashes. */
+  async advance(index: number): Promise<void> {
     const { store, catalog, base } = this.#input;
-    const chain = findChain(catalog.log, base.index + 1, index);
-    const segments = chain.slice(0, chain.findIndex(({ toMs }) => toMs > atMs) + 1 || undefined);
+    const segments = findChain(catalog.log, base.index + 1, index);
     const hashes = new Map<number, string>();
     for await (const { checkpoint } of readObjects(store, segments.slice(-hashedSegmentsMax)))
       if (checkpoint?.scheme === hashScheme) hashes.set(checkpoint.index, checkpoint.hash);
     this.requireHash(hashes.get(base.index));
-    for await (const entry of readEntries(store, segments, base.index + 1)) {
-      if (entry.index > index || entry.wallMs > atMs) return;
-      try {
-        applyEntry(this.#state, entry);
-      } catch (error) {
-        if (!(error instanceof UnreadableEntry)) throw error;
-        throw new StartupError(
-          `${error.message}; the last good point is --index ${entry.index - 1}`,
-        );
-      }
-      this.#term = entry.term;
+    for await (const entry of readEntries(this.#input, index)) {
+      this.apply(entry);
       this.requireHash(hashes.get(entry.index));
     }
   }
 
+  apply(entry: Entry): readonly AppliedItem[] {
+    this.#term = entry.term;
+    try {
+      return applyEntry(this.#state, entry);
+    } catch (error) {
+      if (!(error instanceof UnreadableEntry)) throw error;
+      throw new StartupError(`${error.message}; the last good point is --index ${entry.index - 1}`);
+    }
+  }
+
   /** Returns the state and the journal as the content of a backup file. Call it once, at the end. */
-  async toBackup(): Promise<DecodedBackup> {
-    const { store, base } = this.#input;
+  async toBackup(): Promise<DecodedBackup & { readonly lost: readonly Interval[] }> {
+    const { store, catalog, base } = this.#input;
     const state = this.#state;
     const journal = getJournalState(state);
+    const firstSeq = Math.max(base.firstSeq, journal.firstSeq);
+    const lost = catalog.listLostEntries({ ...base, firstSeq });
     const header = {
       ...(await readObject(store, base)),
       position: { term: this.#term, index: state.appliedIndex } as Position,
       keys: getState(state.states, keysSlot).keys.size,
-      firstSeq: Math.max(base.firstSeq, journal.firstSeq),
+      firstSeq: lost[0]?.first === firstSeq ? lost[0].last + 1 : firstSeq,
       lastSeq: journal.lastSeq,
       madeAt: formatTime(state.clock.wallMs),
     };
-    const batches = this.#readBatches(header.firstSeq, journal.places.fromIndex(base.index + 1));
+    const batches = this.#readBatches(
+      [header.firstSeq, ...lost.map(({ last }) => last + 1)],
+      journal.places.fromIndex(base.index + 1),
+    );
     // Log positions depend on the base, and two restores of one point must be equal.
     journal.places.dropThrough(state.appliedIndex);
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of captureBackup(state))
         yield { type: 'record', bytes, keys: countKeysInRecord(bytes) };
-      let nextSeq = header.firstSeq;
-      for await (const batch of batches) {
-        if (batch.firstSeq + batch.count <= nextSeq) continue;
-        yield { type: 'batch', batch: sliceBatch(batch, nextSeq) };
-        nextSeq = batch.firstSeq + batch.count;
-      }
+      for await (const batch of joinBatches(batches, header.firstSeq, lost))
+        yield { type: 'batch', batch };
     }
-    return { header, items: listItems() };
+    return { header, items: listItems(), lost };
   }
 
   /** Yields the base's batches, which may repeat, and then those that the replay has appended. */
   async *#readBatches(
-    fromSeq: number,
+    startSeqs: readonly number[],
     appends: Iterable<AppendPosition>,
   ): AsyncGenerator<ArchivedBatch> {
     const { store, catalog, base } = this.#input;
-    for await (const items of readObjects(
-      store,
-      findChain(catalog.journal, fromSeq, base.lastSeq),
-    )) {
+    const objects = [...new Set(startSeqs)].flatMap(seq =>
+      findChain(catalog.journal, seq, base.lastSeq),
+    );
+    for await (const items of readObjects(store, objects)) {
       yield* items
         .map(item => decodeBatch(asBuffer(item)))
         .filter(({ firstSeq }) => firstSeq <= base.lastSeq);
@@ -170,8 +168,7 @@ export class Replay {
     let position: AppendPosition | undefined = positions.next().value;
     if (position === undefined) return;
     // The log is read again, because its journal entries may not fit in memory.
-    const segments = findChain(catalog.log, position.index, this.#state.appliedIndex);
-    for await (const entry of readEntries(store, segments, position.index)) {
+    for await (const entry of readEntries(this.#input, this.#state.appliedIndex)) {
       if (position.index !== entry.index) continue;
       const getBatch = createBatchLookup(entry);
       for (; position?.index === entry.index; position = positions.next().value)
@@ -181,18 +178,12 @@ export class Replay {
   }
 }
 
-/** Yields each entry once, although the segments of two writers overlap. */
-async function* readEntries(
-  store: ObjectStore,
-  segments: readonly BackupObject<'log'>[],
-  fromIndex: number,
-): AsyncGenerator<Entry> {
-  let nextIndex = fromIndex;
-  for await (const { entries } of readObjects(store, segments)) {
-    for (const entry of entries) {
-      if (entry.index < nextIndex) continue;
-      yield entry as Entry;
-      nextIndex += 1;
-    }
-  }
-}
+/** Returns undefined while an invitation is open, because a backup does not have its key. */
+export const hashComparableState = (state: ReplicatedState): string | undefined =>
+  getAuthState(state.states).invitations.size > 0
+    ? undefined
+    : runToEnd(hashState(state, () => createHash('sha256'))).hash;
+
+/** A leader up to 0.6.0 omits the invitations of a secured cluster from a base. */
+const mayOmitInvitations = ({ level, states }: ReplicatedState): boolean =>
+  level < featureLevels.restoreJump && getAuthState(states).users.size > 0;

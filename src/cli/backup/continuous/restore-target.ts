@@ -1,14 +1,16 @@
 import { resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import { containRejections } from '../../../server/core/contain-rejections.ts';
 import { encodeBackup } from '../../../storage/snapshot/backup-file.ts';
 import { parseTime } from '../../journal/log.ts';
 import { loadMachines } from '../../machines/load-machines.ts';
-import { printNotice, printResult } from '../../support/print.ts';
+import { formatRow, printNotice, printResult, toJsonLine } from '../../support/print.ts';
 import { saveBackup } from '../backup.ts';
 import { writeTemporaryFile } from '../backup-input.ts';
 import { type RestoreOptions, restoreBackup } from '../restore-backup.ts';
 import { describeRanges, formatTime } from './catalog.ts';
+import { listOperations, type Period } from './list-operations.ts';
 import { isTarget, openStore } from './open-store.ts';
 import { type ReaderOptions, readPoint, requireCatalogs } from './read-point.ts';
 import { verifyCatalog } from './verify.ts';
@@ -18,16 +20,29 @@ type TargetOptions = RestoreOptions & {
   readonly index?: number;
   readonly out?: string;
   readonly dryRun?: boolean;
+  readonly list?: boolean;
+  readonly since?: string;
+  readonly until?: string;
+  readonly allowJournalLoss?: boolean;
   readonly machine?: readonly string[];
 };
 
 /** `gossip-raft restore TARGET`: turns a point of a continuous backup into a backup file, and restores that. */
 export async function restoreTarget(target: string, options: TargetOptions): Promise<void> {
-  const at = parseTime(options, 'at');
-  const point = { index: options.index, atMs: at === undefined ? undefined : Date.parse(at) };
-  const store = await openStore(target);
+  const [atMs, sinceMs = 0, untilMs = Infinity] = (['at', 'since', 'until'] as const)
+    .map(flag => parseTime(options, flag))
+    .map(time => (time === undefined ? undefined : Date.parse(time)));
+  if (sinceMs >= untilMs) throw new StartupError('--since must be earlier than --until');
+  const point = { index: options.index, atMs };
+  const store = await openStore(target, printNotice);
   const machines = (await loadMachines(options.machine)).map(containRejections);
-  const reader = { store, machines, report: printNotice };
+  const reader = {
+    store,
+    machines,
+    report: printNotice,
+    allowsJournalLoss: options.allowJournalLoss,
+  };
+  if (options.list === true) return printOperations(reader, { sinceMs, untilMs }, options);
   if (options.dryRun === true) return verifyTarget(reader, options);
   // After a damaged object the output starts over, which a pipe cannot do.
   if (options.out === '-' || isTarget(options.out ?? ''))
@@ -41,6 +56,31 @@ export async function restoreTarget(target: string, options: TargetOptions): Pro
       writeTemporaryFile(directory, file => encodeBackup(file, header, items)),
     ),
   }));
+}
+
+async function printOperations(
+  reader: ReaderOptions,
+  period: Period,
+  { json }: TargetOptions,
+): Promise<void> {
+  async function* formatLines(): AsyncGenerator<string> {
+    let isEmpty = true;
+    for await (const { index, wallMs, operations } of listOperations(reader, period)) {
+      const time = formatTime(wallMs);
+      const format = (operation: string): string =>
+        json
+          ? toJsonLine(JSON.stringify({ index, time, operation }))
+          : formatRow(`${index}`, time, operation);
+      yield operations.map(operation => `${format(operation)}\n`).join('');
+      isEmpty = false;
+    }
+    if (isEmpty)
+      printNotice('no operation of that period is stored; --dry-run lists the stored ranges');
+  }
+  await pipeline(formatLines(), process.stdout, { end: false }).catch(error => {
+    // The reader may close the pipe early, as `head` does.
+    if (error?.code !== 'EPIPE') throw error;
+  });
 }
 
 async function verifyTarget(reader: ReaderOptions, options: TargetOptions): Promise<void> {

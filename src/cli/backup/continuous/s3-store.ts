@@ -1,32 +1,30 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
-import { XMLParser } from 'fast-xml-parser';
 import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
-import { type ListedObject, type ObjectStore, StoreError } from './store.ts';
+import { type CredentialProvider, createCredentialProvider } from './s3-credentials.ts';
+import { parseListing, readResponse } from './s3-response.ts';
+import { CredentialsError, type ListedObject, type ObjectStore, StoreError } from './store.ts';
 
+/** A backup continues where it has failed, but a restore must start over. */
 const retriesMax = 3;
-const backoff = { firstMs: 200, maxMs: 1000 };
+const restoreRetryMinutes = 5;
+const backoff = { firstMs: 200, maxMs: 10_000 };
+const noticeIntervalMs = 10_000;
 const downloadTimeoutMs = 120_000;
 /** An upload gets this long, and the time that its size takes at the slowest supported rate. */
 const uploadTimeoutMs = 10_000;
 const uploadMinBytesPerMs = 50;
 
-const parser = new XMLParser({
-  parseTagValue: false,
-  trimValues: false,
-  htmlEntities: true,
-  isArray: name => name === 'Contents',
-});
-
-type S3Document = {
-  readonly Error?: { readonly Code?: string; readonly Message?: string };
-  readonly ListBucketResult?: {
-    readonly Contents?: readonly { readonly Key: string; readonly Size: string }[];
-    readonly NextContinuationToken?: string;
-  };
+type S3Request = {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  /** The object's key, or the prefix of a listing. */
+  readonly key: string;
+  /** Makes the request a listing. */
+  readonly query?: string;
+  readonly body?: Buffer;
 };
 
 /** Stores objects in S3 or a compatible store. All settings come from the `AWS_*` variables. */
@@ -34,9 +32,15 @@ export class S3Store implements ObjectStore {
   readonly name: string;
   readonly #prefix: string;
   readonly #bucketUrl: string;
-  readonly #signing: Omit<ConstructorParameters<typeof AwsV4Signer>[0], 'url'>;
+  readonly #region: string;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  readonly #createProvider: () => CredentialProvider;
+  readonly #onRetry: ((message: string) => void) | undefined;
+  #getCredentials: CredentialProvider;
+  #hasResponded = false;
+  #noticedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(target: string, env: NodeJS.ProcessEnv) {
+  constructor(target: string, env: NodeJS.ProcessEnv, onRetry?: (message: string) => void) {
     const [bucket = '', ...folders] = target.slice('s3://'.length).replace(/\/$/, '').split('/');
     // Do not quote the target, which may contain a password.
     if (!/^\w[\w.-]*$/.test(bucket) || folders.some(folder => /^\.{0,2}$/.test(folder)))
@@ -44,17 +48,11 @@ export class S3Store implements ObjectStore {
     this.#prefix = folders.map(folder => `${folder}/`).join('');
     this.name = `s3://${bucket}/${this.#prefix}`;
     const read = (name: string): string | undefined => env[name]?.trim() || undefined;
-    const accessKeyId = read('AWS_ACCESS_KEY_ID');
-    const secretAccessKey = read('AWS_SECRET_ACCESS_KEY');
-    if (accessKeyId === undefined || secretAccessKey === undefined) {
-      throw new StartupError(
-        `${this.name} needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
-      );
-    }
     const region = read('AWS_REGION') ?? read('AWS_DEFAULT_REGION') ?? 'us-east-1';
-    const sessionToken = read('AWS_SESSION_TOKEN') ?? '';
-    const cache = new Map();
-    this.#signing = { service: 's3', region, accessKeyId, secretAccessKey, sessionToken, cache };
+    this.#region = region;
+    this.#onRetry = onRetry;
+    this.#createProvider = () => createCredentialProvider(this.name, read, region);
+    this.#getCredentials = this.#createProvider();
     const url =
       read('AWS_ENDPOINT_URL_S3') ??
       read('AWS_ENDPOINT_URL') ??
@@ -73,79 +71,96 @@ export class S3Store implements ObjectStore {
   async list(prefix: string): Promise<ListedObject[]> {
     const objects: ListedObject[] = [];
     const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + prefix)}`;
+    const subject = `${this.#bucketUrl}/${this.#prefix}${prefix}`;
+    const tokens = new Set<string>();
     for (let cursor = ''; ; ) {
-      const page = parseXml(await this.#send('GET', query + cursor)).ListBucketResult;
-      if (page === undefined)
+      const page = await this.#retry(async () => {
+        const body = await this.#send({ method: 'GET', key: prefix, query: query + cursor });
+        return parseListing(body ?? Buffer.alloc(0), subject);
+      });
+      for (const object of page.objects)
+        objects.push({ ...object, key: object.key.slice(this.#prefix.length) });
+      if (page.token === undefined) return objects;
+      if (tokens.has(page.token))
         throw new StoreError(
-          `${this.#bucketUrl} is not an S3 bucket; check AWS_ENDPOINT_URL`,
+          `the listing of ${subject} repeats a page; the store must support ListObjectsV2`,
           false,
         );
-      for (const { Key, Size } of page.Contents ?? [])
-        objects.push({ key: Key.slice(this.#prefix.length), sizeBytes: Number(Size) });
-      if (!page.NextContinuationToken) return objects;
-      cursor = `&continuation-token=${encodeURIComponent(page.NextContinuationToken)}`;
+      tokens.add(page.token);
+      cursor = `&continuation-token=${encodeURIComponent(page.token)}`;
     }
   }
 
   get(key: string): Promise<Buffer | undefined> {
-    return this.#send('GET', this.#toPath(key));
+    return this.#retry(() => this.#send({ method: 'GET', key }));
   }
 
-  async put(key: string, bytes: Buffer): Promise<void> {
-    await this.#send('PUT', this.#toPath(key), bytes);
+  async put(key: string, body: Buffer): Promise<void> {
+    await this.#retry(() => this.#send({ method: 'PUT', key, body }));
   }
 
   async remove(key: string): Promise<void> {
-    await this.#send('DELETE', this.#toPath(key));
+    await this.#retry(() => this.#send({ method: 'DELETE', key }));
   }
 
-  #toPath(key: string): string {
-    return `/${encodeURIComponent(this.#prefix + key).replaceAll('%2F', '/')}`;
-  }
-
-  async #send(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {
+  async #retry<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    const deadlineMs = performance.now() + restoreRetryMinutes * 60_000;
     for (let retries = 0; ; retries += 1) {
       try {
-        return await this.#attempt(method, path, body);
+        return await attempt();
       } catch (error) {
-        if (!(error instanceof StoreError && error.isTransient) || retries === retriesMax)
-          throw error;
+        // Another program may have renewed the profile.
+        if (error instanceof CredentialsError && retries === 0)
+          this.#getCredentials = this.#createProvider();
+        else if (!(error instanceof StoreError && error.isTransient)) throw error;
+        else if (retries >= retriesMax) this.#keepWaiting(error, deadlineMs);
         await wait(computeBackoffMs(retries, backoff));
       }
     }
   }
 
-  async #attempt(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {
-    const url = this.#bucketUrl + path;
+  /** Throws the error unless a restore should wait. A store that never responded is a wrong address. */
+  #keepWaiting(error: StoreError, deadlineMs: number): void {
+    const nowMs = performance.now();
+    if (this.#onRetry === undefined || !this.#hasResponded || nowMs > deadlineMs) throw error;
+    if (nowMs - this.#noticedAtMs < noticeIntervalMs) return;
+    this.#noticedAtMs = nowMs;
+    this.#onRetry(`${error.message}; retrying for up to ${restoreRetryMinutes} minutes`);
+  }
+
+  async #send({ method, key, query, body }: S3Request): Promise<Buffer | undefined> {
+    const path = `/${encodeURIComponent(this.#prefix + key).replaceAll('%2F', '/')}`;
+    const url = this.#bucketUrl + (query ?? path);
+    const action = `a ${query === undefined ? method : 'listing'} of ${this.name}${key}`;
     // The store refuses a body that was damaged on its way.
     const checksum = body && { 'content-md5': createHash('md5').update(body).digest('base64') };
-    const signer = new AwsV4Signer({ ...this.#signing, url, method, headers: checksum ?? {} });
+    const signer = new AwsV4Signer({
+      ...(await this.#getCredentials()),
+      service: 's3',
+      region: this.#region,
+      cache: this.#signingKeys,
+      url,
+      method,
+      headers: checksum ?? {},
+    });
     const { headers } = await signer.sign();
     const signal = AbortSignal.timeout(
       body ? uploadTimeoutMs + Math.ceil(body.length / uploadMinBytesPerMs) : downloadTimeoutMs,
     );
     const fail = (error: Error): never => {
       const { message, code } = (error.cause ?? error) as NodeJS.ErrnoException;
-      throw new StoreError(`cannot reach ${this.#bucketUrl}: ${message || code}`, true, error);
+      throw new StoreError(
+        `cannot reach ${this.#bucketUrl} for ${action}: ${message || code}`,
+        true,
+        error,
+      );
     };
     const request = { method, headers, body: body ?? null, signal, redirect: 'manual' } as const;
     const response = await fetch(url, request).catch(fail);
-    const bytes = Buffer.from(await response.arrayBuffer().catch(fail));
-    if (response.ok) return bytes;
-    const { status } = response;
-    const { Code = `HTTP ${status}`, Message = 'not an S3 response' } = parseXml(bytes).Error ?? {};
-    if (Code === 'NoSuchKey' && method !== 'PUT') return undefined;
-    const isTransient = status >= 500 || status === 429 || Code === 'RequestTimeout';
-    const advice = isTransient ? '' : '; check the bucket, its permissions and the AWS_* variables';
-    const message = `${this.#bucketUrl} refused a ${method} with ${Code} (${Message})${advice}`;
-    throw new StoreError(message, isTransient);
-  }
-}
-
-function parseXml(bytes: Buffer | undefined): S3Document {
-  try {
-    return parser.parse(bytes ?? '');
-  } catch {
-    return {};
+    this.#hasResponded = true;
+    return readResponse(response, Buffer.from(await response.arrayBuffer().catch(fail)), {
+      refusal: `${this.#bucketUrl} refused ${action}`,
+      mayBeAbsent: method !== 'PUT' && query === undefined,
+    });
   }
 }

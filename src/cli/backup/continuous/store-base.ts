@@ -1,87 +1,131 @@
 import { randomInt } from 'node:crypto';
-import { StartupError } from '../../../common/errors/startup-error.ts';
-import type { Position } from '../../../common/types.ts';
 import { encodeItem } from '../../../formats/backup-items.ts';
-import { StateBuilder } from '../../../machines/runtime/encoding/snapshot-records.ts';
+import type { ArchivedBatch } from '../../../formats/journal-batch.ts';
+import { initialClock } from '../../../machines/runtime/apply/log-clock.ts';
 import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
 import type { Catalog } from './catalog.ts';
+import type { LogStart } from './log-buffer.ts';
 import { type ObjectWriter, objectTargetBytes } from './objects.ts';
 import type { Source } from './source.ts';
+import { digestEntry, readClock, requireCluster } from './summary.ts';
 
 type BaseTask = {
   readonly source: Source;
   readonly writer: ObjectWriter;
   readonly catalog: Catalog;
+  /** The objects to replace. */
+  readonly damagedKeys: ReadonlySet<string>;
+  /** Where this base's check of the journal objects ended. */
+  readonly checkedSeq: number;
   readonly signal: AbortSignal;
   /** Called once, before the upload. */
-  readonly onStart: (position: Position) => void;
+  readonly onStart: (start: LogStart) => void;
 };
 
 /** Uploads the cluster's state, and the journal entries that the target lacks. */
 export async function storeBase(task: BaseTask): Promise<void> {
-  const { source, writer, catalog } = task;
-  let fromSeq: number | undefined = (catalog.journal.at(-1)?.last ?? 0) + 1;
+  const { source, writer } = task;
+  const intact = task.catalog.without(task.damagedKeys);
+  // The summary needs the last journal entry, even if that is stored.
+  let fromSeq: number | undefined = intact.journal.at(-1)?.last ?? 1;
   const save = async (backup: DecodedBackup): Promise<void> => {
-    const { clusterId, position, firstSeq, firstRetainedSeq = firstSeq } = backup.header;
-    if (clusterId !== writer.clusterId)
-      throw new StartupError(`the cluster changed from ${writer.clusterId} to ${clusterId}`);
+    const { firstSeq, firstRetainedSeq = firstSeq } = backup.header;
+    requireCluster(backup.header, writer.clusterId);
     // An object may be lost, or this leader may retain more of the journal than the last one.
-    fromSeq = catalog.findMissingSeq(firstRetainedSeq);
+    fromSeq = intact.findMissingSeq(firstRetainedSeq);
     if (fromSeq < firstSeq) return;
-    task.onStart(position);
-    await upload(task, backup, fromSeq);
+    await upload(task, backup, new JournalUpload(task, intact));
     fromSeq = undefined;
   };
   while (fromSeq !== undefined) await source.readBase(fromSeq, save);
 }
 
 async function upload(
-  { writer, catalog, signal }: BaseTask,
+  { writer, signal, checkedSeq, onStart }: BaseTask,
   { header, items }: DecodedBackup,
-  fromSeq: number,
+  journal: JournalUpload,
 ): Promise<void> {
   const { clusterName, position, lastSeq, firstRetainedSeq: firstSeq = header.firstSeq } = header;
   const identity = { index: position.index, id: randomInt(2 ** 47) };
   const state = new ItemPacker((records, part) =>
     writer.write('state', { ...identity, part }, records),
   );
-  const seqs = { first: 0, last: 0 };
-  const journal = new ItemPacker(batches => writer.write('journal', seqs, batches));
-  let missingSeq = fromSeq;
-  let stateMs: number | undefined;
-  for await (const item of items) {
-    signal.throwIfAborted();
-    if (item.type === 'record') {
-      stateMs ??= readTimestamp(item.bytes);
-      await state.add(item.bytes);
-      continue;
+  // The gateway's clock or ours may be ahead.
+  const madeAtMs = Math.min(Date.parse(header.madeAt), Date.now());
+  let clock = initialClock;
+  try {
+    for await (const item of items) {
+      signal.throwIfAborted();
+      if (item.type === 'record' && clock === initialClock) {
+        clock = readClock(item.bytes);
+        onStart({ ...position, wallMs: clock.wallMs });
+      }
+      await (item.type === 'record' ? state.add(item.bytes) : journal.add(item.batch));
     }
-    const { firstSeq: first, count } = item.batch;
-    if (journal.isEmpty && first > missingSeq) missingSeq = catalog.findMissingSeq(first);
-    if (first + count <= missingSeq) continue;
-    if (journal.isEmpty) seqs.first = first;
-    seqs.last = first + count - 1;
-    await journal.add(encodeItem(item));
+    await state.flush();
+    const lastEntry = await journal.finish();
+    await writer.write(
+      'summary',
+      { ...identity, ...lastEntry, logMs: clock.nowMs, checkedSeq },
+      {},
+    );
+  } catch (error) {
+    // The parts of failed attempts would take up any space that a full target gains.
+    await removeAll(writer, state.keys).catch(() => undefined);
+    throw error;
   }
-  await state.flush();
-  await journal.flush();
-  const toMs = Math.max(stateMs ?? 0, Date.parse(header.madeAt));
-  const numbers = { ...identity, ...position, parts: state.objectCount, firstSeq, lastSeq };
+  const toMs = Math.max(clock.wallMs, madeAtMs);
+  const numbers = { ...identity, ...position, parts: state.keys.length, firstSeq, lastSeq };
   const cluster = { clusterName, clusterId: writer.clusterId };
-  await writer.write('base', { ...numbers, fromMs: stateMs || toMs, toMs }, cluster);
+  await writer.write('base', { ...numbers, fromMs: clock.wallMs || toMs, toMs }, cluster);
 }
 
-function readTimestamp(firstRecord: Uint8Array): number {
-  const builder = new StateBuilder();
-  builder.add(firstRecord);
-  return builder.wallMs;
+async function removeAll({ store }: ObjectWriter, keys: readonly string[]): Promise<void> {
+  for (const key of keys) await store.remove(key);
 }
 
-type WriteItems = (items: readonly Uint8Array[], objectNumber: number) => Promise<void>;
+/** Uploads the batches that no intact object holds. */
+class JournalUpload {
+  readonly #intact: Catalog;
+  readonly #packer: ItemPacker;
+  /** A replacement ends where its object did, so that it gets the same key and overwrites it. */
+  readonly #boundaries: ReadonlySet<number>;
+  readonly #seqs = { first: 0, last: 0 };
+  #missingSeq = 0;
+  #lastBatch: ArchivedBatch | undefined;
+
+  constructor({ writer, catalog }: BaseTask, intact: Catalog) {
+    this.#intact = intact;
+    this.#packer = new ItemPacker(batches => writer.write('journal', this.#seqs, batches));
+    this.#boundaries = new Set(catalog.journal.flatMap(({ first, last }) => [first - 1, last]));
+  }
+
+  async add(batch: ArchivedBatch): Promise<void> {
+    const { firstSeq: first, count } = batch;
+    const { isEmpty } = this.#packer;
+    this.#lastBatch = batch;
+    if (isEmpty && first > this.#missingSeq) this.#missingSeq = this.#intact.findMissingSeq(first);
+    if (first + count <= this.#missingSeq) return;
+    if (isEmpty) this.#seqs.first = first;
+    this.#seqs.last = first + count - 1;
+    await this.#packer.add(encodeItem({ type: 'batch', batch }));
+    if (this.#boundaries.has(this.#seqs.last)) await this.#packer.flush();
+  }
+
+  /** Returns the last entry's number and digest, or zeros. */
+  async finish(): Promise<{ seq: number; digest: number }> {
+    await this.#packer.flush();
+    if (this.#lastBatch === undefined) return { seq: 0, digest: 0 };
+    const seq = this.#lastBatch.firstSeq + this.#lastBatch.count - 1;
+    return { seq, digest: digestEntry(this.#lastBatch, seq) };
+  }
+}
+
+type WriteItems = (items: readonly Uint8Array[], objectNumber: number) => Promise<string>;
 
 /** Collects items until they fill an object. */
 class ItemPacker {
-  objectCount = 0;
+  readonly keys: string[] = [];
   readonly #write: WriteItems;
   readonly #items: Uint8Array[] = [];
   #sizeBytes = 0;
@@ -102,8 +146,7 @@ class ItemPacker {
 
   async flush(): Promise<void> {
     if (this.isEmpty) return;
-    await this.#write(this.#items.splice(0), this.objectCount);
-    this.objectCount += 1;
+    this.keys.push(await this.#write(this.#items.splice(0), this.keys.length));
     this.#sizeBytes = 0;
   }
 }

@@ -1,6 +1,11 @@
 import { StartupError } from '../../../common/errors/startup-error.ts';
 
-export type ListedObject = { readonly key: string; readonly sizeBytes: number };
+export type ListedObject = {
+  readonly key: string;
+  readonly sizeBytes: number;
+  /** The storage class, if it is one that cannot be read at once. */
+  readonly archiveClass?: string;
+};
 
 /** A folder or an S3 prefix. Keys are relative to it. Every method can throw a StoreError. */
 export type ObjectStore = {
@@ -23,5 +28,12 @@ export class StoreError extends StartupError {
   constructor(message: string, isTransient: boolean, cause?: unknown) {
     super(message, { cause });
     this.isTransient = isTransient;
+  }
+}
+
+/** The store does not accept the credentials at all, for example because they have expired. */
+export class CredentialsError extends StoreError {
+  constructor(message: string) {
+    super(message, false);
   }
 }

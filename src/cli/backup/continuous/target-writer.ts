@@ -1,13 +1,13 @@
-import pLimit from 'p-limit';
 import { assert } from '../../../common/assert.ts';
-import { StartupError } from '../../../common/errors/startup-error.ts';
 import { mebibyte } from '../../../common/types.ts';
-import { dayMs } from '../../../common/units.ts';
-import { Catalog, findChain, formatTime } from './catalog.ts';
-import { LogBuffer } from './log-buffer.ts';
-import { concurrentRequestsMax, ObjectWriter } from './objects.ts';
+import { Catalog, findChain, formatTime, type RestorableRange, sumSizes } from './catalog.ts';
+import { HistoryGuard } from './history-guard.ts';
+import { Inspector } from './inspector.ts';
+import { LogBuffer, type LogStart } from './log-buffer.ts';
+import { ObjectWriter } from './objects.ts';
+import { getBaseIntervalMs, prune } from './prune.ts';
 import type { Source } from './source.ts';
-import { type ListedObject, type ObjectStore, StoreError } from './store.ts';
+import { type ObjectStore, StoreError } from './store.ts';
 import { storeBase } from './store-base.ts';
 
 export type WriterOptions = {
@@ -22,26 +22,19 @@ export type WriterOptions = {
 /** This much stored log, or the size of the last base if larger, makes a new base due. */
 const replayMaxBytes = 256 * mebibyte;
 
-/** Thrown if the cluster's log contradicts the stored one. Continuing would mix two histories. */
-export class ForkedLogError extends StartupError {}
-
-/** Bases follow each other at this interval, because old data can be deleted only up to a base. */
-export const getBaseIntervalMs = (keepMs = Number.POSITIVE_INFINITY): number =>
-  Math.min(dayMs, keepMs / 2);
-
 /** Brings a target up to date once. */
 export async function updateTarget(options: WriterOptions) {
   const { clusterId, appliedIndex } = await options.source.readLog();
   const target = new TargetWriter(options, clusterId);
   let buffer = await target.resume();
+  await target.makeRoom();
   while (buffer.end.index < appliedIndex) {
     const continues = buffer.add(await options.source.readLog(buffer.end.index));
     if (buffer.fillsObject || !continues) await buffer.upload();
     if (!continues) buffer = await target.resume();
   }
   await buffer.upload();
-  const catalog = await target.renewBase(buffer.storedIndex);
-  await target.prune(catalog);
+  const catalog = await target.maintain(buffer.storedIndex);
   return { clusterId, index: catalog.lastIndex, uploadedBytes: target.objects.uploadedBytes };
 }
 
@@ -49,10 +42,14 @@ export async function updateTarget(options: WriterOptions) {
 export class TargetWriter {
   readonly objects: ObjectWriter;
   readonly #options: WriterOptions;
+  readonly #inspector: Inspector;
+  readonly #guard: HistoryGuard;
 
   constructor(options: WriterOptions, clusterId: string) {
     this.#options = options;
     this.objects = new ObjectWriter(options.store, clusterId);
+    this.#inspector = new Inspector(options.store, options.report);
+    this.#guard = new HistoryGuard(options.source, this.objects, this.#inspector);
   }
 
   /**
@@ -68,16 +65,29 @@ export class TargetWriter {
     return buffer;
   }
 
-  /** Stores a base if one is due, or if the target has lost an object that `storedIndex` needs. */
-  async renewBase(storedIndex: number): Promise<Catalog> {
+  /** Prunes, and stores a base if one is due or the target has lost an object that `storedIndex` needs. */
+  async maintain(storedIndex: number): Promise<Catalog> {
     const catalog = await this.#readCatalog();
+    this.#inspector.reportArchived(catalog);
     if ((catalog.ranges.at(-1)?.last ?? 0) < storedIndex)
       this.#options.report(
         `log entry ${storedIndex} can no longer be restored: objects are missing`,
       );
-    else if (!this.#isBaseDue(catalog)) return catalog;
+    else if (!this.#isBaseDue(catalog)) return this.#prune(catalog);
+    await this.#guard.check(catalog);
     await this.#storeBase(catalog);
-    return this.#readCatalog();
+    return this.#prune(await this.#readCatalog());
+  }
+
+  /** Prunes before an upload, which a full target would refuse. A failure does not prevent the upload. */
+  async makeRoom(catalog?: Catalog): Promise<void> {
+    if (this.#options.keepMs === undefined) return;
+    try {
+      await this.#prune(catalog ?? (await this.#readCatalog()));
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      this.#options.report(`cannot delete old objects: ${error.message}`);
+    }
   }
 
   /** Whether the target has lost all its bases. This costs one request, unlike a full listing. */
@@ -86,26 +96,16 @@ export class TargetWriter {
     return (await store.list(`${clusterId}/base-`)).length === 0;
   }
 
-  async prune(catalog: Catalog): Promise<void> {
-    const { store, keepMs, report, signal } = this.#options;
-    if (keepMs === undefined) return;
-    // One clock that jumps ahead, ours or the cluster's, must not expire anything.
-    const nowMs = Math.min(Date.now(), catalog.ranges.at(-1)?.toMs ?? 0);
-    const expired = catalog.listExpired(nowMs - keepMs);
-    const limit = pLimit(concurrentRequestsMax);
-    const remove = ({ key }: ListedObject): Promise<void> => {
-      signal.throwIfAborted();
-      return store.remove(key);
-    };
-    // Bases go first, so that an interruption leaves none that looks damaged.
-    for (const object of expired) if (object.kind === 'base') await remove(object);
-    await limit
-      .map(
-        expired.filter(({ kind }) => kind !== 'base'),
-        remove,
-      )
-      .finally(() => limit.clearQueue());
-    if (expired.length > 0) report(`deleted ${expired.length} objects that are older than --keep`);
+  async #prune(catalog: Catalog): Promise<Catalog> {
+    const { keepMs, report } = this.#options;
+    if (keepMs === undefined) return catalog;
+    const { clusterId } = this.objects;
+    const keys = await prune(
+      { ...this.#options, keepMs, clusterId, inspector: this.#inspector },
+      catalog,
+    );
+    if (keys.size > 0) report(`deleted ${keys.size} objects that are older than --keep`);
+    return catalog.without(keys);
   }
 
   #readCatalog(): Promise<Catalog> {
@@ -120,44 +120,57 @@ export class TargetWriter {
     throw new StoreError(`${store.name} is the folder of one cluster; back up to ${parent}`, false);
   }
 
-  async #continueLog({ ranges, folder }: Catalog): Promise<LogBuffer | undefined> {
-    const { source, store, report } = this.#options;
-    const range = ranges.at(-1);
-    if (range === undefined) return undefined;
-    const buffer = new LogBuffer(this.objects, { index: range.last, term: range.term });
-    const page = await source.readLog(range.last);
-    if (buffer.add(page)) return (await this.#continueBeforeBase(ranges)) ?? buffer;
-    if (page.clusterId !== this.objects.clusterId) return undefined;
-    if (page.previousTerm !== undefined || page.appliedIndex < range.last) {
-      throw new ForkedLogError(
-        `${store.name}${folder} holds log entry ${range.last} of term ${range.term}, but the cluster does ` +
-          'not: its disks were copied or rolled back. Nothing was changed; back up to another target',
-      );
-    }
-    report(
-      `gap: the cluster no longer has the log after entry ${range.last}, so no point between ` +
-        `${formatTime(range.toMs)} and the next base can be restored`,
-    );
-    return undefined;
-  }
-
-  /** A base is ahead of the stored log at first. The last run may have ended before the log caught up. */
-  async #continueBeforeBase(ranges: Catalog['ranges']): Promise<LogBuffer | undefined> {
+  async #continueLog(listed: Catalog): Promise<LogBuffer | undefined> {
+    const isEndShared = await this.#guard.check(listed);
+    const continueRange = async ({ last: index, term, wallMs }: RestorableRange) => {
+      const isShared =
+        index === listed.lastIndex
+          ? isEndShared
+          : (await this.#guard.compareLog(listed, index)) === 'same';
+      const buffer = new LogBuffer(this.objects, { index, term, wallMs });
+      return isShared && buffer.add(await this.#options.source.readLog(index)) ? buffer : undefined;
+    };
+    const { ranges } = listed.without(this.#inspector.damagedKeys);
     const [previous, newest] = [ranges.at(-2), ranges.at(-1)];
-    if (previous === undefined || newest?.first !== newest?.last) return undefined;
-    const buffer = new LogBuffer(this.objects, { index: previous.last, term: previous.term });
-    return buffer.add(await this.#options.source.readLog(previous.last)) ? buffer : undefined;
+    if (newest === undefined) return undefined;
+    const buffer = await continueRange(newest);
+    if (buffer === undefined) {
+      this.#options.report(
+        `gap: the cluster no longer has the log after entry ${newest.last}, so no point between ` +
+          `${formatTime(newest.toMs)} and the next base can be restored`,
+      );
+      return undefined;
+    }
+    // A base is ahead of the stored log at first. The last run may have ended before the log caught up.
+    if (previous === undefined || newest.first < newest.last) return buffer;
+    return (await continueRange(previous)) ?? buffer;
   }
 
-  async #storeBase(catalog: Catalog, onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {
-    const { source, signal, report } = this.#options;
+  async #storeBase(listed: Catalog, onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {
+    const { source, signal, report, keepMs } = this.#options;
+    await this.makeRoom(listed);
+    const catalog = keepMs === undefined ? listed : await this.#readCatalog();
+    // A caller that waits for the buffer has a gap that grows meanwhile.
+    const checkedSeq = await this.#inspector.checkJournal(catalog, onBuffer !== undefined);
+    const { damagedKeys } = this.#inspector;
     let buffer: LogBuffer | undefined;
-    const onStart = (position: LogBuffer['end']): void => {
+    const onStart = (position: LogStart): void => {
       report(`storing a base at log entry ${position.index}`);
       buffer = new LogBuffer(this.objects, position);
       onBuffer?.(buffer);
     };
-    await storeBase({ source, writer: this.objects, catalog, signal, onStart });
+    await storeBase({
+      source,
+      writer: this.objects,
+      catalog,
+      damagedKeys,
+      checkedSeq,
+      signal,
+      onStart,
+    });
+    for (const { key } of catalog.journal.filter(({ key }) => damagedKeys.has(key)))
+      report(`replaced the entries of ${key} that the cluster still has`);
+    damagedKeys.clear();
     assert(buffer !== undefined, 'a stored base has started');
     return buffer;
   }
@@ -165,14 +178,17 @@ export class TargetWriter {
   #isBaseDue(catalog: Catalog): boolean {
     const base = catalog.bases.at(-1);
     if (base === undefined) return true;
-    const ageMs = (catalog.ranges.at(-1)?.toMs ?? 0) - base.toMs;
-    const logBytes = sumSizes(findChain(catalog.log, base.index + 1));
+    const segments = findChain(catalog.log, base.index + 1);
+    const logBytes = sumSizes(segments);
+    // A step back does not count, and a step forward only brings the next base early.
+    const times = [base, ...segments].map(({ toMs }) => toMs).filter(ms => ms > 0);
+    const ageMs = times.reduce(
+      (sum, ms, offset) => sum + Math.max(0, ms - (times[offset - 1] ?? ms)),
+      0,
+    );
     return (
       ageMs >= getBaseIntervalMs(this.#options.keepMs) ||
       logBytes >= Math.max(replayMaxBytes, sumSizes(catalog.listStateParts(base)))
     );
   }
 }
-
-const sumSizes = (objects: readonly ListedObject[]): number =>
-  objects.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

@@ -54,7 +54,7 @@ async function replayRange(
   for (const base of range.bases.toReversed()) {
     const replay = await Replay.load({ ...options, catalog, base });
     const hash = replay.hash();
-    await replay.advance(next);
+    await replay.advance(next.index);
     replay.requireHash(next.hash);
     next = { index: base.index, hash };
   }

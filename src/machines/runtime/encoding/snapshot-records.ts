@@ -268,9 +268,10 @@ export class StateBuilder {
     return this.#header?.level ?? 0;
   }
 
-  /** The timestamp of the last command. Available once the first record has been added. */
-  get wallMs(): number {
-    return this.#header?.wallMs ?? 0;
+  /** The state's clock. Available once the first record has been added. */
+  get clock(): LogClock {
+    const { nowMs = 0, term = 0, wallMs = 0 } = this.#header ?? {};
+    return { nowMs, term, wallMs };
   }
 
   get #header(): StateHeader | undefined {

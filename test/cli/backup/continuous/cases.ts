@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
-import { followCluster } from '../../../../src/cli/backup/continuous/follow.ts';
+import { ForkedLogError } from '../../../../src/cli/backup/continuous/history-guard.ts';
 import { StoreError } from '../../../../src/cli/backup/continuous/store.ts';
-import { ForkedLogError } from '../../../../src/cli/backup/continuous/target-writer.ts';
 import { encodeUtf8 } from '../../../../src/common/codec/byte-string.ts';
 import { runToEnd } from '../../../../src/common/steps.ts';
 import { dayMs } from '../../../../src/common/units.ts';
@@ -15,34 +14,11 @@ import { putKey, txn } from '../../../fixtures/commands.ts';
 import { until } from '../../../fixtures/until.ts';
 import { admin, SecuredLog } from '../../../machines/auth/secured-log.ts';
 import { serializeState } from '../../../machines/runtime/log-harness.ts';
-import { BackedUpLog } from './harness.ts';
-
-/** Returns a log with bases at entries 4 and 8, and segments of two entries from 5 to 12. */
-async function createHistory(isOld = false): Promise<BackedUpLog> {
-  const log = new BackedUpLog();
-  log.isOld = isOld;
-  for (const pauseMs of [0, 0, dayMs, 0, 0]) {
-    log.wallMs += pauseMs;
-    await log.write(2).backUp();
-  }
-  return log;
-}
-
-const listIntervals = (intervals: readonly { first: number; last: number }[]): string =>
-  intervals.map(({ first, last }) => `${first}-${last}`).join(' ');
-
-async function whileFollowing(log: BackedUpLog, run: () => Promise<void>): Promise<void> {
-  const stopper = new AbortController();
-  const timing = { pullMs: 1, uploadMs: 2, recordMs: 20, checkMs: 5 };
-  const following = followCluster({ ...log.options, signal: stopper.signal, maxAgeMs: 1, timing });
-  try {
-    await until('the first report', () => log.recordCount > 0);
-    await run();
-  } finally {
-    stopper.abort();
-    await following;
-  }
-}
+import { clockCases } from './clock-cases.ts';
+import { damageCases } from './damage-cases.ts';
+import { forkCases } from './fork-cases.ts';
+import { BackedUpLog, createHistory, listIntervals, whileFollowing } from './harness.ts';
+import { s3Cases } from './s3-cases.ts';
 
 function waitForMore(log: BackedUpLog, counter: 'recordCount' | 'pullCount', count: number) {
   const goal = log[counter] + count;
@@ -58,7 +34,7 @@ async function checkRandomHistory(seed: number): Promise<void> {
       .backUp(keepMs)
       .catch(error => assert.ok(error instanceof StoreError, error));
   await log.backUp();
-  for (let round = 0; round < 14; round += 1) {
+  for (let round = 0; round < 22; round += 1) {
     log.term += random.below(2);
     log.isOld = random.below(3) === 0;
     if (random.below(3) === 0)
@@ -75,6 +51,10 @@ async function checkRandomHistory(seed: number): Promise<void> {
 }
 
 export const continuousBackupCases: readonly Case[] = [
+  ...clockCases,
+  ...forkCases,
+  ...damageCases,
+  ...s3Cases,
   {
     title: 'every stored index and time restores the state and the journal of that point',
     async run() {
@@ -124,6 +104,7 @@ export const continuousBackupCases: readonly Case[] = [
         };
         log.wallMs += dayMs;
         await log.write().backUp();
+        log.readBase = readBase;
         if (isCompacted) log.compactedIndex = log.index;
         await log.write().backUp();
         const { ranges } = await log.readCatalog();
@@ -135,7 +116,7 @@ export const continuousBackupCases: readonly Case[] = [
   {
     title: 'verification finds any damaged object, and the next backup replaces a deleted one',
     async run() {
-      for (let number = 0; number < 10; number += 1) {
+      for (let number = 0; number < 12; number += 1) {
         const log = await createHistory();
         const [key, bytes] = [...log.store.objects][number] ?? assert.fail();
         bytes.writeUInt8(bytes.readUInt8(30) ^ 1, 30);

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { Catalog } from '../../../../src/cli/backup/continuous/catalog.ts';
-import { type ReaderOptions, readPoint } from '../../../../src/cli/backup/continuous/read-point.ts';
-import type { Point } from '../../../../src/cli/backup/continuous/replay.ts';
+import { followCluster } from '../../../../src/cli/backup/continuous/follow.ts';
+import {
+  type Point,
+  type ReaderOptions,
+  readPoint,
+} from '../../../../src/cli/backup/continuous/read-point.ts';
 import type { Source } from '../../../../src/cli/backup/continuous/source.ts';
 import { type ObjectStore, StoreError } from '../../../../src/cli/backup/continuous/store.ts';
 import {
@@ -13,16 +17,23 @@ import { verifyCatalog } from '../../../../src/cli/backup/continuous/verify.ts';
 import { supportedFeatureLevel } from '../../../../src/common/feature-levels.ts';
 import { runToEnd } from '../../../../src/common/steps.ts';
 import type { Position } from '../../../../src/common/types.ts';
+import { dayMs } from '../../../../src/common/units.ts';
 import type { BackupItem } from '../../../../src/formats/backup-items.ts';
+import { type ArchivedBatch, sliceBatch } from '../../../../src/formats/journal-batch.ts';
 import type { LogPage } from '../../../../src/formats/log-page.ts';
 import { hashScheme, hashState } from '../../../../src/host/integrity/hash-state.ts';
 import {
   captureState,
   StateBuilder,
 } from '../../../../src/machines/runtime/encoding/snapshot-records.ts';
-import type { ReplicatedState } from '../../../../src/machines/runtime/replicated-state.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+  type ReplicatedState,
+} from '../../../../src/machines/runtime/replicated-state.ts';
 import type { DecodedBackup } from '../../../../src/storage/snapshot/backup-file.ts';
 import { append, putKey } from '../../../fixtures/commands.ts';
+import { until } from '../../../fixtures/until.ts';
 import { LogHarness } from '../../../machines/runtime/log-harness.ts';
 
 export const computeHash = (state: ReplicatedState): string =>
@@ -68,14 +79,28 @@ export class MemoryStore implements ObjectStore {
     this.objects.delete(key);
   }
 
+  listKeys(kind: string): string[] {
+    return [...this.objects.keys()].filter(key => key.includes(`/${kind}`));
+  }
+
+  /** Changes one byte of an object. */
+  damage(key = ''): void {
+    const bytes = this.objects.get(key) ?? assert.fail(`${key} does not exist`);
+    bytes.writeUInt8((bytes.readUInt8(30) + 1) % 256, 30);
+  }
+
+  /** Runs with credentials that cannot read objects. */
+  async withoutReads(run: () => Promise<unknown>): Promise<void> {
+    const { get } = this;
+    this.get = () => Promise.reject(new StoreError('AccessDenied', false));
+    await run().finally(() => Object.assign(this, { get }));
+  }
+
   #count(): void {
     this.requestCount += 1;
     if (this.requestCount >= this.failsFrom) throw new StoreError('the store is down', true);
   }
 }
-
-const listSeqs = (first: number, last: number) =>
-  Array.from({ length: last - first + 1 }, (_, offset) => ({ seq: first + offset }));
 
 /** The state machines as the source of a backup. It remembers the data at every log index. */
 export class BackedUpLog extends LogHarness implements Source {
@@ -89,6 +114,9 @@ export class BackedUpLog extends LogHarness implements Source {
   pullCount = 0;
   /** Whether a base has the whole journal, as from a server of 0.6.0. */
   isOld = false;
+  #batches: ArchivedBatch[] = [];
+  readonly #objects: unknown[] = [];
+  #rollbackCount = 0;
 
   constructor(store = new MemoryStore(), clusterId = 'a') {
     super();
@@ -111,24 +139,65 @@ export class BackedUpLog extends LogHarness implements Source {
   override apply(payload: Uint8Array) {
     this.wallMs += 1000;
     const items = super.apply(payload);
-    const { index, term, wallMs, journal } = this;
-    this.entries.push({ index, term, wallMs, kind: 'command', payload });
-    this.points.set(index, {
-      hash: computeHash(this.state),
-      journal: listSeqs(journal.firstSeq, journal.lastSeq),
-    });
+    this.#remember({ wallMs: this.wallMs, kind: 'command', payload });
     return items;
   }
 
-  /** Each write sets a key and appends two journal entries that hold their own numbers. */
+  #remember(content: Omit<LogPage['entries'][number], 'index' | 'term'>): void {
+    const { index, term, journal } = this;
+    this.entries.push({ index, term, ...content });
+    this.points.set(index, {
+      hash: computeHash(this.state),
+      journal: this.#objects.slice(journal.firstSeq - 1, journal.lastSeq),
+    });
+  }
+
+  /** Each write sets a key and appends two journal entries that hold their number and history. */
   write(count = 1): this {
     for (let done = 0; done < count; done += 1) {
-      const seq = this.journal.lastSeq + 1;
-      this.do(
-        putKey(`k${seq % 5}`, `${seq}`),
-        append(`${seq}`, 2, JSON.stringify(listSeqs(seq, seq + 1))),
-      );
+      const firstSeq = this.journal.lastSeq + 1;
+      const objects = [firstSeq, firstSeq + 1].map(seq => ({ seq, history: this.#rollbackCount }));
+      const json = JSON.stringify(objects);
+      this.#objects.push(objects[0], objects[1]);
+      this.do(putKey(`k${firstSeq % 5}`, `${firstSeq}`), append(`${firstSeq}`, 2, json));
+      const { index, term, wallMs } = this;
+      this.#batches.push({ index, term, wallMs, firstSeq, count: 2, data: Buffer.from(json) });
     }
+    return this;
+  }
+
+  stepClock(stepMs: number): this {
+    const fromMs = this.wallMs + 1000;
+    this.wallMs += stepMs;
+    this.run({ type: 'setClock', fromMs, toMs: fromMs + stepMs });
+    return this;
+  }
+
+  /** Elects a leader whose clock is ahead by `skewMs`. */
+  elect(skewMs = 0): this {
+    this.term += 1;
+    this.wallMs += skewMs;
+    const content = { wallMs: 0, kind: 'noop', payload: new Uint8Array() } as const;
+    applyEntry(this.state, { index: this.index + 1, term: this.term, ...content } as never);
+    this.#remember(content);
+    return this;
+  }
+
+  compact(): this {
+    this.compactedIndex = this.index;
+    return this;
+  }
+
+  /** Returns the disks to an index. The term stays, as it can after enough elections. */
+  rollBack(index: number): this {
+    this.#rollbackCount += 1;
+    this.entries.length = index;
+    this.state = createReplicatedState();
+    for (const entry of this.entries) applyEntry(this.state, entry as never);
+    this.#objects.length = this.journal.lastSeq;
+    this.#batches = this.#batches.filter(batch => batch.index <= index);
+    this.compactedIndex = Math.min(this.compactedIndex, index);
+    this.open();
     return this;
   }
 
@@ -144,18 +213,12 @@ export class BackedUpLog extends LogHarness implements Source {
   readBase: Source['readBase'] = (fromSeq, save) => {
     const { clusterId, index, term, wallMs, isOld, journal } = this;
     const { firstSeq: retainedSeq, lastSeq } = journal;
-    const firstSeq = Math.max(retainedSeq, isOld ? 1 : fromSeq);
+    const firstSeq = Math.max(retainedSeq, isOld ? 1 : Math.min(fromSeq, lastSeq + 1));
     const records = captureState(this.state);
+    const batches = this.#batches.filter(batch => batch.firstSeq + batch.count > firstSeq);
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of records) yield { type: 'record', bytes, keys: 0 };
-      for (let seq = firstSeq; seq <= lastSeq; seq += 1 + (seq % 2)) {
-        const objects = listSeqs(seq, seq + (seq % 2));
-        const data = Buffer.from(JSON.stringify(objects));
-        yield {
-          type: 'batch',
-          batch: { index, term, wallMs, firstSeq: seq, count: objects.length, data },
-        };
-      }
+      for (const batch of batches) yield { type: 'batch', batch: sliceBatch(batch, firstSeq) };
     }
     const header = {
       clusterName: 'test',
@@ -202,5 +265,37 @@ export class BackedUpLog extends LogHarness implements Source {
       name: 'StartupError',
       message,
     });
+  }
+}
+
+/** Returns a log with bases at entries 4 and 8, and segments of two entries from 5 to 12. */
+export async function createHistory(isOld = false): Promise<BackedUpLog> {
+  const log = new BackedUpLog();
+  log.isOld = isOld;
+  for (const pauseMs of [0, 0, dayMs, 0, 0]) {
+    log.wallMs += pauseMs;
+    await log.write(2).backUp();
+  }
+  return log;
+}
+
+export const listIntervals = (intervals: readonly { first: number; last: number }[]): string =>
+  intervals.map(({ first, last }) => `${first}-${last}`).join(' ');
+
+export async function whileFollowing(
+  log: BackedUpLog,
+  run: (following: Promise<void>) => Promise<void>,
+): Promise<void> {
+  const stopper = new AbortController();
+  const timing = { pullMs: 1, uploadMs: 2, recordMs: 20, checkMs: 5, silenceMs: 60_000 };
+  const following = followCluster({ ...log.options, signal: stopper.signal, maxAgeMs: 1, timing });
+  // The failure is thrown below.
+  following.catch(() => undefined);
+  try {
+    await until('the first report', () => log.recordCount > 0);
+    await run(following);
+  } finally {
+    stopper.abort();
+    await following;
   }
 }

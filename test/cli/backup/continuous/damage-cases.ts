@@ -1,0 +1,131 @@
+import assert from 'node:assert/strict';
+import { readPoint } from '../../../../src/cli/backup/continuous/read-point.ts';
+import { CredentialsError, StoreError } from '../../../../src/cli/backup/continuous/store.ts';
+import { dayMs } from '../../../../src/common/units.ts';
+import type { Case } from '../../../fixtures/cases.ts';
+import { BackedUpLog, computeHash, createHistory, loadItems, whileFollowing } from './harness.ts';
+
+/** Returns a log whose bases each add a journal object of two entries, with no log between them. */
+async function createBases(count: number): Promise<BackedUpLog> {
+  const log = new BackedUpLog();
+  for (let round = 0; round < count; round += 1) await log.write().compact().backUp();
+  return log;
+}
+
+export const damageCases: readonly Case[] = [
+  {
+    title: 'successive bases check all journal objects, and overwrite the damaged ones',
+    async run() {
+      const log = await createBases(36);
+      for (const key of log.store.listKeys('journal')) log.store.damage(key);
+      for (let round = 0; round < 2; round += 1) await log.write().compact().backUp();
+      assert.deepEqual(await log.verify(), []);
+      await log.expectRestore({});
+    },
+  },
+  {
+    title: 'credentials that cannot read continue the log, store bases and prune, with a warning',
+    async run() {
+      const log = await createHistory();
+      log.wallMs += dayMs;
+      await log.store.withoutReads(() => log.write().backUp(dayMs));
+      assert.equal(log.reports.filter(report => /warning.*AccessDenied/.test(report)).length, 1);
+      assert.deepEqual(
+        (await log.readCatalog()).bases.map(({ index }) => index),
+        [8, 13],
+      );
+      assert.doesNotMatch(log.reports.join(), /gap/);
+      await log.expectRestore({});
+    },
+  },
+  {
+    title: 'a restore leaves out lost journal entries only on request, and names them',
+    async run() {
+      const log = await createBases(5);
+      await log.write().backUp();
+      const [first, , third = '', , fifth] = log.store.listKeys('journal');
+      for (const key of [first, fifth]) log.store.damage(key);
+      log.store.objects.delete(third);
+      await log.expectRefusal({}, /pass --allow-journal-loss/);
+      const { state, journal } = await readPoint(
+        { ...log.options, allowsJournalLoss: true },
+        {},
+        loadItems,
+      );
+      assert.equal(computeHash(state), computeHash(log.state));
+      const expected = [3, 4, 0, 0, 7, 8, 0, 0, 11, 12].map(seq =>
+        seq ? { seq, history: 0 } : { lost: true },
+      );
+      assert.deepEqual(journal, expected);
+      assert.deepEqual(log.reports.join().match(/\d+ to \d+(?= are lost)/g), [
+        '1 to 2',
+        '5 to 6',
+        '9 to 10',
+      ]);
+    },
+  },
+  {
+    title: 'pruning keeps the base before a damaged one',
+    async run() {
+      const log = await createHistory();
+      log.store.damage(log.store.listKeys('state')[1]);
+      await log.backUp(3000);
+      await log.expectRestore({ index: 10 });
+    },
+  },
+  {
+    title: 'pruning frees a full target of release 0.7.0 before the upload',
+    async run() {
+      for (const isCompacted of [false, true]) {
+        const log = await createBases(6);
+        const { objects } = log.store;
+        for (const key of log.store.listKeys('summary')) objects.delete(key);
+        const { size } = objects;
+        log.store.put = async (key, bytes) => {
+          if (objects.size >= size) throw new StoreError('QuotaExceeded', false);
+          objects.set(key, bytes);
+        };
+        log.wallMs += 2 * dayMs;
+        await (isCompacted ? log.write().compact() : log.write()).backUp(dayMs);
+        await log.expectRestore({});
+      }
+    },
+  },
+  {
+    title: 'a base that fails leaves no state behind',
+    async run() {
+      const log = new BackedUpLog().write();
+      log.store.put = async (key, bytes) => {
+        if (key.includes('journal')) throw new StoreError('QuotaExceeded', false);
+        log.store.objects.set(key, bytes);
+      };
+      await assert.rejects(log.backUp(), StoreError);
+      assert.equal(log.store.objects.size, 0);
+    },
+  },
+  {
+    title: 'a backup reports archived objects',
+    async run() {
+      const log = await createHistory();
+      const list = log.store.list.bind(log.store);
+      log.store.list = async prefix =>
+        (await list(prefix)).map(object => ({
+          ...object,
+          ...(object.key.includes('journal') && { archiveClass: 'GLACIER' }),
+        }));
+      await log.backUp();
+      assert.match(log.reports.join(), /2 archived objects, such as memory\/a\/journal.*GLACIER/);
+    },
+  },
+  {
+    title: 'a running backup ends once its credentials have been refused for the maximum age',
+    async run() {
+      const log = new BackedUpLog();
+      const following = whileFollowing(log, ended => {
+        log.write().store.put = () => Promise.reject(new CredentialsError('ExpiredToken'));
+        return ended;
+      });
+      await assert.rejects(following, /must be restarted: ExpiredToken/);
+    },
+  },
+];
