@@ -394,10 +394,13 @@ export class ClusterClient {
       connection.describe(capTimeout(timeoutMs), options, this.#forwardedToken),
     );
     if (description === undefined || description === null) throw unreachableError(server);
+    // The lookup may have timed out on slow servers, and a membership counts only with the cluster's ID.
+    const { directory } = this.#selectedLink;
+    if (description.config && !directory.isClosed) await directory.identify();
     try {
       const parsedDescription = parseDescription(description);
-      if (parsedDescription.config !== undefined && !this.#selectedLink.directory.isClosed) {
-        this.#selectedLink.directory.updateConfig(parsedDescription.config);
+      if (parsedDescription.config !== undefined && !directory.isClosed) {
+        directory.updateConfig(parsedDescription.config);
       }
       return parsedDescription;
     } catch (error) {

@@ -70,7 +70,11 @@ export async function fetchClusterView(
     .filter(includes)
     .filter(({ id }) => !knownServers.some(server => server.id === id));
   responses.push(...(await describeAll(newServers)));
-  const slowServers = knownServers.filter(({ id }) => isSlowToRespond(id, responses));
+  // If all requests have timed out, this process may be the slow one.
+  const areAllSilent = legacyServers.length === 0 && responses.every(response => !response);
+  const slowServers = knownServers.filter(
+    ({ id }) => areAllSilent || isSlowToRespond(id, responses),
+  );
   responses.push(...(await describeAll(slowServers, slowDescribeTimeoutMs)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
   const mergedView = mergeViews(client.servers.filter(includes), descriptions);

@@ -1,8 +1,12 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
+import { fetchClusterView } from '../../../src/client/cluster/cluster-view.ts';
 import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
 import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
 import type { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
+import { writeConfig } from '../../../src/transport/wire/gossip.ts';
+import { threeServers } from '../../consensus/fixtures.ts';
+import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 
 const latencyMs = 1200;
 
@@ -35,3 +39,13 @@ for (const method of ['callLeader', 'callAny'] as const) {
     t.deepEqual(await calls[method](30_000, (_, limitMs) => respond({}, limitMs)), {});
   });
 }
+
+test('the membership and the status are read from a server that is slower than the first attempt', async t => {
+  const config = writeConfig({ ...threeServers, members: threeServers.members.slice(0, 1) });
+  const reply = { description: { server: 'n0', facts: [], config } };
+  const client = await connectToFakeServers(t, [
+    { DescribeServer: (_, callback) => void setTimeout(() => callback(null, reply), latencyMs) },
+  ]);
+  t.is((await client.currentConfig(10_000)).clusterId, threeServers.clusterId);
+  t.true((await fetchClusterView(client)).members[0]?.reachable);
+});
