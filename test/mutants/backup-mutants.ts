@@ -69,6 +69,10 @@ export const backupMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'continuous backup: the log before a repair is skipped',
+    inFile('cli/backup/continuous/target-writer.ts', '.allowJournalLoss()', ''),
+  ),
+  mutant(
     'continuous backup: its own reports cause uploads',
     inFile(
       'cli/backup/continuous/log-buffer.ts',

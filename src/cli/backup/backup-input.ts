@@ -13,6 +13,8 @@ export type BackupInput = {
   /** The subject of error messages. */
   readonly name: string;
   readonly file: LogFile;
+  /** Added to the output of `--json`. */
+  readonly resultFields?: object;
 };
 
 /**

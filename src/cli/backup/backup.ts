@@ -33,11 +33,14 @@ export async function createBackup(file: string, options: BackupOptions): Promis
   await saveBackup(file, options, save => withBackupSource(options, save));
 }
 
+/** `resultFields` are added to the output of `--json`. */
+type Save = (source: DecodedBackup | BackupSource, resultFields?: object) => Promise<void>;
+
 /** Writes the backup that `read` supplies, and prints its summary. */
 export async function saveBackup(
   file: string,
   options: Pick<BackupOptions, 'json' | 'maxAge'>,
-  read: (save: (source: DecodedBackup | BackupSource) => Promise<void>) => Promise<void>,
+  read: (save: Save) => Promise<void>,
 ): Promise<void> {
   const isPiped = file === '-';
   const path = isPiped ? file : resolve(file);
@@ -48,7 +51,7 @@ export async function saveBackup(
   if (!isPiped && existsSync(path))
     throw new StartupError(`${path} already exists; choose another file name`);
   const stopCleaningUp = cleanUpOnSignal(isPiped ? undefined : partialBackupPath(path));
-  const save = async (source: DecodedBackup | BackupSource): Promise<void> => {
+  const save: Save = async (source, resultFields) => {
     const { header } = source;
     const items = withProgress(source);
     const sizeBytes = await (isPiped
@@ -68,6 +71,7 @@ export async function saveBackup(
             entries,
             index: position.index,
             size_bytes: sizeBytes,
+            ...resultFields,
           })
         : `${name}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formattedSize}`,
     );

@@ -76,6 +76,7 @@ export async function restoreBackup(
         data_directory: dataRoot,
         last_seq: header.lastSeq,
         index: header.position.index,
+        ...input.resultFields,
       },
       `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}${startAdvice}`,
     );

@@ -231,10 +231,15 @@ test.serial(
       /^{"index":\d+,"time":"\S+Z","operation":"SET orders\/1 x/m,
     );
     t.like(await run('restore', target, '--index', index), { code: 1 });
-    t.regex(
-      await succeed('restore', target, '--index', index, '--allow-journal-loss'),
-      /entries 3 to 4 are lost/,
-    );
+    const verification = await run('restore', target, '--dry-run');
+    t.is(verification.code, 1);
+    t.regex(verification.text, /keep the bases.*--allow-journal-loss/s);
+    for (const output of [['--out', join(cluster.folder, 'point.backup')], []]) {
+      const flags = ['--index', index, '--allow-journal-loss', '--json', ...output];
+      const text = await succeed('restore', target, ...flags);
+      t.regex(text, /entries 3 to 4 are lost/);
+      t.regex(text, /"lost_entries":\[{"first_seq":3,"last_seq":4}]/);
+    }
     cluster.startServer('n0');
     cluster.startGateway();
     await cluster.leader();

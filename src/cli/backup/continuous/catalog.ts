@@ -43,7 +43,7 @@ export class Catalog {
     this.fork = this.#select('fork').at(-1);
     this.listedBases = this.#select('base');
     this.bases = this.listedBases
-      .filter(base => this.#findMissingPart(base) === undefined)
+      .filter(base => this.#hasState(base) && (allowsJournalLoss || this.#hasJournal(base)))
       .sort((a, b) => a.index - b.index || a.toMs - b.toMs);
     this.ranges = this.#findRanges();
   }
@@ -114,10 +114,14 @@ export class Catalog {
 
   /** Describes the objects that must have existed. A gap that ends at a base is not a loss. */
   listLosses(): string[] {
-    const losses = this.listedBases.flatMap(base => {
-      const part = this.#findMissingPart(base);
-      return part === undefined ? [] : [`${base.key} is damaged: it lacks ${part}`];
-    });
+    // A base's key is never named: the object is intact, and a user might delete it.
+    const losses = this.listedBases.flatMap(base =>
+      this.#hasState(base)
+        ? this.listLostEntries(base).map(
+            ({ first, last }) => `journal entries ${first} to ${last} are missing`,
+          )
+        : [`a part of the state at log entry ${base.index} is missing`],
+    );
     const bases = this.listedBases.map(({ index }) => index);
     if (bases.length === 0) return ['every base is missing'];
     let storedIndex = 0;
@@ -127,7 +131,16 @@ export class Catalog {
       if (first > nextIndex) losses.push(`log entries ${nextIndex} to ${first - 1} are missing`);
       storedIndex = Math.max(storedIndex, last);
     }
-    return losses;
+    return [...new Set(losses)];
+  }
+
+  /** Describes what a user must know before a restore, although no object is lost. */
+  listWarnings(): string[] {
+    if (this.fork === undefined) return [];
+    return [
+      `a copied or rolled-back cluster was refused after log entry ${this.fork.index}; ` +
+        'this target does not have its writes',
+    ];
   }
 
   /** Lists the objects that no point from the base `oldest` on needs. */
@@ -146,10 +159,12 @@ export class Catalog {
     ) as BackupObject<Kind>[];
   }
 
-  #findMissingPart(base: Base): string | undefined {
-    if (this.listStateParts(base).length !== base.parts) return 'a part of its state';
-    const seq = this.findMissingSeq(base.firstSeq);
-    return seq > base.lastSeq || this.#allowsJournalLoss ? undefined : `journal entry ${seq}`;
+  #hasState(base: Base): boolean {
+    return this.listStateParts(base).length === base.parts;
+  }
+
+  #hasJournal(base: Base): boolean {
+    return this.findMissingSeq(base.firstSeq) > base.lastSeq;
   }
 
   #findRanges(): RestorableRange[] {

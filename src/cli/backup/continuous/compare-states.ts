@@ -25,7 +25,7 @@ export async function compareStates(
   catalog: Catalog,
   endIndex: number,
 ): Promise<Verdict> {
-  const range = catalog.ranges.find(({ last }) => last === endIndex);
+  const range = catalog.allowJournalLoss().ranges.find(({ last }) => last === endIndex);
   const base = range?.bases.at(-1);
   if (range === undefined || base === undefined) return 'unknown';
   const { header, clock } = await summarizeCluster(source, clusterId);

@@ -130,14 +130,20 @@ export async function readObject<Kind extends ObjectKind>(
     throw new DamagedObjectError(store, key, 'is damaged: the disk cannot read it (EIO)');
   });
   if (compressed === undefined) throw new DamagedObjectError(store, key, 'is missing');
+  let stored: { key: string; content: Content<Kind> };
   try {
-    const stored = decode(withKey(kind), await promisify(gunzip)(compressed, zlibOptions));
-    // The key has no folder if the target is that of one cluster.
-    if (!`/${stored.key}`.endsWith(`/${key}`)) throw new Error(`it was stored as ${stored.key}`);
-    return stored.content;
+    stored = decode(withKey(kind), await promisify(gunzip)(compressed, zlibOptions));
   } catch (error) {
     throw new DamagedObjectError(store, key, `is damaged: ${(error as Error).message}`);
   }
+  // The key has no folder if the target is that of one cluster.
+  if (!`/${stored.key}`.endsWith(`/${key}`))
+    throw new DamagedObjectError(
+      store,
+      key,
+      `is intact but misplaced: move it back to ${stored.key}`,
+    );
+  return stored.content;
 }
 
 /** The number of requests that a restore or a pruning has in flight. */

@@ -1,10 +1,9 @@
 import { StartupError } from '../../../common/errors/startup-error.ts';
-import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
 import { type Base, Catalog, describeRanges, formatTime } from './catalog.ts';
 import { type Crossing, findTime } from './find-time.ts';
 import { placeholder } from './join-batches.ts';
 import { DamagedObjectError } from './objects.ts';
-import { Replay, type ReplayInput } from './replay.ts';
+import { Replay, type ReplayInput, type RestoredPoint } from './replay.ts';
 import type { ObjectStore } from './store.ts';
 
 /** A log index, or a time by the leader's clock. Without either, the newest point. */
@@ -23,16 +22,11 @@ export type ReaderOptions = Pick<ReplayInput, 'store' | 'machines'> & {
 export async function readPoint<Result>(
   options: ReaderOptions,
   requested: Point,
-  save: (backup: DecodedBackup) => Promise<Result>,
+  save: (backup: RestoredPoint) => Promise<Result>,
 ): Promise<Result> {
   const { report } = options;
   const { index, catalog: listed } = await locate(options, requested);
-  if (listed.fork !== undefined) {
-    report(
-      `warning: a copied or rolled-back cluster was refused after log entry ${listed.fork.index}; ` +
-        'this target does not have its writes',
-    );
-  }
+  for (const warning of listed.listWarnings()) report(`warning: ${warning}`);
   for (let catalog = listed; ; ) {
     const base = findBase(catalog, index) ?? findIncompleteBase(options, catalog, index);
     try {
@@ -41,9 +35,9 @@ export async function readPoint<Result>(
       await replay.advance(index);
       if (replay.verifiedIndex !== undefined)
         report(`the state hash equals the cluster's at log entry ${replay.verifiedIndex}`);
-      const { lost, ...backup } = await replay.toBackup();
+      const backup = await replay.toBackup();
       const result = await save(backup);
-      for (const { first, last } of lost) {
+      for (const { first, last } of backup.lost) {
         const effect =
           last < backup.header.firstSeq
             ? 'the journal begins after them'

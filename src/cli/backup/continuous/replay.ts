@@ -42,6 +42,9 @@ export type ReplayInput = {
   readonly machines: readonly MachineDefinition[];
 };
 
+/** The content of a backup file, and the sequence numbers of the journal entries that it lacks. */
+export type RestoredPoint = DecodedBackup & { readonly lost: readonly Interval[] };
+
 /** A hash reads the whole state, so a replay checks only those that came with its last segments. */
 const hashedSegmentsMax = 3;
 
@@ -121,7 +124,7 @@ export class Replay {
   }
 
   /** Returns the state and the journal as the content of a backup file. Call it once, at the end. */
-  async toBackup(): Promise<DecodedBackup & { readonly lost: readonly Interval[] }> {
+  async toBackup(): Promise<RestoredPoint> {
     const { store, catalog, base } = this.#input;
     const state = this.#state;
     const journal = getJournalState(state);

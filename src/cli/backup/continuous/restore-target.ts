@@ -13,7 +13,8 @@ import { describeRanges, formatTime } from './catalog.ts';
 import { listOperations, type Period } from './list-operations.ts';
 import { isTarget, openStore } from './open-store.ts';
 import { type ReaderOptions, readPoint, requireCatalogs } from './read-point.ts';
-import { verifyCatalog } from './verify.ts';
+import type { RestoredPoint } from './replay.ts';
+import { adviseRepair, verifyCatalog } from './verify.ts';
 
 type TargetOptions = RestoreOptions & {
   readonly at?: string;
@@ -47,15 +48,24 @@ export async function restoreTarget(target: string, options: TargetOptions): Pro
   // After a damaged object the output starts over, which a pipe cannot do.
   if (options.out === '-' || isTarget(options.out ?? ''))
     throw new StartupError('--out needs a file name, not standard output or a folder');
+  const describeLoss = ({ lost }: RestoredPoint) =>
+    options.allowJournalLoss === true
+      ? { lost_entries: lost.map(({ first, last }) => ({ first_seq: first, last_seq: last })) }
+      : {};
   if (options.out !== undefined)
-    return saveBackup(resolve(options.out), options, save => readPoint(reader, point, save));
-  await restoreBackup(target, options, async (_, directory) => ({
-    path: store.name,
-    name: store.name,
-    file: await readPoint(reader, point, ({ header, items }) =>
-      writeTemporaryFile(directory, file => encodeBackup(file, header, items)),
-    ),
-  }));
+    return saveBackup(resolve(options.out), options, save =>
+      readPoint(reader, point, backup => save(backup, describeLoss(backup))),
+    );
+  await restoreBackup(target, options, (_, directory) =>
+    readPoint(reader, point, async backup => ({
+      path: store.name,
+      name: store.name,
+      file: await writeTemporaryFile(directory, file =>
+        encodeBackup(file, backup.header, backup.items),
+      ),
+      resultFields: describeLoss(backup),
+    })),
+  );
 }
 
 async function printOperations(
@@ -88,9 +98,8 @@ async function verifyTarget(reader: ReaderOptions, options: TargetOptions): Prom
   const catalogs = await requireCatalogs(store);
   // The listing is quick, and the verification can take hours.
   if (options.json !== true) printResult(options, undefined, describeRanges(store, catalogs));
-  let isDamaged = false;
   for (const listed of catalogs) {
-    const { catalog, problems } = await verifyCatalog(reader, listed);
+    const { catalog, problems, warnings } = await verifyCatalog(reader, listed);
     const target = store.name + catalog.folder;
     const ranges = catalog.ranges.map(({ first, last, fromMs, toMs }) => ({
       from: formatTime(fromMs),
@@ -103,13 +112,10 @@ async function verifyTarget(reader: ReaderOptions, options: TargetOptions): Prom
       problems.length === 0
         ? [`verified ${catalog.objects.length} objects in ${target}`]
         : [...problems, ...remaining];
-    printResult(options, { target, ranges, problems }, lines);
-    isDamaged ||= problems.length > 0;
+    printResult(options, { target, ranges, problems, warnings }, lines);
+    for (const warning of warnings) printNotice(`warning: ${warning}`);
+    if (problems.length === 0) continue;
+    printNotice(`gossip-raft: ${target} failed verification:\n  ${adviseRepair(catalog)}`);
+    process.exitCode = 1;
   }
-  if (!isDamaged) return;
-  printNotice(
-    `gossip-raft: ${store.name} is damaged; delete the objects named as damaged, and run "gossip-raft backup" on it. ` +
-      'Missing log entries are reported until --keep has deleted their period',
-  );
-  process.exitCode = 1;
 }

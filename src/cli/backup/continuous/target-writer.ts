@@ -61,7 +61,10 @@ export class TargetWriter {
     if (catalog.objects.length === 0) await this.#refuseClusterFolder();
     const buffer = await this.#continueLog(catalog);
     if (buffer === undefined) return this.#storeBase(catalog, onBuffer);
-    onBuffer?.(buffer);
+    if (onBuffer === undefined) return buffer;
+    onBuffer(buffer);
+    // A running backup must not reset the backup age before the target can be restored.
+    if (!reaches(catalog, buffer.storedIndex)) await this.maintain(buffer.storedIndex);
     return buffer;
   }
 
@@ -69,9 +72,9 @@ export class TargetWriter {
   async maintain(storedIndex: number): Promise<Catalog> {
     const catalog = await this.#readCatalog();
     this.#inspector.reportArchived(catalog);
-    if ((catalog.ranges.at(-1)?.last ?? 0) < storedIndex)
+    if (!reaches(catalog, storedIndex))
       this.#options.report(
-        `log entry ${storedIndex} can no longer be restored: objects are missing`,
+        `log entry ${storedIndex} cannot be restored without a new base: objects are missing`,
       );
     else if (!this.#isBaseDue(catalog)) return this.#prune(catalog);
     await this.#guard.check(catalog);
@@ -130,7 +133,8 @@ export class TargetWriter {
       const buffer = new LogBuffer(this.objects, { index, term, wallMs });
       return isShared && buffer.add(await this.#options.source.readLog(index)) ? buffer : undefined;
     };
-    const { ranges } = listed.without(this.#inspector.damagedKeys);
+    // The next base replaces lost journal objects, which makes their ranges restorable again.
+    const { ranges } = listed.without(this.#inspector.damagedKeys).allowJournalLoss();
     const [previous, newest] = [ranges.at(-2), ranges.at(-1)];
     if (newest === undefined) return undefined;
     const buffer = await continueRange(newest);
@@ -177,7 +181,8 @@ export class TargetWriter {
 
   #isBaseDue(catalog: Catalog): boolean {
     const base = catalog.bases.at(-1);
-    if (base === undefined) return true;
+    if (base === undefined || base.index !== catalog.listedBases.at(-1)?.index) return true;
+    if (catalog.journal.some(({ key }) => this.#inspector.damagedKeys.has(key))) return true;
     const segments = findChain(catalog.log, base.index + 1);
     const logBytes = sumSizes(segments);
     // A step back does not count, and a step forward only brings the next base early.
@@ -192,3 +197,6 @@ export class TargetWriter {
     );
   }
 }
+
+const reaches = ({ ranges }: Catalog, index: number): boolean =>
+  (ranges.at(-1)?.last ?? 0) >= index;

@@ -20,12 +20,28 @@ export async function verifyCatalog(options: ReaderOptions, listed: Catalog) {
   }
 }
 
+/** Says what to do about a target with problems, given its intact objects. */
+export function adviseRepair(catalog: Catalog): string {
+  const lacksJournal = catalog.allowJournalLoss().bases.length > catalog.bases.length;
+  return [
+    'if the cluster still runs, move any object named as damaged out of the target, and run "gossip-raft backup" on the target',
+    'keep the bases and all other objects that are not named as damaged',
+    ...(lacksJournal
+      ? [
+          'if the cluster is lost, --allow-journal-loss restores everything but the missing journal entries',
+        ]
+      : []),
+    'a loss that the cluster cannot replace is reported until --keep has deleted its period',
+  ].join('\n  ');
+}
+
 const listBaseKeys = ({ bases }: Catalog): string => bases.map(({ key }) => key).join();
 
 async function verifyListing(options: ReaderOptions, listed: Catalog) {
   const problems: string[] = [];
   const damagedKeys = new Set<string>();
-  const objects = listed.objects.filter(({ isPartial }) => !isPartial);
+  // A fork object works by its key alone, and removing it as damaged would end the refusal.
+  const objects = listed.objects.filter(({ kind, isPartial }) => !isPartial && kind !== 'fork');
   await pLimit(concurrentRequestsMax).map(objects, async object => {
     await readObject(options.store, object).catch(error => {
       if (!(error instanceof DamagedObjectError)) throw error;
@@ -41,7 +57,7 @@ async function verifyListing(options: ReaderOptions, listed: Catalog) {
       problems.push(error.message);
     });
   }
-  return { catalog, problems };
+  return { catalog, problems, warnings: listed.listWarnings() };
 }
 
 /** Checks that each base and the log lead to the next base. It goes backwards, to hold one state. */

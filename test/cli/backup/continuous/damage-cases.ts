@@ -1,9 +1,17 @@
 import assert from 'node:assert/strict';
 import { readPoint } from '../../../../src/cli/backup/continuous/read-point.ts';
 import { CredentialsError, StoreError } from '../../../../src/cli/backup/continuous/store.ts';
+import { adviseRepair, verifyCatalog } from '../../../../src/cli/backup/continuous/verify.ts';
 import { dayMs } from '../../../../src/common/units.ts';
 import type { Case } from '../../../fixtures/cases.ts';
-import { BackedUpLog, computeHash, createHistory, loadItems, whileFollowing } from './harness.ts';
+import {
+  BackedUpLog,
+  computeHash,
+  createHistory,
+  listIntervals,
+  loadItems,
+  whileFollowing,
+} from './harness.ts';
 
 /** Returns a log whose bases each add a journal object of two entries, with no log between them. */
 async function createBases(count: number): Promise<BackedUpLog> {
@@ -47,11 +55,12 @@ export const damageCases: readonly Case[] = [
       for (const key of [first, fifth]) log.store.damage(key);
       log.store.objects.delete(third);
       await log.expectRefusal({}, /pass --allow-journal-loss/);
-      const { state, journal } = await readPoint(
+      const { state, journal, lost } = await readPoint(
         { ...log.options, allowsJournalLoss: true },
         {},
-        loadItems,
+        async point => ({ ...(await loadItems(point)), lost: point.lost }),
       );
+      assert.equal(listIntervals(lost), '1-2 5-6 9-10');
       assert.equal(computeHash(state), computeHash(log.state));
       const expected = [3, 4, 0, 0, 7, 8, 0, 0, 11, 12].map(seq =>
         seq ? { seq, history: 0 } : { lost: true },
@@ -62,6 +71,58 @@ export const damageCases: readonly Case[] = [
         '5 to 6',
         '9 to 10',
       ]);
+    },
+  },
+  {
+    title: 'verification names only the damaged object, and not the bases that need it',
+    async run() {
+      for (const kind of ['journal', 'state', 'log']) {
+        const log = await createHistory();
+        const [key] = log.store.listKeys(kind);
+        log.store.damage(key);
+        const { catalog, problems } = await verifyCatalog(log.options, await log.readCatalog());
+        assert.deepEqual(problems.join().match(/a\/\S+\.gz/g), [key]);
+        assert.equal(problems.length, 2);
+        assert.match(adviseRepair(catalog), /keep the bases/);
+        assert.equal(adviseRepair(catalog).includes('--allow-journal-loss'), kind === 'journal');
+      }
+    },
+  },
+  {
+    title: 'verification does not call the objects of a renamed folder damaged',
+    async run() {
+      const renamed = new BackedUpLog(undefined, 'b');
+      for (const [key, bytes] of (await createHistory()).store.objects)
+        renamed.store.objects.set(key.replace('a/', 'b/'), bytes);
+      const problems = (await renamed.verify()).join();
+      assert.match(problems, /move it back to a\/base/);
+      assert.doesNotMatch(problems, /damaged/);
+    },
+  },
+  {
+    title: 'a backup replaces a removed journal object at once, and copies the log without a gap',
+    async run() {
+      const log = await createHistory();
+      // An older base and the log still cover the entries of the last object.
+      for (const position of [0, -1]) {
+        log.store.objects.delete((await log.readCatalog()).journal.at(position)?.key ?? '');
+        await log.write(3).backUp();
+        assert.deepEqual(await log.verify(), []);
+        await log.expectRestore({ index: log.index - 2 });
+      }
+      log.store.objects.delete((await log.readCatalog()).journal[0]?.key ?? '');
+      await whileFollowing(log.write(3), () => log.expectRestore({ index: 18 }));
+      await log.expectRestore({ index: 19 });
+      assert.doesNotMatch(log.reports.join(), /gap/);
+    },
+  },
+  {
+    title: 'a backup reports a gap although a journal object is missing',
+    async run() {
+      const log = await createHistory();
+      log.store.objects.delete(log.store.listKeys('journal')[0] ?? '');
+      await log.write(3).compact().backUp();
+      assert.match(log.reports.join(), /gap: .* after entry 12/);
     },
   },
   {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { ForkedLogError } from '../../../../src/cli/backup/continuous/history-guard.ts';
 import { LogBuffer } from '../../../../src/cli/backup/continuous/log-buffer.ts';
 import { ObjectWriter } from '../../../../src/cli/backup/continuous/objects.ts';
+import { verifyCatalog } from '../../../../src/cli/backup/continuous/verify.ts';
 import { dayMs } from '../../../../src/common/units.ts';
 import type { Case } from '../../../fixtures/cases.ts';
 import { until } from '../../../fixtures/until.ts';
@@ -29,6 +30,29 @@ export const forkCases: readonly Case[] = [
       assert.match(log.reports.join(), /was refused after log entry 12/);
     },
   })),
+  {
+    title: 'verification warns of a fork object, whatever its content',
+    async run() {
+      const log = await createHistory();
+      await expectFork(log.rollBack(10));
+      log.store.damage(log.store.listKeys('fork')[0]);
+      const { problems, warnings } = await verifyCatalog(log.options, await log.readCatalog());
+      assert.deepEqual(problems, []);
+      assert.match(warnings.join(), /was refused after log entry 12/);
+    },
+  },
+  {
+    title: 'a compacted rollback to the newest base leaves a gap between two unmixed histories',
+    async run() {
+      const log = await createHistory();
+      const stored = log.points.get(12) ?? assert.fail();
+      await log.rollBack(8).write(6).compact().backUp();
+      assert.match(log.reports.join(), /gap: .* after entry 12/);
+      await log.expectRestore({});
+      log.points.set(12, stored);
+      await log.expectRestore({ index: 12 });
+    },
+  },
   {
     title: 'a rolled-back cluster is refused without reading objects, and without summaries',
     async run() {
