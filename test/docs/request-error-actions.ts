@@ -23,6 +23,7 @@ export const requestErrorActions: Readonly<Record<RequestProblemCode, string>> =
   consumerNotFound: 'List the consumers with `GET /v1/consumers`.',
   keyNotFound: 'Create the key, or list the keys with `GET /v1/kv`.',
   stillThere: 'Stop the server first, or send `{"force":true}` to abandon its data.',
+  replaying: 'Wait until it has caught up, or use another gateway.',
   notMember: 'Add or [replace](../operations/membership.md) the server, or wait until it joins.',
   alreadyMember: 'Name a new server as the replacement, or remove the old member instead.',
   lockHeld: 'Retry later, or wait for the lock with `waitMs`.',

@@ -26,6 +26,7 @@ export const requestProblems = {
   consumerNotFound: { status: 404, title: 'No such consumer' },
   keyNotFound: { status: 404, title: 'No such key' },
   stillThere: { status: 409, title: 'The data directory is still in use' },
+  replaying: { status: 503, title: 'Server is replaying the log' },
   notMember: { status: 503, title: 'Not a cluster member' },
   alreadyMember: { status: 409, title: 'Already a member' },
   lockHeld: { status: 409, title: 'Lock already held' },

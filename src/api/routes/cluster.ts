@@ -228,7 +228,7 @@ export const clusterGroup = {
       responses: ({ health, survives }) => ({
         200: z.object({ status: z.literal('ready'), health, reason: text, survives, leader: text }),
       }),
-      errors: ['noLeader', 'level', 'notMember', 'tooStale'],
+      errors: ['noLeader', 'level', 'notMember', 'replaying'],
     },
     'GET /metrics': {
       id: 'getMetrics',

@@ -92,7 +92,7 @@ export async function fetchClusterView(
 }
 
 /** Whether the server has not responded, but has recently told a peer that it needs more time. */
-const isSlowToRespond = (
+export const isSlowToRespond = (
   id: string,
   responses: readonly (ServerDescription | undefined)[],
 ): boolean =>

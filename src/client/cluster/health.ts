@@ -43,7 +43,7 @@ export function assessHealth(
     const text = `the leader ${leader} cannot complete writes`;
     return { health: 'RED', reason: joinReasons(text, reason), survives: 0 };
   }
-  const healthyVoters = storingVoters.filter(canTakeOver);
+  const healthyVoters = storingVoters.filter(isKnownToRun).filter(canTakeOver);
   const tolerableFailures = Math.max(0, healthyVoters.length - quorumSize(voters.length));
   if (problems.length > 0) return { health: 'YELLOW', reason, survives: tolerableFailures };
   const subject = describeServers(voters.length, members.length - voters.length);
@@ -82,6 +82,10 @@ function describeServers(voterCount: number, nonVoterCount: number): string {
 }
 
 const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
+
+/** A slow server counts as following for longer, but may have stopped since its last gossip. */
+const isKnownToRun = ({ reachable, ageMs, fact }: MemberView): boolean =>
+  reachable || ageMs <= (fact?.timing.electionTimeoutMs ?? 0);
 
 /** A voter adds fault tolerance only if it can vote, persist entries and serve as the leader. */
 const canTakeOver = ({ isRecovering, isDiskFull, fact }: MemberView): boolean =>

@@ -26,8 +26,8 @@ export function assertReady(view: ClusterView, ownServer: string | undefined): v
     throw new RequestProblem('notMember', detail, hint);
   }
   if (localMember.fact?.isReplaying) {
-    const progress = `at entry ${localMember.fact.applied} of ${view.commitIndex}`;
-    throw new ClusterError('tooStale', `${ownServer} is replaying the log, ${progress}`);
+    const detail = `${ownServer} is replaying the log, and has not caught up with the leader yet`;
+    throw new RequestProblem('replaying', detail, 'Wait. GET /v1/cluster shows the progress.');
   }
 }
 

@@ -97,7 +97,10 @@ export class SnapshotScheduler {
     const [view, nowMs] = [host.view(), host.now()];
     if (view.isReplaying || this.#saveStartedAtMs !== undefined) return false;
     const { durationMs = 0, endedAtMs = nowMs } = this.#lastSave ?? {};
-    if (!this.#isLogLong && nowMs - endedAtMs < pauseSaves * durationMs) return false;
+    // An overloaded leader would delay every client, only to shorten its own next start.
+    const shouldPause =
+      nowMs - endedAtMs < pauseSaves * durationMs || (view.role === 'leader' && view.isOverloaded);
+    if (shouldPause && !this.#isLogLong) return false;
     const voterCount = getVoters(view.config).length;
     const savers = view.liveVoters(nowMs).filter(({ isSavingSnapshot }) => isSavingSnapshot);
     return savers.length < Math.max(1, voterCount - quorumSize(voterCount));

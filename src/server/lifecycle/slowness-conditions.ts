@@ -17,6 +17,7 @@ export function createSlownessSource(
 ): () => ConditionReport[] {
   let sampled = { periods: 0, throttled: 0 };
   let throttledShare = 0;
+  let isDiskSlow = false;
   const { id } = view.identity;
 
   const listCpuLimit = (): ConditionReport[] => {
@@ -34,11 +35,14 @@ export function createSlownessSource(
   };
 
   return () => {
-    // A busy process notices late that a write has completed, which says nothing about its disk.
-    if (view.isOverloaded) return listCpuLimit();
-    if (view.syncMs < view.timings.electionTimeoutMs / 2) return [];
-    const cause = `a disk write takes ${Math.round(view.syncMs)} ms on ${id}`;
-    return [{ code: 'diskSlow', cause, isAdvisory: false }];
+    const { isOverloaded, syncMs, timings } = view;
+    // A busy process notices late that a write has completed, so it starts no report of its disk.
+    isDiskSlow = syncMs >= timings.electionTimeoutMs / 2 && (isDiskSlow || !isOverloaded);
+    const cause = `a log write takes ${Math.round(syncMs)} ms to become durable on ${id}`;
+    return [
+      ...(isOverloaded ? listCpuLimit() : []),
+      ...(isDiskSlow ? [{ code: 'diskSlow', cause, isAdvisory: false } as const] : []),
+    ];
   };
 }
 

@@ -83,7 +83,7 @@ test('a replaying follower is not ready, and a replaying leader makes the cluste
   const replaying = { own: { isReplaying: true } };
   const view = buildView({ n0: {}, n1: replaying, n2: {} });
   t.like(view, { health: 'YELLOW', reason: 'n1 is replaying the log', survives: 0 });
-  t.throws(() => assertReady(view, 'n1'), { code: 'tooStale' });
+  t.throws(() => assertReady(view, 'n1'), { code: 'replaying' });
   t.notThrows(() => assertReady(view, 'n2'));
   t.is(buildView({ n0: replaying, n1: {}, n2: {} }).health, 'RED');
 });
@@ -98,4 +98,6 @@ test('a slow server counts as following for as long as the timeout that it needs
   const assess = (factAgeMs: number): string =>
     buildView({ n0: {}, n1: { factAgeMs, own: { neededTimeoutMs: 5000 } }, n2: {} }).health;
   t.deepEqual([4000, 6000].map(assess), ['GREEN', 'YELLOW']);
+  const n1 = { factAgeMs: 4000, own: { neededTimeoutMs: 5000 }, isReachable: false };
+  t.is(buildView({ n0: {}, n1, n2: {} }).survives, 0);
 });

@@ -37,3 +37,11 @@ test('slow writes are blamed on the disk only if the process is not busy', t => 
   t.deepEqual(list({ isOverloaded: false, syncMs: 400 }), []);
   t.like(list({ isOverloaded: false })[0], { code: 'diskSlow', isAdvisory: false });
 });
+
+test('a slow disk stays reported while one of its syncs blocks the process', t => {
+  const changingView = { ...view, isOverloaded: false };
+  const list = createSlownessSource(changingView, () => '');
+  list();
+  changingView.isOverloaded = true;
+  t.is(list()[0]?.code, 'diskSlow');
+});

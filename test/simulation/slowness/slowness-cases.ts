@@ -166,6 +166,17 @@ export const slownessCases: readonly Case[] = [
     },
   },
   {
+    title: 'an overloaded leader postpones a snapshot that would only shorten its replay',
+    run: async () => {
+      const { cluster, n0 } = await startWriting();
+      const hasSnapshot = (): boolean => n0.peerData?.disk.snapshot !== undefined;
+      slowDown([n0], { applyMs: 400 });
+      assert.ok(!(await cluster.run(10_000, hasSnapshot)));
+      slowDown([n0], {});
+      assert.ok(await cluster.run(20_000, hasSnapshot));
+    },
+  },
+  {
     title: 'slow entries cause snapshots, on one server at a time, which keep the log',
     run: async () => {
       const { cluster, n0 } = await startWriting({ voters: 3, compactionKeeps: 0 });

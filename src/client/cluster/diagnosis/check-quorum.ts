@@ -70,7 +70,7 @@ function findMemberProblems(member: MemberView, leader: string | undefined): Fin
     return [error('recovering', [id], cause, `Check the disk of ${id}. It recovers by itself.`)];
   }
   if (isReplaying(member)) {
-    const cause = `${id} is replaying the log, at entry ${fact?.applied} of ${fact?.last.index}`;
+    const cause = `${id} is replaying the log, at entry ${fact?.applied}`;
     return [warning('replaying', [id], cause, conditionRegistry.replaying.remedy)];
   }
   if (leader === undefined || !isEstablished(standing) || isFollowing) return [];

@@ -69,7 +69,7 @@ function describeUnreachable(
   const action =
     tcp === 'open'
       ? `Check whether the process of ${id} is paused or overloaded.`
-      : `Start ${id}, or check its host, address and firewall.`;
+      : `Start ${id}, or check its host, address and firewall. A server that is starting opens its port once it has loaded its snapshot.`;
   return error(
     'serverUnreachable',
     [id],

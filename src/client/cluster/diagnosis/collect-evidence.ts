@@ -5,10 +5,12 @@ import { type ProbeResult, probeTcp } from '../../../transport/grpc/tcp-probe.ts
 import type { ClusterClient, ServerDescription } from '../../cluster-client.ts';
 import { unreachableError } from '../../connection/server-calls.ts';
 import type { ServerAddress } from '../../connection/server-connection.ts';
-import { type ClusterView, mergeViews } from '../cluster-view.ts';
+import { type ClusterView, isSlowToRespond, mergeViews } from '../cluster-view.ts';
 
 /** Leaves time for a server's own probes, which take up to 1.2 s. */
 const describeTimeoutMs = 2500;
+/** The time for a second request to a server that is running but slow. */
+const slowDescribeTimeoutMs = 6000;
 
 /** A server's wall clock minus the observer's, accurate to within `uncertaintyMs`. */
 export type ClockOffset = { readonly offsetMs: number; readonly uncertaintyMs: number };
@@ -40,11 +42,19 @@ export async function collectEvidence(
   // Connect first, so that the handshakes do not count as uncertainty of the clocks.
   await client.fetchClusterId();
   const probeAll = (servers: readonly ServerAddress[]) =>
-    Promise.all(servers.map(server => probeServer(client, server)));
+    Promise.all(servers.map(server => probeServer(client, server, describeTimeoutMs)));
   const probed = await probeAll(client.servers);
   // The responses can reveal more members.
   probed.push(...(await probeAll(client.servers.filter(({ id }) => !hasId(probed, id)))));
-  const servers = probed.filter(({ id }) => hasId(client.servers, id));
+  const responses = probed.map(({ description }) => description);
+  const servers = await Promise.all(
+    probed.flatMap(evidence => {
+      const server = client.servers.find(({ id }) => id === evidence.id);
+      if (server === undefined) return [];
+      const isSlow = isSlowToRespond(server.id, responses);
+      return [isSlow ? probeServer(client, server, slowDescribeTimeoutMs) : evidence];
+    }),
+  );
   const descriptions = servers.flatMap(({ description }) => description ?? []);
   const denial = servers.find(({ failure }) => isAccessError(failure))?.failure;
   if (denial !== undefined && descriptions.length === 0) throw denial;
@@ -57,12 +67,16 @@ export async function collectEvidence(
 const hasId = (servers: readonly { readonly id: string }[], id: string): boolean =>
   servers.some(server => server.id === id);
 
-async function probeServer(client: ClusterClient, server: ServerAddress): Promise<ServerEvidence> {
+async function probeServer(
+  client: ClusterClient,
+  server: ServerAddress,
+  timeoutMs: number,
+): Promise<ServerEvidence> {
   const { id } = server;
   const sentAtWallMs = Date.now();
   const sentAtMs = performance.now();
   try {
-    const description = await client.describe(id, describeTimeoutMs, { wantsDiagnostics: true });
+    const description = await client.describe(id, timeoutMs, { wantsDiagnostics: true });
     const { diagnostics } = description;
     if (diagnostics === undefined) return { id, description };
     // As in NTP: the request arrived at some point of the round trip, less the server's own time.
