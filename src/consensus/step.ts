@@ -2,8 +2,7 @@ import { unreachable } from '../common/assert.ts';
 import { onConnectionRefused } from './election/connection-refused.ts';
 import { advanceTransfer, onTransferLeadership } from './election/leadership-transfer.ts';
 import { confirmRounds } from './election/rounds.ts';
-import { adaptElectionTimeout } from './gossip/adaptive-timeout.ts';
-import { recordMetadataWrite } from './gossip/disk-health.ts';
+import { onMetadataWritten } from './gossip/adaptive-timeout.ts';
 import { buildEnvelope, onEnvelope, recheckVoteGossip } from './gossip/envelope.ts';
 import { publishOwnFact } from './gossip/gossip.ts';
 import { onConnected, onHeartbeat, onHeartbeatReply, sendHeartbeat } from './gossip/heartbeat.ts';
@@ -137,8 +136,7 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
       onPersisted(replica, event, context.now);
       break;
     case 'metadataWritten':
-      recordMetadataWrite(replica, event.durationMs, context.now);
-      adaptElectionTimeout(replica, context.now);
+      onMetadataWritten(replica, event.durationMs, context.now);
       break;
     case 'savingSnapshot':
       replica.ownFact.isSavingSnapshot = event.isSaving;

@@ -3,6 +3,7 @@ import { getVoters, quorumSize } from '../state/quorum.ts';
 import { distantPast, getPeerNeedMs, type Replica } from '../state/replica.ts';
 import { addMs } from '../state/time.ts';
 import type { MonotonicMs } from '../state/types.ts';
+import { recordMetadataWrite } from './disk-health.ts';
 import { getNeededTimeoutMs } from './local-health.ts';
 
 /*
@@ -28,6 +29,15 @@ export function adaptElectionTimeout(replica: Replica, now: MonotonicMs): void {
   if (electionTimeoutMs === timings.electionTimeoutMs) return;
   replica.timings = { ...configuredTimings, electionTimeoutMs };
   moveElectionDeadline(replica, timings.electionTimeoutMs, now);
+}
+
+/** Handles a write of the metadata, which has blocked this server for `durationMs`. */
+export function onMetadataWritten(replica: Replica, durationMs: number, now: MonotonicMs): void {
+  const { election, leader } = replica;
+  recordMetadataWrite(replica, durationMs, now);
+  adaptElectionTimeout(replica, now);
+  // An election loses that time twice, because the other side makes the same writes.
+  if (leader === undefined) election.deadline = addMs(election.deadline, 2 * durationMs);
 }
 
 /** Returns the timeout that the fastest majority needs. Silent voters rank last. */

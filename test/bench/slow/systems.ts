@@ -1,4 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
+import { setTimeout as wait } from 'node:timers/promises';
 import { type Client, createClient } from '../../../src/sdk/client.ts';
 import { identityFiles } from '../../../src/security/tls-files.ts';
 import { EtcdServers } from '../../fixtures/etcd-servers.ts';
@@ -29,6 +30,8 @@ type Fetch = (url: string, options: FetchOptions) => Promise<Response>;
 
 const value = 'x'.repeat(100);
 const requestTimeoutMs = 7000;
+/** A follower of etcd holds a put that it has forwarded to a dead leader. */
+const attemptTimeoutMs = 3000;
 
 async function call<Body>(send: Fetch, url: string, body?: object): Promise<Body> {
   const response = await send(url, {
@@ -51,7 +54,7 @@ async function createGossipRaft(scope: TeardownScope, hasTls: boolean): Promise<
   return {
     start: index => {
       cluster.extraFlags.set(`n${index}`, ['--http', String(ports[index])]);
-      return cluster.startServer(`n${index}`, ['--initial-old-space-size=80']);
+      return cluster.startServer(`n${index}`);
     },
     write: async index =>
       (await call<{ term: number }>(send, `${gateway ?? endpoints[index]}/put_all`, [{ n: 1 }]))
@@ -102,7 +105,12 @@ async function createEtcd(scope: TeardownScope, hasTls: boolean): Promise<System
     write: index => {
       let next = index;
       return failsOver
-        ? until('a put', () => put(next++).catch(() => undefined), requestTimeoutMs)
+        ? until(
+            'a put',
+            () =>
+              Promise.race([put(next++).catch(() => undefined), wait(attemptTimeoutMs, undefined)]),
+            requestTimeoutMs,
+          )
         : put(index);
     },
     enableFailover: async () => {

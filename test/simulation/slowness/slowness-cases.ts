@@ -58,6 +58,7 @@ export const slownessCases: readonly Case[] = [
   steadyCase({ syncMs: 2000 }, 'all', 'none', 0),
   steadyCase({ syncMs: 600 }, 'all', 'leaderKilled', 1),
   steadyCase({ syncMs: 600 }, 'follower', 'leaderSilent', 1),
+  steadyCase({ syncMs: 1500 }, 'all', 'restart', 1),
   steadyCase({ syncMs: 3000 }, 'leader', 'none', 1),
   steadyCase({ stepMs: 100 }, 'all', 'none', 0),
   steadyCase({ stepMs: 100 }, 'follower', 'followerKilled', 0),
