@@ -13,7 +13,7 @@ import {
   quorumSize,
   reachedByQuorum,
 } from '../state/quorum.ts';
-import { getPeerTimeoutMs, type Replica } from '../state/replica.ts';
+import type { Replica } from '../state/replica.ts';
 import type { LeaderState, MemberRequest } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import type { Config, Event, Member, MonotonicMs, NodeId, RequestResult } from '../state/types.ts';
@@ -171,7 +171,8 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
   if (id === replica.identity.id) return true;
   const memberGossip = replica.facts.get(id);
   if (memberGossip === undefined || memberGossip.fact.directoryId !== directoryId) return false;
-  return now - memberGossip.writtenAt < getPeerTimeoutMs(replica, id);
+  // Slowness earns no extra time here: a change that counted on a dead voter could lose the majority.
+  return now - memberGossip.writtenAt < replica.configuredTimings.electionTimeoutMs;
 }
 
 /** Makes at most one configuration change. No voter loses its vote before all learners vote. */
