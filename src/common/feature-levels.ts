@@ -115,6 +115,9 @@ export const featureLevels = {
   stepControl: 15,
   /** A server that is about to stop moves its fenced instances first. */
   vacateNode: 15,
+
+  /** Trims of streams and prefixes, and retention rules. */
+  streamTrims: 16,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

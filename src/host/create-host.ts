@@ -11,7 +11,6 @@ import type { Effect, LogIndex, Position } from '../consensus/state/types.ts';
 import type { MachineDefinition } from '../machines/contract/definition.ts';
 import type { ReplicatedState } from '../machines/runtime/replicated-state.ts';
 import { ApplyLoop } from './core/apply-loop.ts';
-import { Compactor } from './core/compactor.ts';
 import { createCounters } from './core/counters.ts';
 import { createEffectRunner } from './core/effect-runner.ts';
 import type {
@@ -47,6 +46,7 @@ import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
 import { ScheduleLateness } from './jobs/schedule-lateness.ts';
 import { createScheduler } from './jobs/scheduler.ts';
+import { Compactor } from './journal/compactor.ts';
 import { LeaseManager } from './leases/lease-manager.ts';
 import { QueryExecutor } from './queries.ts';
 import { createRetention, type RetentionOptions } from './retention/create-retention.ts';

@@ -12,8 +12,6 @@ import { servicesSlot } from '../machines/services/state.ts';
 import { describeCaller, type RequestCaller } from './core/describe-caller.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
-import { listConsumers, type SelectRequest, startSelect } from './core/journal-queries.ts';
-import { UnreadableJournalError } from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
 import {
@@ -27,6 +25,8 @@ import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CodeRunner } from './custom/code-runner.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
 import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
+import { listConsumers, type SelectRequest, startSelect } from './journal/journal-queries.ts';
+import { UnreadableJournalError } from './journal/journal-reader.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
 import { JournalAges } from './retention/journal-ages.ts';
 import type { JournalRetention } from './retention/journal-retention.ts';

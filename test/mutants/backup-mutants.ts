@@ -1,7 +1,7 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const archive = 'storage/archive/journal-archive.ts';
-const reader = 'host/core/journal-reader.ts';
+const reader = 'host/journal/journal-reader.ts';
 
 /** Mutants of journal reads, the journal archive and backup files. */
 export const backupMutants: readonly Mutant[] = [

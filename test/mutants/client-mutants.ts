@@ -61,6 +61,6 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'a journal watch skips the entries that retention has dropped',
-    inFile('host/core/journal-watch.ts', 'firstKept > from', 'entries.length === 0'),
+    inFile('host/journal/journal-watch.ts', 'firstKept > from', 'entries.length === 0'),
   ),
 ];

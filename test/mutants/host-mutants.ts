@@ -86,7 +86,7 @@ export const hostMutants: readonly Mutant[] = [
   mutant(
     'the log is compacted before its journal entries are archived',
     inFile(
-      'host/core/compactor.ts',
+      'host/journal/compactor.ts',
       'await archive.add(readUnarchivedBatches(sources, index), index);',
       '',
     ),
@@ -118,7 +118,7 @@ export const hostMutants: readonly Mutant[] = [
   mutant(
     'journal sequence numbers advance per batch instead of per entry',
     inFile(
-      'host/core/journal-reader.ts',
+      'host/journal/journal-reader.ts',
       'nextSeq = batch.firstSeq + batch.count;',
       'nextSeq = batch.firstSeq + 1;',
     ),

@@ -115,7 +115,7 @@ export const slownessMutants: readonly Mutant[] = [
   ),
   slownessMutant(
     'an early snapshot shortens the retained log',
-    'host/core/compactor.ts',
+    'host/journal/compactor.ts',
     'if (keepsLog) return;',
     '',
   ),

@@ -263,7 +263,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'a gap between the archive and the log is not detected',
     inFile(
-      'host/core/journal-reader.ts',
+      'host/journal/journal-reader.ts',
       '(firstLocation !== undefined &&\n      firstLocation.index >= log.firstIndex &&\n      firstLocation.first <= firstSeq)',
       '(firstLocation !== undefined && firstLocation.index >= 0)',
     ),
@@ -271,13 +271,13 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'a filled archive gap covers one log entry too many',
     inFile(
-      'host/core/journal-reader.ts',
+      'host/journal/journal-reader.ts',
       'throughIndex: nextLocation.index - 1 };',
       'throughIndex: nextLocation.index };',
     ),
   ),
   mutant(
     'a corrupt log prefix is compacted before it is archived',
-    inFile('host/core/compactor.ts', 'if (index > coveredIndex) return false;', ''),
+    inFile('host/journal/compactor.ts', 'if (index > coveredIndex) return false;', ''),
   ),
 ];

@@ -26,23 +26,31 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'streams: a grouped read trusts a batch from before level 15',
-    inFile('host/core/journal-page.ts', 'firstSeq >= validFrom', 'firstSeq'),
+    inFile('host/journal/journal-page.ts', 'firstSeq >= validFrom', 'firstSeq'),
   ),
   mutant(
     'streams: a reader continues past a restore',
-    inFile('host/core/journal-queries.ts', 'request.history, reachedSeq', 'undefined, reachedSeq'),
+    inFile(
+      'host/journal/journal-queries.ts',
+      'request.history, reachedSeq',
+      'undefined, reachedSeq',
+    ),
   ),
   mutant(
     'streams: a tail continues in another history',
     inFile(
-      'host/core/journal-queries.ts',
+      'host/journal/journal-queries.ts',
       'history === currentHistory(getJournalState(state))',
       'state',
     ),
   ),
   mutant(
     'streams: a forgotten stream reads as complete',
-    inFile('host/core/journal-selection.ts', 'getJournalState(sources.state).forgottenBefore', '1'),
+    inFile(
+      'host/journal/journal-selection.ts',
+      'getJournalState(sources.state).forgottenBefore',
+      '1',
+    ),
   ),
   mutant(
     'streams: the index assumes that times never go back',

@@ -5,7 +5,7 @@ import type { LogIndex, Position } from '../../common/types.ts';
 import { counterMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { getJournal } from '../../host/core/journal-reader.ts';
+import { getJournal } from '../../host/journal/journal-reader.ts';
 import { findHighestNumber } from '../../machines/runtime/apply/restore-jump.ts';
 import { captureState } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';

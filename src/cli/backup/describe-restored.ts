@@ -1,4 +1,4 @@
-import { getJournal } from '../../host/core/journal-reader.ts';
+import { getJournal } from '../../host/journal/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { describeData } from '../../machines/runtime/restored-state.ts';
 

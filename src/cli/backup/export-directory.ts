@@ -7,7 +7,7 @@ import { serializeEntryLine } from '../../api/journal/entry-json.ts';
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { getJournalState } from '../../host/core/journal-reader.ts';
+import { getJournalState } from '../../host/journal/journal-reader.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { customState, isActive, listRecords } from '../../machines/custom/state.ts';
 import { stringifyValue } from '../../machines/custom/stored-value.ts';

@@ -11,8 +11,8 @@ import {
   type JournalSources,
   readBatches,
   UnreadableJournalError,
-} from '../../host/core/journal-reader.ts';
-import { indexLegacyJournal } from '../../host/core/upgrading.ts';
+} from '../../host/journal/journal-reader.ts';
+import { indexLegacyJournal } from '../../host/journal/legacy-journal.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import {
   applyEntry,

@@ -3,8 +3,8 @@ import { isOvertaken } from '../../machines/journal/consumers.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Archive } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
-import { listConsumers } from '../core/journal-queries.ts';
-import { firstRetainedSeq, getJournalState } from '../core/journal-reader.ts';
+import { listConsumers } from '../journal/journal-queries.ts';
+import { firstRetainedSeq, getJournalState } from '../journal/journal-reader.ts';
 
 /* What the leader does about streams and consumers whose entries its retention has dropped. */
 

@@ -5,7 +5,7 @@ import {
   type JournalSources,
   readBatches,
   UnreadableJournalError,
-} from '../core/journal-reader.ts';
+} from '../journal/journal-reader.ts';
 
 /** Limits of one scan, whose timestamps then answer calls without reading the files. */
 const scanMaxBatches = 50_000;

@@ -12,7 +12,7 @@ import {
   readBatches,
   readLogEntries,
   readUnarchivedBatches,
-} from '../core/journal-reader.ts';
+} from '../journal/journal-reader.ts';
 import { JournalAges } from './journal-ages.ts';
 import type { LogPurger } from './log-purger.ts';
 

@@ -1,6 +1,6 @@
-import type { Compactor } from '../core/compactor.ts';
 import type { CompactableLog } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
+import type { Compactor } from '../journal/compactor.ts';
 
 /** Followers get this long to pull the sealed entries. Later they need a snapshot instead. */
 const followerGraceMs = 500;

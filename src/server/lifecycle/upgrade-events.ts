@@ -1,7 +1,7 @@
 import { version } from '../../common/platform/package.ts';
 import { systemTimers } from '../../common/scheduling/system-timers.ts';
-import { hasLegacyData, indexLegacyJournal } from '../../host/core/upgrading.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
+import { hasLegacyData, indexLegacyJournal } from '../../host/journal/legacy-journal.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';

@@ -7,15 +7,15 @@ import { mebibyte } from '../../common/types.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
 import { sliceBatch } from '../../formats/journal-batch.ts';
+import { notAppliedRejection, rejectIfDiverged } from '../../host/core/rejection.ts';
+import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
+import { waitForEntry } from '../../host/core/whole-state.ts';
 import {
   firstRetainedSeq,
   getJournal,
   readBatches,
   UnreadableJournalError,
-} from '../../host/core/journal-reader.ts';
-import { notAppliedRejection, rejectIfDiverged } from '../../host/core/rejection.ts';
-import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
-import { waitForEntry } from '../../host/core/whole-state.ts';
+} from '../../host/journal/journal-reader.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { blankInvitationsInState } from '../../machines/runtime/access/blank-invitations.ts';
 import {

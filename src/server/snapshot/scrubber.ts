@@ -4,7 +4,7 @@ import { unreachable } from '../../common/assert.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { findJournalGap, type JournalSources } from '../../host/core/journal-reader.ts';
+import { findJournalGap, type JournalSources } from '../../host/journal/journal-reader.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import type { LogCorruption } from '../../storage/log/check-log.ts';

@@ -4,7 +4,7 @@ import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, Envelope, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FetchedSnapshot } from '../../host/core/environment.ts';
-import { getJournal } from '../../host/core/journal-reader.ts';
+import { getJournal } from '../../host/journal/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';

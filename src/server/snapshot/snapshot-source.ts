@@ -3,12 +3,12 @@ import { status } from '@grpc/grpc-js';
 import { isSamePosition } from '../../consensus/state/position.ts';
 import type { Envelope, Identity, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import {
   firstRetainedSeq,
   type JournalSources,
   readBatches,
-} from '../../host/core/journal-reader.ts';
-import type { StateRepair } from '../../host/integrity/state-repair.ts';
+} from '../../host/journal/journal-reader.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { listSnapshotPaths, readSnapshotHeader } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import type { EntryPage, PageRequest } from '../../host/core/journal-page.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
+import type { EntryPage, PageRequest } from '../../host/journal/journal-page.ts';
 import { bullmqSlot } from '../../machines/bullmq/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { States } from '../../machines/contract/draft.ts';

@@ -4,13 +4,13 @@ import type { NodeId } from '../../common/types.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Entry, Message } from '../../consensus/state/types.ts';
 import type { Archive, Clock, MetadataWriter, Timers } from '../../host/core/environment.ts';
-import { LogCompactedError } from '../../host/core/journal-reader.ts';
 import {
   type ConsistencyOptions,
   ReadBarrier,
   type ReadCallback,
 } from '../../host/core/read-barrier.ts';
 import { type CreatedHost, createHost } from '../../host/create-host.ts';
+import { LogCompactedError } from '../../host/journal/journal-reader.ts';
 import type { QueryReply } from '../../host/queries.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { defaultJobsMaxBytes } from '../../machines/jobs/state.ts';

@@ -1,12 +1,12 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { NodeId } from '../../common/types.ts';
 import { type AdmissionRejection, checkAdmission } from '../../host/core/admission.ts';
-import { type EntryPage, type PageRequest, readPage } from '../../host/core/journal-page.ts';
-import { getJournal } from '../../host/core/journal-reader.ts';
 import { MachineWatch, type Watcher, type WatchLimits } from '../../host/core/machine-watch.ts';
 import type { AckSubscriber } from '../../host/core/pending-requests.ts';
 import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import type { DispatcherConnection } from '../../host/jobs/claim-connection.ts';
+import { type EntryPage, type PageRequest, readPage } from '../../host/journal/journal-page.ts';
+import { getJournal } from '../../host/journal/journal-reader.ts';
 import { proposeWrites } from '../../host/write-path.ts';
 import { QueryRefused } from '../../machines/contract/machine.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';

@@ -7,7 +7,7 @@ import type {
   NodeId,
   Position,
 } from '../../consensus/state/types.ts';
-import { readUnarchivedBatches } from '../../host/core/journal-reader.ts';
+import { readUnarchivedBatches } from '../../host/journal/journal-reader.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { LeasesState } from '../../machines/leases/lease-table.ts';
 import type { ObservedServer } from '../checkers/invariant-checker.ts';

@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { LogIndex, NodeId } from '../../common/types.ts';
 import { dayMs } from '../../common/units.ts';
-import { getJournal, readBatches } from '../../host/core/journal-reader.ts';
+import { getJournal, readBatches } from '../../host/journal/journal-reader.ts';
 import {
   captureBackup,
   captureState,

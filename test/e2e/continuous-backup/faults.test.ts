@@ -10,7 +10,7 @@ import { storeBase } from '../../../src/cli/backup/continuous/store-base.ts';
 import { inspectDirectory } from '../../../src/cli/backup/inspect-directory.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
-import { getJournal, readLogEntries } from '../../../src/host/core/journal-reader.ts';
+import { getJournal, readLogEntries } from '../../../src/host/journal/journal-reader.ts';
 import {
   applyEntry,
   createReplicatedState,

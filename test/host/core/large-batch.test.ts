@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
 import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
-import { batchChunkBytes, readLargeBatch } from '../../../src/host/core/journal-batch-reader.ts';
-import { readPage } from '../../../src/host/core/journal-page.ts';
+import { batchChunkBytes, readLargeBatch } from '../../../src/host/journal/journal-batch-reader.ts';
+import { readPage } from '../../../src/host/journal/journal-page.ts';
 
 const toText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 const createBatch = (text: string) => {

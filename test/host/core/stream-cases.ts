@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { type PageRequest, readPage } from '../../../src/host/core/journal-page.ts';
-import { rejectIfRestored, startSelect } from '../../../src/host/core/journal-queries.ts';
-import { getJournalState, readBatches } from '../../../src/host/core/journal-reader.ts';
-import { JournalWatch } from '../../../src/host/core/journal-watch.ts';
+import { type PageRequest, readPage } from '../../../src/host/journal/journal-page.ts';
+import { rejectIfRestored, startSelect } from '../../../src/host/journal/journal-queries.ts';
+import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
+import { JournalWatch } from '../../../src/host/journal/journal-watch.ts';
 import { createStreamSweeper } from '../../../src/host/retention/dropped-entries.ts';
 import { beginHistory } from '../../../src/machines/journal/histories.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
@@ -19,7 +19,7 @@ import {
 } from '../../../src/simulation/models/journal-model.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
-import { JournalFixture } from './journal-fixture.ts';
+import { JournalFixture } from '../journal/journal-fixture.ts';
 
 const retention = { expire: () => Promise.resolve() };
 

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../../src/host/core/environment.ts';
-import { firstRetainedSeq } from '../../../src/host/core/journal-reader.ts';
+import { firstRetainedSeq } from '../../../src/host/journal/journal-reader.ts';
 import {
   JournalRetention,
   type JournalRetentionOptions,
 } from '../../../src/host/retention/journal-retention.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
-import { JournalFixture } from '../core/journal-fixture.ts';
+import { JournalFixture } from '../journal/journal-fixture.ts';
 
 const hourMs = 3_600_000;
 

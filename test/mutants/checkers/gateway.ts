@@ -60,7 +60,7 @@ export const checkers: readonly Checker[] = [
     async () => (await import('../../sdk/jobs/replay-cases.ts')).replayCases,
   ),
   fromCases('client safety', async () => [
-    ...(await import('../../host/core/journal-watch-cases.ts')).journalWatchCases,
+    ...(await import('../../host/journal/journal-watch-cases.ts')).journalWatchCases,
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,
     ...(await import('../../sdk/client/call-slot-cases.ts')).callSlotCases,
   ]),

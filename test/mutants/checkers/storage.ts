@@ -1,5 +1,5 @@
-import { checkJournalReading } from '../../host/core/journal-fixture.ts';
-import { checkGap } from '../../host/core/journal-gap-check.ts';
+import { checkJournalReading } from '../../host/journal/journal-fixture.ts';
+import { checkGap } from '../../host/journal/journal-gap-check.ts';
 import {
   checkArchiveCorruption,
   checkArchiveCrashes,

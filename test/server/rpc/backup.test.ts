@@ -14,7 +14,7 @@ import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { createOpenAccess } from '../../fixtures/open-access.ts';
 import { until } from '../../fixtures/until.ts';
-import { JournalFixture } from '../../host/core/journal-fixture.ts';
+import { JournalFixture } from '../../host/journal/journal-fixture.ts';
 
 type Call = Parameters<ClientToServerHandlers['Backup']>[0];
 

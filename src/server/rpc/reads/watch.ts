@@ -1,13 +1,13 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import type { JournalFilter } from '../../../common/journal-filter.ts';
-import { rejectIfRestored } from '../../../host/core/journal-queries.ts';
-import { getJournal, type JournalEntry } from '../../../host/core/journal-reader.ts';
-import { JournalWatch } from '../../../host/core/journal-watch.ts';
 import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
 import { rejectIfDiverged } from '../../../host/core/rejection.ts';
 import { whenRestoreFinished } from '../../../host/core/restore-finisher.ts';
 import { rejectIfUpgrading } from '../../../host/core/upgrading.ts';
+import { rejectIfRestored } from '../../../host/journal/journal-queries.ts';
+import { getJournal, type JournalEntry } from '../../../host/journal/journal-reader.ts';
+import { JournalWatch } from '../../../host/journal/journal-watch.ts';
 import { authorizeWatch } from '../../../machines/runtime/access/authorize.ts';
 import { decodeFilter, encodeChange } from '../../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../../machines/runtime/registry.ts';

@@ -1,7 +1,7 @@
 import { type ArrayChunk, findArrayChunks } from '../../common/codec/split-json-array.ts';
 import { readStoredBatch, splitValidBatch } from '../../common/codec/stored-json.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import type { Timers } from './environment.ts';
+import type { Timers } from '../core/environment.ts';
 
 /** A read splits and validates a batch in chunks of up to about this size, and only those that it needs. */
 export const batchChunkBytes = 64 * 1024;

@@ -1,5 +1,5 @@
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
-import type { CompactableLog } from './environment.ts';
+import type { CompactableLog } from '../core/environment.ts';
 import {
   findJournalGap,
   firstUntrimmedSeq,

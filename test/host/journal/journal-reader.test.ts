@@ -1,5 +1,5 @@
 import test from 'ava';
-import { readBatches, UnreadableJournalError } from '../../../src/host/core/journal-reader.ts';
+import { readBatches, UnreadableJournalError } from '../../../src/host/journal/journal-reader.ts';
 import { checkJournalReading, JournalFixture, readDuring } from './journal-fixture.ts';
 import { checkGap } from './journal-gap-check.ts';
 

@@ -8,9 +8,9 @@ import { lockKey } from '../../machines/kv/reserved.ts';
 import { keysSlot } from '../../machines/kv/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
+import type { ReadRejection } from '../core/rejection.ts';
 import { type PageRequest, readPage } from './journal-page.ts';
 import { firstRetainedSeq, getJournalState, type JournalSources } from './journal-reader.ts';
-import type { ReadRejection } from './rejection.ts';
 
 /* The journal's queries that depend on a server's files. */
 

@@ -1,4 +1,5 @@
 import type { JournalFilter } from '../../common/journal-filter.ts';
+import { defaultWatchLimits, type Watcher } from '../core/machine-watch.ts';
 import { readPage } from './journal-page.ts';
 import {
   getJournal,
@@ -7,7 +8,6 @@ import {
   UnreadableJournalError,
 } from './journal-reader.ts';
 import { maySelectAny } from './journal-selection.ts';
-import { defaultWatchLimits, type Watcher } from './machine-watch.ts';
 
 const messageMaxEntries = 10_000;
 

@@ -1,4 +1,4 @@
-import { findJournalGap, getJournal } from '../../../src/host/core/journal-reader.ts';
+import { findJournalGap, getJournal } from '../../../src/host/journal/journal-reader.ts';
 import { journalSlot } from '../../../src/machines/journal/state.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 

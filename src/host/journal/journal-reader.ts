@@ -9,7 +9,7 @@ import { decodeLegacyAppend } from '../../machines/runtime/legacy/old-appends.ts
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore } from '../../storage/log-store.ts';
-import type { Archive, Timers } from './environment.ts';
+import type { Archive, Timers } from '../core/environment.ts';
 
 /** One journal entry, with its data exactly as the client sent it. */
 export type JournalEntry = {

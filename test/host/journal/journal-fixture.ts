@@ -3,8 +3,8 @@ import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
-import { Compactor } from '../../../src/host/core/compactor.ts';
-import { readPage } from '../../../src/host/core/journal-page.ts';
+import { Compactor } from '../../../src/host/journal/compactor.ts';
+import { readPage } from '../../../src/host/journal/journal-page.ts';
 import {
   findJournalGap,
   getJournal,
@@ -13,7 +13,7 @@ import {
   readBatches,
   readUnarchivedBatches,
   UnreadableJournalError,
-} from '../../../src/host/core/journal-reader.ts';
+} from '../../../src/host/journal/journal-reader.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   captureState,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { JournalWatch } from '../../../src/host/core/journal-watch.ts';
 import type { ReadRejection } from '../../../src/host/core/rejection.ts';
+import { JournalWatch } from '../../../src/host/journal/journal-watch.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { JournalFixture } from './journal-fixture.ts';
