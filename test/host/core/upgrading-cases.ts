@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { checkAdmission } from '../../../src/host/core/admission.ts';
-import { hasLegacyData, indexLegacyJournal } from '../../../src/host/core/upgrading.ts';
 import { ExpiryTicker } from '../../../src/host/expiry.ts';
+import { hasLegacyData, indexLegacyJournal } from '../../../src/host/journal/legacy-journal.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
 import { defaultJobsMaxBytes } from '../../../src/machines/jobs/state.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
