@@ -233,6 +233,11 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     'Nothing was stored. Read the stream again from its start.',
     { last },
   ],
+  batchMissing: batchId => [
+    'preconditionFailed',
+    `the batch ${batchId}, which this one follows, is not stored`,
+    'Nothing was stored. Wait for the outcome of that batch, and send this one again.',
+  ],
   consumerNotFound: name => [
     'consumerNotFound',
     `there is no consumer "${name}"`,

@@ -118,6 +118,8 @@ export const featureLevels = {
 
   /** Trims of streams and prefixes, and retention rules. */
   streamTrims: 16,
+  /** Merged appends, which can require that an earlier batch is stored. */
+  appendGroups: 16,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -20,6 +20,7 @@ import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { withAllowListOf } from '../config/restart-settings.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
+import { AppendMerger } from '../requests/append-merger.ts';
 import { EventPoller } from '../requests/bullmq/event-poller.ts';
 import { WaitingFetches } from '../requests/bullmq/waiting-fetches.ts';
 import { CredentialStore } from '../security/credential-store.ts';
@@ -277,6 +278,7 @@ function createContext(
     slowRequests,
     watches,
     eventPoller,
+    appends: new AppendMerger(),
     waitingFetches: new WaitingFetches(eventPoller),
     streams,
     lockWaiters,

@@ -11,6 +11,8 @@ import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
+import { openClient, transports } from '../sdk/client/conformance.ts';
+import { startOrderedAppends } from '../sdk/client/ordered-appends.ts';
 import { runCli } from '../security/run-cli.ts';
 import { bullmqJobCount, writeBullmq } from './bullmq-scenario.ts';
 import { toExtensionFlags, writeExtensions } from './extension-scenario.ts';
@@ -94,6 +96,14 @@ function startDeposits(t: ExecutionContext, cluster: TestCluster, pace: Pace) {
   return { count: () => count, stop };
 }
 
+/** Appends concurrently over both transports, if the release has streams. */
+const startAppends = (t: ExecutionContext, cluster: TestCluster, level: number, pace: Pace) =>
+  (level >= 15 ? transports : []).map(transport => {
+    const client = openClient(cluster, transport);
+    t.teardown(() => client.close());
+    return startOrderedAppends(client, transport, () => wait(200).then(pace.pause));
+  });
+
 /** Checks that the cluster refuses to add a non-voter, with a message that matches `message`. */
 async function expectNoNonVoters(t: ExecutionContext, cluster: TestCluster, message: RegExp) {
   const [port] = await freePorts(1);
@@ -175,6 +185,7 @@ async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void>
     startCounter(t, cluster, currentSdk, 'current-sdk', pace),
   ];
   const clients = [...counters, ...(hasExtensions ? [startDeposits(t, cluster, pace)] : [])];
+  clients.push(...startAppends(t, cluster, level, pace));
   // Require every client to make progress after each upgrade step. Otherwise the next step could
   // end an outage and hide it.
   const expectProgress = async (state: string): Promise<void> => {

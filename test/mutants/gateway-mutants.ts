@@ -83,7 +83,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'the idempotency fingerprint omits the query string',
-    inFile(idempotency, 'ctx.path, ctx.querystring,', 'ctx.path,'),
+    inFile(idempotency, 'ctx.path, query,', 'ctx.path,'),
   ),
   gatewayMutant(
     'the idempotency fingerprint omits the body',

@@ -1,6 +1,7 @@
 import { accessMutants } from './access-mutants.ts';
 import { admissionMutants } from './admission-mutants.ts';
 import { agentAccessMutants } from './agent-access-mutants.ts';
+import { appendMutants } from './append-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
@@ -91,6 +92,7 @@ export const mutants: readonly Mutant[] = [
   ...regressionMutants,
   ...repairMutants,
   ...applyMutants,
+  ...appendMutants,
   ...serviceMutants,
   ...updateMutants,
   ...volumeMutants,

@@ -274,6 +274,7 @@ export const operationRows: OperationRows = {
   }),
   'journal.trim': load('streams', { before: 2 }),
   'journal.forgetStreams': load('streams', { before: 2 ** 40 }, { ...serversOnly, ...consumes }),
+  'journal.endGroup': load('streams', {}, constant),
   'journal.openConsumer': load('streams', { name: 'c', next: 0 }, constant),
   'journal.moveConsumer': load('streams', { name: 'c', next: 0 }, constant),
   'journal.removeConsumer': load('streams', { name: 'c' }, { ...constant, ...consumes }),

@@ -79,6 +79,7 @@ export const requiredCoverage = [
   'idempotent write replayed',
   'late SDK write refused',
   'journal entries read',
+  'append group out of order',
   'historical read',
   'historical read rejected: forgotten',
   'stalled during a read',

@@ -54,6 +54,8 @@ export type RouteRules = {
   readonly body?: RequestBody<unknown>;
   /** True for a replicated write, which accepts an Idempotency-Key and is concurrency-limited. */
   readonly isWrite?: boolean;
+  /** True if the query only orders a write, so that its Idempotency-Key does not cover it. */
+  readonly retryMayChangeQuery?: boolean;
   /** True if the handler has no effect, and so may run twice. Defaults to true for GET. */
   readonly isRead?: boolean;
   /**

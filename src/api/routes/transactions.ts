@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { jsonBody } from '../core/request-body.ts';
+import { appendOrderQuery } from '../journal/append-order.ts';
 import { flag, integer, leader, logIndex } from '../schemas/fields.ts';
 import { readTransaction } from '../txn/read.ts';
 import { transactionSchema } from '../txn/schema.ts';
@@ -21,6 +22,8 @@ export const transactionsGroup = {
         'Runs `then` if all comparisons hold, otherwise `else`. If an operation fails, the ' +
         'transaction has no effect.',
       permission: 'perOperation',
+      query: appendOrderQuery,
+      retryMayChangeQuery: true,
       body: {
         ...jsonBody(transactionSchema, exampleBody, { isLarge: true }),
         parse: readTransaction,
@@ -34,6 +37,8 @@ export const transactionsGroup = {
         ...keyInputs,
         type: 'The content type of a value, or the type of a job.',
         ttlMs: 'The lifetime of a lease, or how long a job may wait.',
+        batch: 'A new UUID, as the ID of the batch that the first operation appends.',
+        follows: 'Run only if the batch with this ID is among the latest 100,000 stored.',
         compare: 'Each comparison selects keys, a lock, a job or a lease, and tests one field.',
         is: 'The comparison operator. Defaults to `=`.',
         ttl: 'The lifetime in seconds.',
@@ -52,7 +57,7 @@ export const transactionsGroup = {
       errors: [
         ...(['aborted', 'notANumber', 'rangeTooLarge', 'lockHeld', 'staleToken'] as const),
         ...(['leaseNotFound', 'leaseIsPrivate', 'idConflict', 'parentNotFound'] as const),
-        ...(['jobNotFound', 'wrongState'] as const),
+        ...(['jobNotFound', 'wrongState', 'preconditionFailed'] as const),
         ...(['reservedId', 'queueFull', 'machineNotFound', 'machineFailed'] as const),
       ],
     },

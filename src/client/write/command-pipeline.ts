@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { GroupCommit } from '../../common/scheduling/group-commit.ts';
 import { mebibyte } from '../../common/types.ts';
 import { encodeTransact } from '../../machines/runtime/command.ts';
 import { decodeResult } from '../../machines/runtime/result.ts';
@@ -21,7 +22,6 @@ import { isWrongServer } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 import { countRequestsThatFit, groupIntoEntries } from './batch-entries.ts';
-import { GroupCommit } from './group-commit.ts';
 import { InFlightCommands } from './in-flight.ts';
 import { LeaderStreams } from './leader-streams.ts';
 import {

@@ -5,6 +5,7 @@ import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
 import type { ConditionMonitor } from '../../common/conditions/monitor.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
+import type { AppendMerger } from '../../requests/append-merger.ts';
 import type { EventPoller } from '../../requests/bullmq/event-poller.ts';
 import type { WaitingFetches } from '../../requests/bullmq/waiting-fetches.ts';
 import type { DenialLog } from '../../security/denial-log.ts';
@@ -36,6 +37,8 @@ export type RouteContext = {
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
   /** The gateway's own problems, which it adds to those of the servers. */
   readonly conditions: ConditionMonitor;
+  /** Absent outside a gateway, where requests are not concurrent. */
+  readonly appends?: AppendMerger;
   /** Claim requests waiting for jobs at this gateway. */
   readonly claims: JobClaims;
   /** Requests waiting for a job to reach a terminal state. */

@@ -138,7 +138,7 @@ export function bindHandler<Rules extends RouteRules>(
     const { value, bytes } = await (body === undefined
       ? receiveNoBody(ctx)
       : receiveBody(ctx, body, context.bodyMaxBytes));
-    const idempotency = isWrite ? readIdempotency(ctx, headerNames, bytes) : undefined;
+    const idempotency = isWrite ? readIdempotency(ctx, headerNames, bytes, rules) : undefined;
     if (idempotency !== undefined) ctx.state.retryHint = idempotentRetryHint;
     const deadlineMs = requireTimeLeftMs(ctx);
     ctx.state.timeLeftMs = deadlineMs;

@@ -61,7 +61,8 @@ export async function sendTransaction(
     idempotency,
     [onBulkKey]: ctx.state.permit?.markBulk,
   };
-  const response = await sendToCluster(context.client, transaction, options);
+  const response = await (context.appends?.trySend(context.client, transaction, options) ??
+    sendToCluster(context.client, transaction, options));
   // Inside a server, this turn has already committed the transaction and decoded its result.
   if (isLarge) await yieldToEventLoop();
   setWriteHeaders(ctx, response);

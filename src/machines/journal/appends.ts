@@ -5,7 +5,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { stepwiseOperation, unitCost } from '../contract/machine.ts';
+import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
@@ -62,8 +62,8 @@ export const appendToStream = stepwiseOperation({
     quotaFactor: ({ stream }, draft) =>
       draft.before(journalSlot).streams.has(stream) ? unlimitedQuota : 1,
   },
-  *apply(draft, operation) {
-    const { stream, after, history } = operation;
+  *apply(draft, input) {
+    const { stream, after, history } = input;
     const before = draft.get(journalSlot);
     const {
       name = stream,
@@ -74,7 +74,7 @@ export const appendToStream = stepwiseOperation({
       draft.require(!findDivergence(before, history, after), `streamRestored ${last}`);
       draft.require(after === last, `streamConflict ${last}`);
     }
-    const batch = yield* appendBatch(draft, operation, name);
+    const batch = yield* appendBatch(draft, input, name);
     const streams = before.streams.with(name, { name, first, last: batch.last });
     const streamBytes = before.streamBytes + (last === 0 ? weighStream({ name }) : 0);
     draft.set(journalSlot, { ...draft.get(journalSlot), streams, streamBytes });
@@ -82,6 +82,27 @@ export const appendToStream = stepwiseOperation({
   },
   text: ({ stream, data, after }) =>
     `PUT_STREAM ${quoteToken(stream)} ${quoteToken(storedBatchText(data))}${after === undefined ? '' : ` AFTER ${after}`}`,
+});
+
+/**
+ * Ends a transaction of merged appends. With `follows`, it aborts unless that batch is stored, so a
+ * request that overtakes an earlier one of its client cannot reorder a stream.
+ */
+export const endGroup = operation({
+  ...commonRules,
+  code: 20,
+  since: featureLevels.appendGroups,
+  input: { follows: optional(batchId) },
+  output: {},
+  permission: () => needs.stream('write', undefined),
+  whenFull: { ...refused, quotaFactor: () => unlimitedQuota },
+  apply: (draft, { follows }) => {
+    const isInOrder =
+      follows === undefined || draft.get(journalSlot).byBatchId.get(follows) !== undefined;
+    draft.require(isInOrder, `batchMissing ${follows}`);
+    return {};
+  },
+  text: () => 'NO-OP',
 });
 
 export const isAppend = <Operation extends { readonly op: string }>(

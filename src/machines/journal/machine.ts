@@ -17,7 +17,7 @@ import {
 import { noResultBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
-import { append, appendToStream, batchId } from './appends.ts';
+import { append, appendToStream, batchId, endGroup } from './appends.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import {
@@ -137,6 +137,7 @@ export const journal = machine(journalSlot, {
     append,
     trim: trimOperation,
     appendToStream,
+    endGroup,
     forgetStreams: forgetOperation,
     openConsumer,
     moveConsumer,

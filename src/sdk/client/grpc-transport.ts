@@ -7,6 +7,7 @@ import type { ResultFor } from '../../api/core/operation-result.ts';
 import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
 import { toInputText } from '../../api/custom/call-fields.ts';
 import { queryNamesSchema, queryParametersSchema } from '../../api/custom/query-fields.ts';
+import { type AppendOrder, withAppendOrder } from '../../api/journal/append-order.ts';
 import { serializeEntryLine } from '../../api/journal/entry-json.ts';
 import { consumersQuery, pageQuery, streamsQuery, tailQuery } from '../../api/journal/fields.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
@@ -102,12 +103,16 @@ export class GrpcTransport implements Transport {
     this.#cluster = uncheckedClient(cluster);
   }
 
-  async transact(text: string, attempt: Attempt): Promise<TransactionResponseBody> {
+  async transact(
+    text: string,
+    attempt: Attempt,
+    order?: AppendOrder,
+  ): Promise<TransactionResponseBody> {
     const body = validateInput(transactionSchema, JSON.parse(text));
     const transaction = runToEnd(parseTransaction(body, Buffer.from(text)));
     const response = await sendToCluster(
       this.#cluster,
-      transaction,
+      withAppendOrder(transaction, order),
       toTransactOptions(attempt, text),
     );
     return toTransactionBody(body, response);

@@ -26,7 +26,8 @@ export function createHttpTransport(pool: GatewayPool): Transport {
     endpointCount: pool.endpointCount,
     concurrencyMax: pool.concurrencyMax,
     retriesItself: pool.retriesItself,
-    transact: (text, attempt) => call('POST /v1/txn', { text, expects: 'succeeded' }, attempt),
+    transact: (text, attempt, query = {}) =>
+      call('POST /v1/txn', { text, query, expects: 'succeeded' }, attempt),
     listKeys: (query, attempt) => call('GET /v1/kv', { query, expects: 'keys' }, attempt),
     // Any other gateway would copy each page from the leader.
     readEntries: (query, attempt) =>

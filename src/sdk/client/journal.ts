@@ -5,6 +5,7 @@ import {
   type Subscription,
   subscribe,
 } from '../session/subscription.ts';
+import { AppendQueue } from './appends/append-queue.ts';
 import { type CallOptions, callFields, checkCallOptions } from './call-options.ts';
 import { all, callback, integer, object, oneOf, optional, text } from './checks.ts';
 import {
@@ -34,14 +35,8 @@ import {
   readPage,
   type TailPosition,
 } from './journal-entries.ts';
-import {
-  type AppendResult,
-  type AppendTarget,
-  checkEntries,
-  operations,
-  pageMaxItems,
-} from './operations.ts';
-import { type FencedWriteOptions, fencedWriteFields, sendOperation } from './transaction.ts';
+import { type AppendResult, type AppendTarget, checkEntries, pageMaxItems } from './operations.ts';
+import { type FencedWriteOptions, fencedWriteFields } from './transaction.ts';
 import type { ClientSession, ConsumerStatus, TailBatch } from './transport.ts';
 
 export type TailOptions = StreamOptions &
@@ -100,13 +95,16 @@ const checkStreamList = object({
 /** The journal: an append-only sequence of JSON objects. `Data` is not checked at run time. */
 export class Journal {
   readonly #session: ClientSession;
+  readonly #appends: AppendQueue;
 
   constructor(session: ClientSession) {
     this.#session = session;
+    this.#appends = new AppendQueue(session);
   }
 
   /**
-   * Appends objects atomically, with consecutive sequence numbers.
+   * Appends objects atomically, with consecutive sequence numbers. This client's appends to a stream
+   * are stored in the order of the calls. One that fails does not stop the later ones.
    * @example await client.log.append([{ type: 'placed' }], { stream: 'orders/17', after: 0 });
    */
   async append(
@@ -115,8 +113,7 @@ export class Journal {
   ): Promise<AppendResult> {
     checkEntries(entries, 'log.append: entries');
     checkAppend(options, 'log.append: options');
-    const { encode, decode } = operations.append;
-    return await sendOperation(this.#session, encode({ entries, ...options }), options, decode);
+    return await this.#appends.append(entries, options);
   }
 
   /**

@@ -102,6 +102,12 @@ type EncodedTransaction = {
 };
 type SendOptions = FencedWriteOptions & Parameters<ClientSession['write']>[0];
 
+export const encodeFence = ({ name, token }: NonNullable<FencedWriteOptions['fence']>): object => ({
+  op: 'guard',
+  lock: name,
+  token,
+});
+
 export function sendTransaction(
   session: ClientSession,
   { compare = [], success = [], failure = [] }: EncodedTransaction,
@@ -109,7 +115,7 @@ export function sendTransaction(
 ): Promise<TransactionResponseBody> {
   const { fence } = options;
   // The guard aborts the whole transaction, so it can come last and leave the positions unchanged.
-  const guard = fence === undefined ? [] : [{ op: 'guard', lock: fence.name, token: fence.token }];
+  const guard = fence === undefined ? [] : [encodeFence(fence)];
   // Serialize once, because a retry must be identical even if the caller changes its objects.
   const body = JSON.stringify({
     compare,

@@ -1,4 +1,5 @@
 import type { toStatusBody } from '../../api/cluster/status-body.ts';
+import type { AppendOrder } from '../../api/journal/append-order.ts';
 import type { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
 import type { UpdateBody } from '../../api/services/update-body.ts';
@@ -13,7 +14,11 @@ import type { Batch, Batches } from '../session/subscription.ts';
  */
 
 export type Transport = Endpoints & {
-  transact(request: TransactionRequestBody, attempt: Attempt): Promise<TransactionResponseBody>;
+  transact(
+    request: TransactionRequestBody,
+    attempt: Attempt,
+    order?: AppendOrder,
+  ): Promise<TransactionResponseBody>;
   listKeys(parameters: QueryParameters, attempt: Attempt): Promise<KeyPageBody>;
   readEntries(parameters: QueryParameters, attempt: Attempt): Promise<EntryPageBody>;
   listStreams(parameters: QueryParameters, attempt: Attempt): Promise<StreamPageBody>;

@@ -21,11 +21,7 @@ export class CallCollector<Call> {
     if (this.#calls.length === sharedCallsMax || this.#length + length > groupMaxLength)
       this.#flush();
     this.#length += length;
-    if (this.#calls.push(call) > 1) return;
-    // An idle client does not wait for the end of the turn, so that a lone call is not delayed.
-    if (this.#groupsInFlight === 0)
-      void Promise.resolve().then(() => realTimers.nextTick(this.#flush));
-    else realTimers.setImmediate(this.#flush);
+    if (this.#calls.push(call) === 1) afterConcurrentCalls(this.#groupsInFlight === 0, this.#flush);
   }
 
   readonly #flush = (): void => {
@@ -38,4 +34,10 @@ export class CallCollector<Call> {
       this.#groupsInFlight -= 1;
     });
   };
+}
+
+/** An idle client does not wait for the end of the turn, so that a lone call is not delayed. */
+export function afterConcurrentCalls(isIdle: boolean, flush: () => void): void {
+  if (isIdle) void Promise.resolve().then(() => realTimers.nextTick(flush));
+  else realTimers.setImmediate(flush);
 }

@@ -198,10 +198,10 @@ class RetryPolicy {
   }
 }
 
-const isUnknown = (error: unknown): error is ClusterError =>
+export const isUnknown = (error: unknown): error is ClusterError =>
   error instanceof ClusterError && error.outcome === 'unknown';
 
-const abortedWriteError = ({ reason }: AbortSignal): ClusterError =>
+export const abortedWriteError = ({ reason }: AbortSignal): ClusterError =>
   withCause(new ClusterError('outcomeUnknown', 'the write was aborted after it was sent'), reason);
 
 export const withCause = (error: ClusterError, cause: unknown): ClusterError =>

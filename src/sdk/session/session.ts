@@ -38,7 +38,7 @@ export type RequestOptions = WriteOptions &
   };
 
 /** A write that is sent with less of its time left would probably end with an unknown outcome. */
-const queueShare = 0.9;
+export const queueShare = 0.9;
 /** How long `close` waits for the cluster to revoke leases. Otherwise they expire. */
 const cleanUpMaxMs = 2000;
 /** Leaves `close` the time to try another endpoint if the first is hung. */

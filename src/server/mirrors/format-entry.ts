@@ -17,8 +17,19 @@ export function formatEntry(
     : formatCommand(decodeCommand(payload), results);
 }
 
+/** Formats an applied entry as single lines, each with the prefix for its outcome. */
+export function formatAppliedEntry(
+  entry: Pick<Entry, 'kind' | 'payload'>,
+  items: readonly AppliedItem[],
+): { readonly prefix: string; readonly text: string }[] {
+  const results = items.map(({ result }) => result);
+  return formatEntry(entry, results).flatMap((lines, offset) =>
+    lines.split('\n').map(text => ({ prefix: noEffectPrefix(items[offset]), text })),
+  );
+}
+
 /** Returns the prefix that marks a request without effect, so that readers can skip its line. */
-export function noEffectPrefix(item: AppliedItem | undefined): string {
+function noEffectPrefix(item: AppliedItem | undefined): string {
   if (item === undefined || item.hadEffect) return '';
   const { type } = item.result;
   return type === 'done' || type === 'remembered' ? 'REPEATED ' : 'REFUSED ';

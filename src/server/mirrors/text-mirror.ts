@@ -22,7 +22,7 @@ import type { Command } from '../../machines/runtime/command.ts';
 import { formatCommand } from '../../machines/runtime/encoding/command-text.ts';
 import { continuationMarker } from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
-import { formatEntry, noEffectPrefix } from './format-entry.ts';
+import { formatAppliedEntry } from './format-entry.ts';
 import { deleteTextRecords, mirrorDirectoryName } from './text-files.ts';
 import { measureLogPrefix } from './text-log-prefix.ts';
 
@@ -102,7 +102,7 @@ export class TextMirror {
   /** Records that this leader has received a command from a client. */
   requested(command: Command): void {
     this.#defer(() => {
-      for (const text of formatCommand(command)) {
+      for (const text of formatCommand(command).flatMap(lines => lines.split('\n'))) {
         this.#dumpEvent({ type: 'requestReceived', operation: truncateOperation(text) });
       }
     });
@@ -113,10 +113,9 @@ export class TextMirror {
     this.#defer(() => {
       const { term, index } = entry;
       this.#lastPosition = { index, term };
-      const results = items.map(({ result }) => result);
-      for (const [offset, text] of formatEntry(entry, results).entries()) {
+      for (const [offset, { prefix, text }] of formatAppliedEntry(entry, items).entries()) {
         const linePrefix = offset === 0 ? '' : `${continuationMarker} `;
-        this.#logLines.push(`${linePrefix}${noEffectPrefix(items[offset])}${text} ${term}`);
+        this.#logLines.push(`${linePrefix}${prefix}${text} ${term}`);
         this.#dumpEvent({ type: 'entryApplied', operation: truncateOperation(text), isLeader });
       }
     });

@@ -77,6 +77,13 @@ export const journalModel: MachineModel<'journal'> = {
       });
       return range;
     },
+    'journal.endGroup': (draft, { follows }) => {
+      draft.require(
+        follows === undefined || findBatch(draft, follows) !== undefined,
+        `batchMissing ${follows}`,
+      );
+      return {};
+    },
     'journal.forgetStreams': (draft, { before }) => forgetStreams(draft, before),
     'journal.openConsumer': (draft, { op: _, ...consumer }) => {
       const known =
@@ -138,6 +145,10 @@ export const journalModel: MachineModel<'journal'> = {
       return { op: 'journal.trim', before };
     }
     const batchId = `${value}.${nonce}`;
+    if (level >= featureLevels.appendGroups && nonce % 11 === 0) {
+      const stored = [...getJournalData(draft).batches.keys()].at(-1);
+      return { op: 'journal.endGroup', follows: random.pick([undefined, stored, stored, batchId]) };
+    }
     const count = 1 + random.below(2);
     const objects = Array.from({ length: count }, (_, index) => `"${batchId}.${index}"`);
     const batch = { batchId, count, data: Buffer.from(`[${objects.join()}]`) };

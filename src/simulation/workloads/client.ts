@@ -213,7 +213,11 @@ export class SimulatedClient {
     return {
       transaction: options.hasLottery ? addLotteryCalls(this.#extraRandom, base, value) : base,
       idempotency: this.#pickIdempotencyKey('mixture'),
-      done: ({ type }) => this.#env.coverage.increment(`transaction across machines ${type}`),
+      done: result => {
+        this.#env.coverage.increment(`transaction across machines ${result.type}`);
+        if (result.type === 'aborted' && result.reason.startsWith('batchMissing'))
+          this.#env.coverage.increment('append group out of order');
+      },
     };
   }
 

@@ -91,6 +91,7 @@ export const permissionTable = {
     row('journal.moveConsumer journal.removeConsumer', writers, ['locks:write:consumers:c'], {
       name: 'c',
     }),
+    row('journal.endGroup', writers, ['journal:write:app/']),
     row('journal.forgetStreams', servers),
     row('jobs.add', writers, ['queues:submit:app/']),
     row('jobs.claim jobs.settle jobs.finish jobs.log', writers, ['queues:work:app/']),

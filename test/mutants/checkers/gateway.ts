@@ -59,6 +59,10 @@ export const checkers: readonly Checker[] = [
     'step replay',
     async () => (await import('../../sdk/jobs/replay-cases.ts')).replayCases,
   ),
+  fromCases('appends', async () => [
+    ...(await import('../../requests/append-merger-cases.ts')).appendMergerCases,
+    ...(await import('../../sdk/client/append-cases.ts')).appendCases,
+  ]),
   fromCases('client safety', async () => [
     ...(await import('../../host/journal/journal-watch-cases.ts')).journalWatchCases,
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,

@@ -57,6 +57,12 @@ for (const transport of transports) {
       );
     }
     await t.throwsAsync(log.streams(), denied);
+    const [before, , after] = await Promise.all([
+      log.append([{}], { stream }),
+      t.throwsAsync(log.append([{}], { stream: 'other' }), denied),
+      log.append([{}], { stream }),
+    ]);
+    t.true(before.last < after.first);
     await log.consume(transport, (_, { commit }) => commit().then(() => client.close()), {
       prefix,
     });

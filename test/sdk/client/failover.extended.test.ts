@@ -12,6 +12,7 @@ import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { openClient, type TransportName, transports } from './conformance.ts';
+import { startOrderedAppends } from './ordered-appends.ts';
 import { range, take } from './streams.ts';
 
 const scope = new TeardownScope();
@@ -62,6 +63,7 @@ async function survive(t: ExecutionContext, name: string, fault: () => Promise<u
       }
     };
     const writers = Promise.all(range(4).map(write));
+    const appends = startOrderedAppends(client, key);
     const values: unknown[] = [];
     const seqs: number[] = [];
     let ownEntries = 0;
@@ -82,6 +84,7 @@ async function survive(t: ExecutionContext, name: string, fault: () => Promise<u
     };
     const finish = async (): Promise<void> => {
       await writers;
+      await appends.stop();
       await until('the streams', () => Math.min(values.length, ownEntries) >= count, 60_000);
       t.false(lock.signal.aborted);
       await lock.release();

@@ -3,9 +3,18 @@ import { randomUUID } from 'node:crypto';
 import type { ConsumerHandler, LogReadOptions } from '../../../src/sdk/client.ts';
 import { until } from '../../fixtures/until.ts';
 import type { ConformanceCase } from './conformance.ts';
+import { startOrderedAppends } from './ordered-appends.ts';
 import { range, take } from './streams.ts';
 
 export const journalCases: readonly ConformanceCase[] = [
+  {
+    title: "a new client's burst of appends is stored in the order of the calls",
+    async run({ client, name }) {
+      const appends = startOrderedAppends(client, name);
+      appends.burst(500);
+      await appends.stop();
+    },
+  },
   {
     title: 'streams are read by name, prefix and time, in both directions, and tailed',
     async run({ client: { log }, name: prefix }) {

@@ -1,4 +1,4 @@
-import { formatEntry, noEffectPrefix } from '../../../server/mirrors/format-entry.ts';
+import { formatAppliedEntry } from '../../../server/mirrors/format-entry.ts';
 import { type Catalog, findChain, type RestorableRange } from './catalog.ts';
 import { DamagedObjectError } from './objects.ts';
 import { readEntries } from './read-entries.ts';
@@ -69,10 +69,7 @@ async function* listRange(
     const items = replay.apply(entry);
     const { index, wallMs, kind } = entry;
     if (kind === 'noop' || index <= first || wallMs < sinceMs || wallMs >= untilMs) continue;
-    const results = items.map(({ result }) => result);
-    const operations = formatEntry(entry, results).map(
-      (text, offset) => noEffectPrefix(items[offset]) + text,
-    );
+    const operations = formatAppliedEntry(entry, items).map(({ prefix, text }) => prefix + text);
     yield { index, wallMs, operations };
   }
 }

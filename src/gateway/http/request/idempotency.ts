@@ -1,4 +1,5 @@
 import { createHash, hash } from 'node:crypto';
+import type { RouteRules } from '../../../api/routes/definition.ts';
 import type { Idempotency } from '../../../machines/runtime/command.ts';
 import type { Exchange } from '../exchange.ts';
 import { readIdempotencyKey } from './parameters.ts';
@@ -15,12 +16,14 @@ export function readIdempotency(
   ctx: Exchange,
   headerNames: readonly string[],
   body: Uint8Array,
+  { retryMayChangeQuery }: Pick<RouteRules, 'retryMayChangeQuery'> = {},
 ): Idempotency | undefined {
   const key = readIdempotencyKey(ctx);
   if (key === undefined) return undefined;
   // Content-Type affects the write because it is stored with the value.
   const headers = [...headerNames, 'Content-Type'].map(name => ctx.get(name));
-  const requestSummary = JSON.stringify([ctx.method, ctx.path, ctx.querystring, ...headers]);
+  const query = retryMayChangeQuery ? '' : ctx.querystring;
+  const requestSummary = JSON.stringify([ctx.method, ctx.path, query, ...headers]);
   const fingerprint =
     body.length <= copiedMaxBytes
       ? hash('sha256', Buffer.concat([Buffer.from(requestSummary), body]), 'base64url')

@@ -1,6 +1,7 @@
 import { quoteToken } from '../../../common/tokenize.ts';
 import { isAuthOperation } from '../../auth/state.ts';
 import { listExecutedWrites } from '../../etcd/replay.ts';
+import { isAppend } from '../../journal/appends.ts';
 import { redactSpec } from '../../services/redact.ts';
 import type { Command } from '../command.ts';
 import type { Operation } from '../registry.ts';
@@ -44,12 +45,14 @@ export function formatCommand(
   }
 }
 
+/** Returns one line, except that merged appends each keep their own. */
 export function formatTransaction(transaction: Transaction, result?: Result): string {
   const { compare, success, failure } = transaction;
   // The JSON form would include token hashes and invitations.
   if (success.some(isAuthOperation) || failure.some(isAuthOperation)) {
     return [...success, ...failure].filter(isAuthOperation).map(formatOperation).join(' ');
   }
+  if (isAppendGroup(transaction)) return success.slice(0, -1).map(formatOperation).join('\n');
   const [operation] = success;
   const isSingleOperation = compare.length === 0 && success.length === 1 && operation !== undefined;
   if (isSingleOperation) return formatOperation(withoutComparisons(operation, result));
@@ -57,6 +60,12 @@ export function formatTransaction(transaction: Transaction, result?: Result): st
   const logged = tookFailureBranch(result) ? { ...shown, succeeded: false } : shown;
   return `TXN ${quoteToken(stringifyTransaction(logged))}`;
 }
+
+const isAppendGroup = ({ compare, success }: Transaction): boolean =>
+  success.length > 1 &&
+  success.at(-1)?.op === 'journal.endGroup' &&
+  compare.length === 0 &&
+  success.slice(0, -1).every(isAppend);
 
 function withoutComparisons(operation: Operation, result: Result | undefined): Operation {
   if (operation.op !== 'etcd.txn' || result?.type !== 'done') return operation;

@@ -71,6 +71,7 @@ const ephemeralOperations: ReadonlySet<string> = new Set<Operation['op']>([
   'etcd.grant',
   'etcd.publish',
   'etcd.revoke',
+  'journal.endGroup',
   'keys.acquire',
   'keys.renew',
   'keys.release',

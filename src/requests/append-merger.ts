@@ -1,0 +1,175 @@
+import { isUnsupported } from '../api/jobs/job-notes.ts';
+import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
+import type { TransactResponse } from '../client/write/transact-response.ts';
+import { ClusterError } from '../common/errors/cluster-error.ts';
+import { cheapMaxRows } from '../common/scheduling/cost-limiter.ts';
+import { GroupCommit } from '../common/scheduling/group-commit.ts';
+import { isAppend } from '../machines/journal/appends.ts';
+import { cheapWriteMaxBytes } from '../machines/runtime/quota/write-cost.ts';
+import type { Operation } from '../machines/runtime/registry.ts';
+import { singleOperation, type Transaction } from '../machines/runtime/transaction.ts';
+
+type Client = Pick<ClusterClient, 'transact' | 'token'>;
+type Append = Extract<Operation, { op: 'journal.append' | 'journal.appendToStream' }>;
+
+type Member = {
+  readonly operation: Append;
+  readonly endsAtMs: number;
+  resolve(response: TransactResponse | Promise<TransactResponse>): void;
+  reject(error: unknown): void;
+};
+type Group = {
+  readonly client: Client;
+  readonly members: [Member, ...Member[]];
+  sizeBytes: number;
+};
+
+/** A group stays a cheap write, so that it never waits for admission. */
+const membersMax = cheapMaxRows - 1;
+const memberMaxBytes = cheapWriteMaxBytes / 4;
+/** The encoded size of an append without its data and stream, rounded up. */
+const overheadBytes = 40;
+/** A group ends at its earliest deadline, so the deadlines may differ by only this much. */
+const deadlineToleranceMs = 50;
+const timeoutMinMs = 1000;
+/** How long appends travel alone after the cluster has refused a group for its feature level. */
+const refusalPauseMs = 10_000;
+
+/**
+ * Merges the plain appends of a gateway's concurrent requests into one transaction per caller. Each
+ * keeps its own batch and outcome.
+ */
+export class AppendMerger {
+  readonly #groupCommit = new GroupCommit(() => this.#flush());
+  readonly #inFlight = { size: 0, messageCount: 0 };
+  readonly #newestByToken = new Map<Client['token'], Group>();
+  #groups: Group[] = [];
+  #waitingCount = 0;
+  #isFlushScheduled = false;
+  #mergesFromMs = 0;
+
+  /** Returns undefined if the transaction must travel alone. */
+  trySend(
+    client: Client,
+    transaction: Transaction,
+    { timeoutMs, idempotency }: TransactOptions,
+  ): Promise<TransactResponse> | undefined {
+    const operation = idempotency === undefined ? findPlainAppend(transaction) : undefined;
+    if (operation === undefined || timeoutMs < timeoutMinMs) return undefined;
+    const nowMs = performance.now();
+    if (nowMs < this.#mergesFromMs) return undefined;
+    return new Promise((resolve, reject) => {
+      this.#add(client, { operation, endsAtMs: nowMs + timeoutMs, resolve, reject });
+      if (this.#inFlight.size === 0) this.#flush();
+      else this.#scheduleFlush();
+    });
+  }
+
+  #add(client: Client, member: Member): void {
+    const sizeBytes = measureBytes(member.operation);
+    const newest = this.#newestByToken.get(client.token);
+    this.#waitingCount += 1;
+    if (
+      newest !== undefined &&
+      newest.members.length < membersMax &&
+      newest.sizeBytes + sizeBytes <= cheapWriteMaxBytes &&
+      Math.abs(member.endsAtMs - newest.members[0].endsAtMs) <= deadlineToleranceMs
+    ) {
+      newest.members.push(member);
+      newest.sizeBytes += sizeBytes;
+      return;
+    }
+    const group: Group = { client, members: [member], sizeBytes };
+    this.#groups.push(group);
+    this.#newestByToken.set(client.token, group);
+  }
+
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    setImmediate(() => {
+      this.#isFlushScheduled = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    const [groups, count] = [this.#groups, this.#waitingCount];
+    if (count === 0 || !this.#groupCommit.isDue(count, this.#inFlight)) return;
+    this.#groupCommit.markSent();
+    this.#groups = [];
+    this.#waitingCount = 0;
+    this.#newestByToken.clear();
+    this.#inFlight.size += count;
+    this.#inFlight.messageCount += 1;
+    void Promise.all(groups.map(group => this.#send(group))).then(() => {
+      this.#inFlight.size -= count;
+      this.#inFlight.messageCount -= 1;
+      this.#flush();
+    });
+  }
+
+  async #send({ client, members }: Group): Promise<void> {
+    if (members.length === 1)
+      return sendAlone(client, members[0]).then(members[0].resolve, members[0].reject);
+    try {
+      if (await sendTogether(client, members)) return;
+    } catch (error) {
+      if (!mayRepeatAlone(error)) {
+        for (const { reject } of members) reject(error);
+        return;
+      }
+      if (isUnsupported(error)) this.#mergesFromMs = performance.now() + refusalPauseMs;
+    }
+    // The group had no effect, and only one of its members may be at fault.
+    for (const member of members) member.resolve(sendAlone(client, member));
+  }
+}
+
+function findPlainAppend({ compare, success, failure }: Transaction): Append | undefined {
+  const [operation] = success;
+  if (operation === undefined || !isAppend(operation)) return undefined;
+  const isConditional = 'after' in operation && operation.after !== undefined;
+  const isAlone = compare.length + success.length + failure.length === 1;
+  return isAlone && !isConditional && operation.data.length <= memberMaxBytes
+    ? operation
+    : undefined;
+}
+
+const measureBytes = (append: Append): number =>
+  overheadBytes + append.data.length + ('stream' in append ? Buffer.byteLength(append.stream) : 0);
+
+/** Resolves the members, or returns false if the transaction aborted. */
+async function sendTogether(client: Client, members: readonly Member[]): Promise<boolean> {
+  const success: Operation[] = members.map(({ operation }) => operation);
+  success.push({ op: 'journal.endGroup', follows: undefined });
+  const options = toOptions(Math.min(...members.map(({ endsAtMs }) => endsAtMs)));
+  const { result, leader, term, index } = await client.transact(
+    { compare: [], success, failure: [] },
+    options,
+  );
+  if (result.type === 'aborted') return false;
+  for (const [offset, { resolve }] of members.entries()) {
+    const own = {
+      type: 'done',
+      succeeded: true,
+      answers: result.answers.slice(offset, offset + 1),
+    } as const;
+    resolve({ result: own, leader, term, index, isReplay: false, windowMs: undefined });
+  }
+  return true;
+}
+
+const sendAlone = (client: Client, { operation, endsAtMs }: Member): Promise<TransactResponse> =>
+  client.transact(singleOperation(operation), toOptions(endsAtMs));
+
+const toOptions = (endsAtMs: number): TransactOptions => ({
+  timeoutMs: Math.max(1, Math.ceil(endsAtMs - performance.now())),
+});
+
+/** Without a leader or under overload, each member would get the same error. */
+const mayRepeatAlone = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  error.outcome === 'rejected' &&
+  error.code !== 'noLeader' &&
+  error.code !== 'overloaded';

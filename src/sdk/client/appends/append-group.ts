@@ -1,0 +1,90 @@
+import type { AppendResult } from '../operations.ts';
+import type { AppendCall } from './append-call.ts';
+
+/** Characters of entries in one request. More would save little, and a proxy might refuse them. */
+const groupMaxLength = 64 * 1024;
+/** A group ends at its earliest deadline, which may cost a call this share of its time. */
+const deadlineTolerance = 0.1;
+
+/** Calls that travel as one transaction, with one retry record. */
+export class AppendGroup {
+  readonly calls: [AppendCall, ...AppendCall[]];
+  /** The number of characters in the entries. */
+  length: number;
+  /** The group in flight that must be stored before this one. */
+  predecessor: GroupLink | undefined;
+  /** Successors keep only this, so that a long chain of groups can be garbage collected. */
+  readonly link: GroupLink = { batchId: undefined, isStored: false };
+
+  constructor(call: AppendCall) {
+    this.calls = [call];
+    this.length = call.json.length;
+  }
+
+  canAdd(call: AppendCall): boolean {
+    const [first] = this.calls;
+    const lagMs = call.deadlineMs - first.deadlineMs;
+    return (
+      this.calls.length < Math.min(first.groupMax, call.groupMax) &&
+      this.length + call.json.length <= groupMaxLength &&
+      call.guard === first.guard &&
+      lagMs >= 0 &&
+      lagMs <= deadlineTolerance * call.timeoutMs
+    );
+  }
+
+  add(call: AppendCall): void {
+    this.calls.push(call);
+    this.length += call.json.length;
+  }
+
+  /**
+   * Returns the body of `POST /v1/txn`. That of a single call must stay as `sendTransaction` encodes
+   * it, because a caller can repeat an idempotency key after an upgrade.
+   */
+  encode(): string {
+    const [{ guard }] = this.calls;
+    const operations = this.#toBatches().map(encodeBatch);
+    if (guard !== '') operations.push(guard);
+    return `{"compare":[],"then":[${operations.join()}],"else":[${guard}]}`;
+  }
+
+  /** Gives each call its sequence numbers. Those of a transaction are consecutive. */
+  succeed({ first }: AppendResult): void {
+    let next = first;
+    for (const call of this.calls) {
+      call.succeed(next);
+      next += call.count;
+    }
+  }
+
+  /**
+   * Joins neighbouring calls to one stream. A cluster without streams thus gets a single batch, which
+   * matters because its servers can misread a transaction that has several.
+   */
+  #toBatches(): AppendGroup['calls'][] {
+    const batches: AppendGroup['calls'][] = [];
+    for (const call of this.calls) {
+      const batch = batches.at(-1);
+      if (batch && batch[0].target.stream === call.target.stream && !call.isConditional)
+        batch.push(call);
+      else batches.push([call]);
+    }
+    return batches;
+  }
+}
+
+export type GroupLink = {
+  /** The ID of the group's first batch. Without one, no group can follow while this is in flight. */
+  batchId: string | undefined;
+  /** Whether the group and all that it follows are known to be stored. */
+  isStored: boolean;
+};
+
+function encodeBatch(calls: AppendGroup['calls']): string {
+  const [{ json, target }] = calls;
+  const entries =
+    calls.length === 1 ? json : `[${calls.map(call => call.json.slice(1, -1)).join()}]`;
+  const fields = JSON.stringify(target).slice(1, -1);
+  return `{"op":"put_all","entries":${entries}${fields && ','}${fields}}`;
+}

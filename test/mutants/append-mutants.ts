@@ -1,0 +1,67 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const mutant = withFocus('gateway');
+
+/** Mutants of the merging and ordering of appends. */
+export const appendMutants: readonly Mutant[] = [
+  mutant(
+    'appends: a group is stored without its predecessor',
+    inFile('machines/journal/appends.ts', 'draft.require(isInOrder,', 'draft.require(true,'),
+  ),
+  mutant(
+    'appends: a call passes a waiting one',
+    inFile('sdk/client/appends/append-queue.ts', 'blocked.add(stream);', ''),
+  ),
+  mutant(
+    'appends: returned calls keep the order of their responses',
+    inFile('sdk/client/appends/append-queue.ts', 'this.#hasReturnedCalls = true;', ''),
+  ),
+  mutant(
+    'appends: a group follows one that has no ID',
+    inFile('sdk/client/appends/append-queue.ts', ' || last.link.batchId === undefined', ''),
+  ),
+  mutant(
+    'appends: a group forgets one of two predecessors',
+    inFile('sdk/client/appends/append-queue.ts', ' && !followsOther(newest, lane)', ''),
+  ),
+  mutant(
+    'appends: a call loses its fence in a group',
+    inFile('sdk/client/appends/append-group.ts', 'call.guard === first.guard', 'true'),
+  ),
+  mutant(
+    'appends: an old server gets a group before its predecessor',
+    inFile(
+      'sdk/client/appends/group-sender.ts',
+      'if (follows === undefined) return',
+      'if (body) return',
+    ),
+  ),
+  mutant(
+    'appends: a replayed group vouches for its predecessor',
+    inFile('sdk/client/appends/group-sender.ts', 'result.batch === link.batchId', 'true'),
+  ),
+  mutant(
+    'appends: a condition fails before its predecessor has arrived',
+    inFile('sdk/client/appends/group-sender.ts', "isEarly ? 'overtook' : error", 'error'),
+  ),
+  mutant(
+    'appends: a conflict hides a lost attempt with the same key',
+    inFile(
+      'sdk/client/appends/group-sender.ts',
+      'isInDoubt && idempotencyKey !== undefined',
+      'false',
+    ),
+  ),
+  mutant(
+    'appends: a gateway merges the appends of two callers',
+    inFile(
+      'requests/append-merger.ts',
+      'this.#newestByToken.get(client.token)',
+      'this.#groups.at(-1)',
+    ),
+  ),
+  mutant(
+    'appends: a gateway repeats a group with an unknown outcome',
+    inFile('requests/append-merger.ts', "error.outcome === 'rejected'", 'true'),
+  ),
+];

@@ -1,0 +1,274 @@
+import assert from 'node:assert/strict';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { InMemoryGateway } from '../../gateway/in-memory-gateway.ts';
+import { AppendCluster, type Network } from './append-cluster.ts';
+import { respondWithResult, withMockGateways } from './mock-gateways.ts';
+import { range } from './streams.ts';
+
+const lost = new ClusterError('outcomeUnknown', 'lost');
+const isGroup = ({ success }: Transaction): boolean => success.at(-1)?.op === 'journal.endGroup';
+const outcomes = (calls: readonly Promise<unknown>[]): Promise<string[]> =>
+  Promise.all(
+    calls.map(call =>
+      call.then(
+        () => 'stored',
+        error => (typeof error.code === 'string' ? error.code : error.name),
+      ),
+    ),
+  );
+
+async function waitTurns(count: number): Promise<void> {
+  for (const _ of range(count)) await nextTurn();
+}
+
+/** Reorders, refuses and loses requests. `oldShare` of them reach a server without level 16. */
+const createFaultyNetwork =
+  (random: Random, oldShare: number): Network =>
+  async (apply, transaction) => {
+    await waitTurns(random.below(6));
+    if (isGroup(transaction) && random.chance(oldShare)) throw new ClusterError('level', 'old');
+    if (transaction.success.some(operation => Object(operation).stream === 'denied'))
+      throw new ClusterError('permissionDenied', 'denied');
+    if (random.chance(0.02)) throw new ClusterError('noLeader', 'none');
+    if (random.chance(0.04)) {
+      waitTurns(random.pick([0, 20, 2000]))
+        .then(apply)
+        .catch(() => undefined);
+      throw lost;
+    }
+    const response = apply();
+    await waitTurns(random.below(6));
+    return response;
+  };
+
+async function checkRandomCalls(seed: number): Promise<void> {
+  const random = new Random(seed);
+  const cluster = new AppendCluster(createFaultyNetwork(random, random.pick([0, 0, 0.1, 1])));
+  const streams = [undefined, 'a', 'b'].slice(0, 1 + random.below(3));
+  const expected: AppendCluster['stored'] = [];
+  const calls: Promise<unknown>[] = [];
+  for (const n of range(80)) {
+    const stream = streams[random.below(streams.length)];
+    const entries = range(1 + random.below(2)).map(() => ({
+      n,
+      text: 'x'.repeat(random.chance(0.04) ? 40_000 : 1),
+    }));
+    const idempotencyKey = random.chance(0.15) ? `key-${n}` : undefined;
+    expected.push(...entries.map(() => ({ n, stream })));
+    const append = async (): Promise<void> => {
+      const { first, last } = await cluster.log.append(entries, { stream, idempotencyKey });
+      assert.deepEqual(
+        cluster.numbers.slice(first - 1, last),
+        entries.map(() => n),
+      );
+    };
+    calls.push(append());
+    if (random.chance(0.05)) {
+      const [options, code] = random.pick([
+        [{ stream: 'denied' }, 'permissionDenied'],
+        [{ stream: 'a', after: 999 }, 'streamConflict'],
+      ] as const);
+      calls.push(assert.rejects(cluster.log.append([{ n }], options), { code }));
+    }
+    for (const call of calls.slice(-2)) call.catch(() => undefined);
+    if (random.chance(0.3)) await waitTurns(random.below(4));
+  }
+  await Promise.all(calls);
+  const byStream = (entries: typeof expected) =>
+    streams.map(name => entries.filter(({ stream }) => stream === name));
+  assert.deepEqual(byStream(cluster.stored), byStream(expected));
+}
+
+/** A cluster that applies nothing until it is released. */
+function createHeldCluster() {
+  let release = (): void => undefined;
+  const released = new Promise<void>(resolve => {
+    release = resolve;
+  });
+  return { cluster: new AppendCluster(apply => released.then(apply)), release };
+}
+
+export const appendCases: readonly Case[] = [
+  {
+    title: 'appends are stored once and in order when requests are reordered, refused and lost',
+    async run() {
+      const seeds = range(Number(process.env['APPEND_SEEDS'] ?? 24));
+      await Promise.all(
+        seeds.map(seed => assert.doesNotReject(checkRandomCalls(seed), `seed ${seed}`)),
+      );
+    },
+  },
+  {
+    title: 'concurrent appends share one transaction, with one batch for neighbours in a stream',
+    async run() {
+      const { log, requests } = new AppendCluster();
+      await Promise.all(range(64).map(n => log.append([{ n }])));
+      await Promise.all(range(64).map(n => log.append([{ n }], { stream: `s${n}`, after: 0 })));
+      assert.deepEqual(
+        requests.map(({ success }) => success.length - 1),
+        [1, 64],
+      );
+    },
+  },
+  {
+    title: 'appends with idempotency keys do not wait for each other',
+    async run() {
+      const { cluster, release } = createHeldCluster();
+      const calls = range(50).map(n => cluster.log.append([{ n }], { idempotencyKey: `k${n}` }));
+      await nextTurn();
+      assert.equal(cluster.requests.length, 50);
+      release();
+      await Promise.all(calls);
+      assert.deepEqual(cluster.numbers, range(50));
+    },
+  },
+  {
+    title: 'a repeated idempotency key does not let a later append pass an earlier one',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(apply =>
+        waitTurns(cluster.requests.length === 2 ? 20 : 0).then(apply),
+      );
+      const repeat = () => cluster.log.append([{ n: 0 }], { idempotencyKey: 'k' });
+      await repeat();
+      await Promise.all([
+        cluster.log.append([{ n: 1 }]),
+        repeat().then(() => cluster.log.append([{ n: 2 }])),
+      ]);
+      assert.deepEqual(cluster.numbers, range(3));
+    },
+  },
+  {
+    title: 'a condition sees the earlier appends of its client, even if its request arrives first',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(apply =>
+        waitTurns(Math.max(0, 5 - cluster.requests.length)).then(apply),
+      );
+      const calls = [0, 0, 1, 2].map((after, n) =>
+        cluster.log.append([{ n }], { stream: 's', after }),
+      );
+      assert.deepEqual(await outcomes(calls), ['stored', 'streamConflict', 'stored', 'stored']);
+    },
+  },
+  {
+    title: 'a lost fence fails only its own append',
+    async run() {
+      const { log } = new AppendCluster();
+      const calls = [undefined, { name: 'lock', token: 1 }, undefined].map(fence =>
+        log.append([{}], { fence }),
+      );
+      assert.deepEqual(await outcomes(calls), ['stored', 'staleToken', 'stored']);
+    },
+  },
+  {
+    title: 'a conflict after a lost attempt is unknown for an append with its own key',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(async apply =>
+        cluster.requests.length === 1 ? Promise.reject(lost) : apply(),
+      );
+      const call = cluster.log.append([{}], { stream: 's', after: 1, idempotencyKey: 'k' });
+      await assert.rejects(call, { code: 'outcomeUnknown' });
+    },
+  },
+  {
+    title: 'a waiting append that is cancelled or times out is not stored, and later ones are',
+    async run() {
+      const { cluster, release } = createHeldCluster();
+      const controller = new AbortController();
+      const first = cluster.log.append([{ n: 0 }]);
+      await nextTurn();
+      const ended = outcomes(
+        [{ signal: controller.signal }, { timeoutMs: 20 }].map(options =>
+          cluster.log.append([{ n: -1 }], options),
+        ),
+      );
+      const entry = { n: 1 };
+      const last = cluster.log.append([entry]);
+      entry.n = -1;
+      await waitTurns(2);
+      controller.abort();
+      assert.deepEqual(await ended, ['AbortError', 'overloaded']);
+      release();
+      await Promise.all([first, last]);
+      assert.deepEqual(cluster.numbers, [0, 1]);
+    },
+  },
+  {
+    title:
+      'an append that is cancelled in flight is unknown, and the rest of its request continues',
+    async run() {
+      const { cluster, release } = createHeldCluster();
+      const controller = new AbortController();
+      const cancelled = cluster.log.append([{}], { signal: controller.signal });
+      const other = cluster.log.append([{}]);
+      await nextTurn();
+      controller.abort();
+      await assert.rejects(cancelled, { code: 'outcomeUnknown' });
+      release();
+      assert.deepEqual(await other, { first: 2, last: 2 });
+    },
+  },
+  {
+    title: 'closing the client ends its appends in flight as unknown, and rejects the waiting ones',
+    async run() {
+      const { log, session, requests } = createHeldCluster().cluster;
+      const sent = log.append([{}]);
+      await nextTurn();
+      const waiting = log.append([{}]);
+      await waitTurns(2);
+      await Promise.all([
+        assert.rejects(sent, { code: 'outcomeUnknown' }),
+        assert.rejects(waiting, { name: 'ClientClosedError' }),
+        session.close(),
+      ]);
+      assert.equal(requests.length, 1);
+    },
+  },
+  {
+    title: 'a lone append sends the request of earlier releases, so that its key can be repeated',
+    run: () =>
+      withMockGateways(
+        [(_, response) => respondWithResult(response, {})],
+        async ({ client, requests }) => {
+          const [target, fence] = [
+            { stream: 's', after: 1, history: 'h' },
+            { name: 'l', token: 1 },
+          ];
+          await client.log.append([{ n: 1 }], { ...target, fence });
+          await client.transaction(
+            { success: [{ op: 'append', entries: [{ n: 1 }], ...target }] },
+            { fence },
+          );
+          const [append, transaction] = requests.map(({ url, body }) => url + body);
+          assert.equal(append, transaction);
+        },
+      ),
+  },
+  {
+    title: 'POST /v1/txn checks "follows", and a retry may omit it',
+    async run() {
+      const gateway = new InMemoryGateway();
+      const id = crypto.randomUUID();
+      const post = async (
+        query: string,
+        key: string,
+        operation = '{"op":"put_all","entries":[{}]}',
+      ) =>
+        (
+          await gateway.post(`/v1/txn?${query}`, `{"then":[${operation}]}`, {
+            'content-type': 'application/json',
+            'idempotency-key': key,
+          })
+        ).status;
+      assert.equal(await post(`follows=${id}`, 'b'), 412);
+      assert.equal(await post(`batch=${id}`, 'a'), 200);
+      assert.equal(await post(`follows=${id}`, 'b'), 200);
+      assert.equal(await post('', 'b'), 200);
+      assert.equal(await post('batch=1', 'c'), 400);
+      assert.equal(await post(`batch=${id}`, 'c', '{"op":"get","key":"k"}'), 400);
+    },
+  },
+];
