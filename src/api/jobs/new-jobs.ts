@@ -10,6 +10,7 @@ import type { JsonSizeLimit } from '../core/raw-json.ts';
 import { tooManyJobs, validateWithJobs } from '../core/validate.ts';
 import type { JobToAdd } from './add-operation.ts';
 import { deduplicationSchema, toDeduplication } from './deduplication.ts';
+import { groupNameSchema, toStoredGroup } from './group-name.ts';
 import {
   anyJsonSchema,
   boundedNameSchema,
@@ -31,7 +32,7 @@ export const jobTemplateFields = {
   payload: anyJsonSchema.refine(payload => payload !== undefined, {
     error: 'expected any JSON value',
   }),
-  group: queueNameSchema.optional(),
+  group: groupNameSchema.optional(),
   ttlMs: millisecondsSchema(1).optional(),
   ...retryPolicyFields,
 };
@@ -149,5 +150,13 @@ export function toJobTemplate(body: JobTemplateBody, readPayload: PayloadReader,
   const payload =
     readPayload({ maxBytes: payloadMaxBytes, fieldName: `"payload"${label}` }) ??
     encodeUtf8('null');
-  return { queue, type, group, payload, priority, ttlMs, rules: toRetryPolicy(body) };
+  return {
+    queue,
+    type,
+    group: toStoredGroup(group),
+    payload,
+    priority,
+    ttlMs,
+    rules: toRetryPolicy(body),
+  };
 }

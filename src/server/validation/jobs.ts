@@ -95,10 +95,15 @@ function validateJobTemplate(job: NewJob | OperationInput<'schedules.put'>): Vio
   return (
     validateName('queue', job.queue) ??
     validateName('type', job.type) ??
-    (job.group === '' ? undefined : validateName('group', job.group)) ??
+    validateGroup(job.group) ??
     validateRetryRules('rules', job.rules) ??
     validateJson('payload', job.payload)
   );
+}
+
+function validateGroup(group: string): Violation {
+  const ruleMessage = group === '' ? undefined : findStringProblem(group, nameMaxBytes);
+  return ruleMessage && invalidValue('group', group, ruleMessage);
 }
 
 function validateJobId(id: string | undefined): Violation {
