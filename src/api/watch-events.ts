@@ -24,6 +24,13 @@ export type WatchMessage = {
 export const formatEvent = (name: string, id: number, data: object | string): string =>
   `id:${id}\nevent:${name}\ndata:${typeof data === 'string' ? data : JSON.stringify(data)}\n\n`;
 
+/**
+ * Adds the journal's history to the ID that an EventSource sends when it reconnects. A block without
+ * data is no event, so the IDs of the events stay numbers.
+ */
+export const formatResumeId = (id: number, history: string | undefined): string =>
+  history === undefined ? '' : `id:${id}@${history}\n\n`;
+
 /** Converts a change to the name, data and revision of a server-sent event. */
 export type EventSerializer<Change = KeyChange, Body extends object | string = object> = (
   change: Change,
@@ -72,10 +79,11 @@ export function encodeChanges<Change>(
   changes: readonly Change[],
   { before, through }: Pick<WatchMessage, 'before' | 'through'>,
   serialize: EventSerializer<Change, object | string>,
+  history?: string,
 ): WatchMessage {
   if (changes.length === 0) {
     // A progress event lets a reconnecting client skip revisions that did not match its filter.
-    const bytes = Buffer.from(formatProgress(through));
+    const bytes = Buffer.from(formatProgress(through) + formatResumeId(through, history));
     return {
       before,
       through,
@@ -94,7 +102,9 @@ export function encodeChanges<Change>(
     // Only the last event of a revision carries that revision as its ID. A client that disconnects
     // partway through a revision therefore receives all of it again.
     if (events[index + 1]?.[2] !== revision) seenRevision = revision;
-    const eventBuffer = Buffer.from(formatEvent(event, seenRevision, body));
+    const eventBuffer = Buffer.from(
+      formatEvent(event, seenRevision, body) + formatResumeId(seenRevision, history),
+    );
     eventBuffers.push(eventBuffer);
     byteOffset += eventBuffer.length;
   }

@@ -116,6 +116,8 @@ export const featureLevels = {
   /** A server that is about to stop moves its fenced instances first. */
   vacateNode: 15,
 
+  /** A consumer stores the error of its handler. */
+  consumerErrors: 16,
   /** Trims of streams and prefixes, and retention rules. */
   streamTrims: 16,
   /** Merged appends, which can require that an earlier batch is stored. */

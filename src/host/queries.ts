@@ -9,6 +9,8 @@ import { executeQuery, queryCost, startQuery } from '../machines/runtime/query.t
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
 import { servicesSlot } from '../machines/services/state.ts';
+import { awaitConsumers } from './consumers/await-consumers.ts';
+import { ConsumerMonitor } from './consumers/consumer-monitor.ts';
 import { describeCaller, type RequestCaller } from './core/describe-caller.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
@@ -26,7 +28,7 @@ import type { CodeRunner } from './custom/code-runner.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
 import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
 import { listConsumers, type SelectRequest, startSelect } from './journal/journal-queries.ts';
-import { UnreadableJournalError } from './journal/journal-reader.ts';
+import { type JournalSources, UnreadableJournalError } from './journal/journal-reader.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
 import { JournalAges } from './retention/journal-ages.ts';
 import type { JournalRetention } from './retention/journal-retention.ts';
@@ -100,6 +102,11 @@ const noTurnRejection: ReadRejection = {
 export class QueryExecutor {
   readonly #context: QueryServices;
   readonly #barrier: ReadBarrier;
+  readonly #consumers = new ConsumerMonitor({
+    getSources: () => this.#journalSources,
+    now: () => this.#context.host.now(),
+    wallNow: () => logClockNow(this.#context).wallMs,
+  });
   /** Admits expensive reads, also those that the etcd port runs itself. */
   readonly limiter: CostLimiter;
 
@@ -116,7 +123,11 @@ export class QueryExecutor {
 
   listConditions(): ConditionReport[] {
     const remedy = 'Make that client read smaller pages or ranges, or fewer at once.';
-    return this.limiter.listConditions(this.#context.host.view().identity.id, 'reads', remedy);
+    const { identity, role } = this.#context.host.view();
+    return [
+      ...this.limiter.listConditions(identity.id, 'reads', remedy),
+      ...(role === 'leader' ? this.#consumers.listConditions() : []),
+    ];
   }
 
   async run<Name extends QueryName>(
@@ -340,11 +351,20 @@ export class QueryExecutor {
     };
   }
 
+  get #journalSources(): JournalSources {
+    const { applyLoop, log, archive, timers } = this.#context;
+    return { state: applyLoop.state, log, archive, timers };
+  }
+
   /** Returns undefined for a query that does not depend on the journal's files. */
   #startJournalRead(name: QueryName, query: unknown): (() => unknown) | undefined {
-    const { applyLoop, log, archive, timers, retention } = this.#context;
-    const sources = { state: applyLoop.state, log, archive, timers };
+    const { retention } = this.#context;
+    const sources = this.#journalSources;
     switch (name) {
+      case 'journal.consumerProgress':
+        return this.#consumers.startList(query as QueryFields<typeof name>);
+      case 'journal.awaitConsumers':
+        return () => awaitConsumers(this.#context, sources, query as QueryFields<typeof name>);
       case 'journal.entries':
       case 'journal.select':
         return startSelect(sources, retention, query as SelectRequest);

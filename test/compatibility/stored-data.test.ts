@@ -23,6 +23,11 @@ const corrections: Readonly<Record<string, readonly string[]>> = {
     'GET /v1/jobs .body.jobs.55.priority: expected 500, got 9',
     'GET /v1/jobs .body.jobs.56.priority: expected 500, got 2',
   ],
+  // 0.7.0 counts the entries of other streams as lag.
+  '0.7.0': [
+    'GET /v1/consumers .body.consumers.0.lag: expected 19, got 4',
+    'GET /v1/consumers .body.consumers.1.lag: expected 8, got 4',
+  ],
 };
 
 /** From level 15 on, the end of a step takes a token too, so newly issued ones are higher. */

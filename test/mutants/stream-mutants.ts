@@ -17,6 +17,18 @@ export const streamMutants: readonly Mutant[] = [
     inFile('machines/journal/streams.ts', 'last < before', 'last <= before'),
   ),
   mutant(
+    'consumers: a wait passes a waiting entry',
+    inFile('host/consumers/await-consumers.ts', 'ready ? from : lastSeq + 1', 'lastSeq + 1'),
+  ),
+  mutant(
+    'consumers: a wait continues in another history',
+    inFile('host/consumers/await-consumers.ts', 'history !== currentHistory(journal)', 'false'),
+  ),
+  mutant(
+    'consumers: a late error is shown at another entry',
+    inFile('machines/journal/consumers.ts', 'consumer.next === next', 'true'),
+  ),
+  mutant(
     'streams: a consumer commits a batch twice',
     inFile('machines/journal/consumers.ts', 'from === consumer.next', 'true'),
   ),

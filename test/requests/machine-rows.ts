@@ -277,6 +277,7 @@ export const operationRows: OperationRows = {
   'journal.endGroup': load('streams', {}, constant),
   'journal.openConsumer': load('streams', { name: 'c', next: 0 }, constant),
   'journal.moveConsumer': load('streams', { name: 'c', next: 0 }, constant),
+  'journal.failConsumer': load('streams', { name: 'c', next: 0, error: 'failed' }, constant),
   'journal.removeConsumer': load('streams', { name: 'c' }, { ...constant, ...consumes }),
 
   'keys.put': load('empty', { key: 'new/0', value: jsonText(16 * mebibyte) }, consumes),

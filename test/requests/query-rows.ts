@@ -92,6 +92,12 @@ export const queryRows: QueryRows = {
     isGrouped: false,
   }),
   'journal.streams': load('streams', { prefix: '', start: '', ...page }),
+  'journal.consumerProgress': load('streams', {}, constant),
+  'journal.awaitConsumers': load(
+    'streams',
+    { consumers: Array.from({ length: 256 }, () => ({ name: 'c', next: 0, from: 1 })), waitMs: 0 },
+    constant,
+  ),
   'journal.consumers': load('streams', {}, constant),
   'journal.firstWithin': load('journal', { ageMs: 1 }),
   'journal.batch': load('journal', { batchId: 'batch-0' }, constant),

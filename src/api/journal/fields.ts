@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { awaitedConsumersMax, consumerWaitMaxMs } from '../../common/consumer-limits.ts';
 import {
   consumerNameRule,
   isConsumerName,
@@ -7,7 +8,7 @@ import {
   type StreamFilter,
   streamNameRule,
 } from '../../common/journal-filter.ts';
-import { booleanParam, integerParam, pageLimitParam } from '../core/fields.ts';
+import { booleanParam, customParam, integerParam, pageLimitParam } from '../core/fields.ts';
 
 /* The journal's parameters and fields, which routes, transactions and the gRPC transport share. */
 
@@ -103,3 +104,26 @@ export const streamsQuery = z.strictObject({
   limit: pageLimitParam(),
 });
 export const consumersQuery = z.strictObject({ name: consumerName.optional() });
+
+const awaitedConsumer = z
+  .strictObject({
+    name: consumerName,
+    ...streamFilterFields,
+    next: z.int().min(0),
+    from: z.int().min(1),
+    history: historyName.optional(),
+  })
+  .superRefine(checkStreamFilter);
+export const consumerWaitSchema = z.strictObject({
+  consumers: z.array(awaitedConsumer).min(1).max(awaitedConsumersMax),
+  waitMs: z.int().min(0).max(consumerWaitMaxMs),
+});
+export type ConsumerWait = z.output<typeof consumerWaitSchema>;
+
+const eventSeq = seqParam(0);
+/** The ID of a tail's event: a sequence number, perhaps with its history. */
+export const tailEventId = customParam(id => {
+  const [, digits, history] = /^([^@]+)(?:@([\w-]{1,16}))?$/.exec(id) ?? [];
+  const seq = eventSeq.safeParse(digits).data;
+  return seq === undefined ? undefined : { seq, history };
+}, 'the ID of an event, such as 17 or 17@0');

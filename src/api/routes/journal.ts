@@ -4,9 +4,10 @@ import { jsonBody, singleObjectBody } from '../core/request-body.ts';
 import {
   appendQuery,
   consumersQuery,
+  consumerWaitSchema,
   pageQuery,
-  seqParam,
   streamsQuery,
+  tailEventId,
   tailQuery,
 } from '../journal/fields.ts';
 import { entriesBody } from '../journal/ndjson.ts';
@@ -89,7 +90,7 @@ export const journalGroup = {
       summary: 'Stream entries as they commit',
       permission: 'journal:read',
       query: tailQuery,
-      headers: z.strictObject({ 'Last-Event-ID': seqParam(0).optional() }),
+      headers: z.strictObject({ 'Last-Event-ID': tailEventId.optional() }),
       inputs: {
         from: 'The first sequence number. Without it and `since`, only new entries are sent.',
       },
@@ -102,6 +103,23 @@ export const journalGroup = {
       permission: 'journal:read',
       query: streamsQuery,
       responses: ({ streamPage }) => ({ 200: streamPage }),
+    },
+    'POST /v1/consumers/wait': {
+      id: 'waitForConsumers',
+      summary: 'Wait until one of several consumers has work',
+      permission: 'locks:write',
+      body: jsonBody(
+        consumerWaitSchema,
+        '{"consumers":[{"name":"billing","next":1,"from":1}],"waitMs":0}',
+        { isLarge: true },
+      ),
+      retryHint: 'The request is safe to retry.',
+      inputs: {
+        consumers:
+          'Each has its filter, its stored position `next`, and the first unread entry `from`.',
+        waitMs: 'The longest time to wait.',
+      },
+      responses: ({ awaitedConsumers }) => ({ 200: awaitedConsumers }),
     },
     'GET /v1/consumers': {
       id: 'listConsumers',

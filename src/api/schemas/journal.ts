@@ -52,6 +52,18 @@ export const streamPage = z.object({
   next: nextName,
 });
 
+export const awaitedConsumers = z.object({
+  consumers: z
+    .array(
+      z.object({
+        from: integer.describe('Where to read or wait next. No entry before it waits.'),
+        ready: flag.describe('Whether an entry may be waiting.'),
+        changed: flag.describe('Whether the consumer was moved, removed or restored.'),
+      }),
+    )
+    .describe('In the order of the request.'),
+});
+
 export const consumerList = z.object({
   consumers: z.array(
     z.object({
@@ -59,7 +71,10 @@ export const consumerList = z.object({
       stream: text.optional(),
       prefix: text.optional(),
       next: integer.describe('The next entry to process. 0 means the oldest retained one.'),
-      lag: integer.describe('The number of entries from `next` on, in any stream.'),
+      lag: integer.describe('The number of waiting entries. Above 100, it is an upper bound.'),
+      age_ms: integer.optional().describe('The age of the first waiting entry.'),
+      error: text.optional().describe('The last error at this position.'),
+      stuck: flag.optional().describe('Whether it has had work for a minute without moving.'),
       holder: text.optional().describe('The active process, if there is one.'),
       overtaken: flag.describe('Whether entry `next` has been dropped.'),
     }),

@@ -19,6 +19,7 @@ const resultFields: Readonly<Record<string, z.ZodRawShape>> = {
   put_all: { batch: text, first: integer, last: integer },
   open_consumer: { next: integer },
   move_consumer: {},
+  fail_consumer: {},
   remove_consumer: {},
   grant: { lease: integer, ttl_ms: integer },
   revoke: { ended: integer },

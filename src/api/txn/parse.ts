@@ -229,6 +229,8 @@ function parseOperation(body: Exclude<OperationBody, RawJsonOperation>): Operati
       const { name, next, from, history } = body;
       return { op: 'journal.moveConsumer', name, next, from, history };
     }
+    case 'fail_consumer':
+      return { ...body, op: 'journal.failConsumer', error: body.error.toWellFormed() };
     case 'remove_consumer':
       return { op: 'journal.removeConsumer', name: body.name };
     case 'cancel_job':

@@ -84,6 +84,7 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
     case 'call':
       return toResultField(expectResult('custom.call', result).result);
     case 'move_consumer':
+    case 'fail_consumer':
     case 'remove_consumer':
     case 'complete_job':
     case 'complete_step':

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { consumerErrorMaxLength } from '../../common/consumer-limits.ts';
 import type { Steps } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
@@ -175,6 +176,12 @@ const operationSchema = z.discriminatedUnion('op', [
     next: nonNegativeInt,
     from: nonNegativeInt.optional(),
     history: historyName.optional(),
+  }),
+  z.strictObject({
+    op: z.literal('fail_consumer'),
+    name: consumerName,
+    next: nonNegativeInt,
+    error: z.string().max(consumerErrorMaxLength),
   }),
   z.strictObject({ op: z.literal('remove_consumer'), name: consumerName }),
   z.strictObject({ op: z.literal('grant'), ttlMs }),

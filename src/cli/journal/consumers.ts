@@ -1,3 +1,4 @@
+import { formatTimeSpan } from '../../common/clock-skew.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { decodeHolder } from '../../sdk/client/lock-holders.ts';
 import type { ConsumerStatus } from '../../sdk/client/transport.ts';
@@ -7,20 +8,36 @@ import { print, printJson, printResult } from '../support/print.ts';
 import { printTable } from '../support/table.ts';
 import { readBounds, runOperations, withJournal } from './journal.ts';
 
+const header = ['NAME', 'STREAMS', 'NEXT', 'LAG', 'STATE', 'AGE', 'LAST ERROR'];
+
 /** `gossip-raft consumer list`. */
 export const listConsumers = (options: ClientOptions): Promise<void> =>
   withJournal(options, async api => {
     const consumers = await readConsumers(api, undefined);
     if (options.json === true) for (const consumer of consumers) printJson(consumer);
     else if (consumers.length === 0) print('there are no consumers');
-    else printTable([['NAME', 'STREAMS', 'NEXT', 'LAG', 'STATE'], ...consumers.map(toRow)]);
+    else printTable([header, ...consumers.map(toRow)]);
   });
 
-function toRow({ name, stream, prefix, next, lag, holder, overtaken }: ConsumerStatus): string[] {
+function toRow(consumer: ConsumerStatus): string[] {
+  const { name, stream, prefix, next, lag, age_ms: ageMs, error = '' } = consumer;
   const streams = stream ?? (prefix === undefined ? '(all entries)' : `${prefix}*`);
-  const activity =
-    holder === undefined ? 'stopped' : `active on ${decodeHolder({ holder, token: 0 }).holder}`;
-  return [name, streams, String(next || 'oldest'), String(lag), overtaken ? 'overtaken' : activity];
+  const age = ageMs === undefined ? '' : formatTimeSpan(ageMs);
+  return [
+    name,
+    streams,
+    String(next || 'oldest'),
+    String(lag),
+    describeState(consumer),
+    age,
+    error,
+  ];
+}
+
+function describeState({ holder, overtaken, stuck }: ConsumerStatus): string {
+  if (overtaken) return 'overtaken';
+  if (holder === undefined) return 'stopped';
+  return `${stuck ? 'stuck' : 'active'} on ${decodeHolder({ holder, token: 0 }).holder}`;
 }
 
 /** `gossip-raft consumer move NAME POSITION`. */

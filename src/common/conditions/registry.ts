@@ -1,4 +1,5 @@
 import { clusterConditions } from './cluster.ts';
+import { consumerConditions } from './consumer.ts';
 import { credentialConditions } from './credential.ts';
 import type { ConditionDefinition } from './definition.ts';
 import { diskConditions } from './disk.ts';
@@ -25,6 +26,7 @@ const definitions = {
   ...limitConditions,
   ...credentialConditions,
   ...serviceConditions,
+  ...consumerConditions,
 };
 
 /** Identifies a kind of condition. Codes are public: they appear in findings and metrics. */

@@ -11,10 +11,12 @@ export function disconnectSignal(ctx: Exchange, waitMs: number): AbortSignal {
   const controller = new AbortController();
   ctx.res.once('close', () => controller.abort());
   if (ctx.res.closed) controller.abort();
-  if (waitMs > 0) {
-    ctx.req.socket.setTimeout(waitMs + idleMarginMs);
-    ctx.state.permit?.release();
-    ctx.state.isLongPoll = true;
-  }
+  if (waitMs > 0) markLongPoll(ctx, waitMs);
   return controller.signal;
+}
+
+export function markLongPoll(ctx: Exchange, waitMs: number): void {
+  ctx.req.socket.setTimeout(waitMs + idleMarginMs);
+  ctx.state.permit?.release();
+  ctx.state.isLongPoll = true;
 }

@@ -1,6 +1,12 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { journalGroup } from '../../api/routes/journal.ts';
-import { listConsumers, listStreams, readEntryPage } from '../../requests/journal-reads.ts';
+import {
+  listConsumers,
+  listStreams,
+  readEntryPage,
+  waitForConsumers,
+} from '../../requests/journal-reads.ts';
+import { markLongPoll } from '../http/long-poll.ts';
 import { setRoleHeader } from '../http/role-header.ts';
 import { type Route, route } from '../http/route.ts';
 
@@ -14,6 +20,10 @@ export const entriesRoutes: readonly Route[] = [
   }),
   route(journalGroup, 'GET /v1/streams', async (ctx, { client }, { query, deadlineMs }) => {
     ctx.body = await listStreams(client, query, deadlineMs);
+  }),
+  route(journalGroup, 'POST /v1/consumers/wait', async (ctx, { client }, { body, deadlineMs }) => {
+    markLongPoll(ctx, body.waitMs);
+    ctx.body = await waitForConsumers(client, body, deadlineMs);
   }),
   route(journalGroup, 'GET /v1/consumers', async (ctx, { client }, { query, deadlineMs }) => {
     ctx.body = await listConsumers(client, query, deadlineMs);

@@ -1,5 +1,5 @@
 import { journalGroup } from '../../api/routes/journal.ts';
-import { serializeJournalEvent } from '../../api/watch-events.ts';
+import { formatResumeId, serializeJournalEvent } from '../../api/watch-events.ts';
 import { prepareTail, readBounds } from '../../requests/journal-reads.ts';
 import { gatewayRoute, type Route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
@@ -11,17 +11,25 @@ export const tailRoutes: readonly Route[] = [
     'GET /v1/entries/tail',
     async (ctx, context, { query, headers, deadlineMs }) => {
       // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
-      const lastEventId = headers['Last-Event-ID'];
-      const from =
-        lastEventId === undefined ? query.from : Math.min(lastEventId + 1, Number.MAX_SAFE_INTEGER);
+      const last = headers['Last-Event-ID'];
+      const position = last && {
+        from: Math.min(last.seq + 1, Number.MAX_SAFE_INTEGER),
+        history: last.history ?? query.history,
+      };
       const { after, history, ...feed } = await prepareTail(
         context.client,
-        { ...query, from },
+        { ...query, ...position },
         deadlineMs,
       );
       const probe: AccessProbe = (caller, ...options) => readBounds(caller, query, ...options);
-      const subject = { ...feed, serialize: serializeJournalEvent };
-      const stream = { subject, probe, sendsProgress: false, startFields: { history } };
+      const subject = { ...feed, history, serialize: serializeJournalEvent };
+      const stream = {
+        subject,
+        probe,
+        sendsProgress: false,
+        startFields: { history },
+        initialEvents: formatResumeId(after, history),
+      };
       await streamEventsFrom(ctx, context, stream, { seen: after, deadlineMs });
     },
   ),

@@ -20,6 +20,8 @@ export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
   readonly serialize: EventSerializer<WatchChange<Name>, object | string>;
+  /** The journal's history, in which the IDs of the events are valid. */
+  readonly history?: string | undefined;
 };
 
 type PacedWatchOptions<Name extends WatchName> = {
@@ -138,7 +140,14 @@ export class PacedWatch<Name extends WatchName> {
     const before = this.#deliveredRevision;
     this.#deliveredRevision = through;
     this.#queueHolder.add(-bytes);
-    onMessage(encodeChanges(this.#queue.splice(0, count), { before, through }, subject.serialize));
+    onMessage(
+      encodeChanges(
+        this.#queue.splice(0, count),
+        { before, through },
+        subject.serialize,
+        subject.history,
+      ),
+    );
     if (this.#queue.length > 0 || this.isSuspended || this.#error !== undefined) this.resume();
   }
 

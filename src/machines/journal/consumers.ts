@@ -1,4 +1,9 @@
-import { count, fields, list, optional, refined, text } from '../../common/codec/codecs.ts';
+import { count, fields, flag, list, optional, refined, text } from '../../common/codec/codecs.ts';
+import {
+  awaitedConsumersMax,
+  consumerErrorMaxLength,
+  consumerWaitMaxMs,
+} from '../../common/consumer-limits.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import {
   consumerNameMaxLength,
@@ -24,7 +29,7 @@ import { needsStreams, streamFilterFields } from './streams.ts';
 /* A consumer is a named position in the journal. A lock decides which process works on it. */
 
 export const consumersMax = 1000;
-/** Allows for the longest name and filter. */
+/** Allows for the longest name, with the longest filter or error. */
 export const consumerRowBytes = 1000;
 
 const name = refined(
@@ -34,6 +39,8 @@ const name = refined(
 );
 const consumerFields = { name, ...streamFilterFields, next: count() };
 export const consumerCodec = fields(consumerFields);
+const error = text({ max: 3 * consumerErrorMaxLength });
+export const consumerErrorCodec = fields({ name, error });
 
 const needsConsumer = ({ name }: Pick<Consumer, 'name'>): Permission =>
   needs.lock('write', toConsumerLock(name));
@@ -87,6 +94,27 @@ export const moveConsumer = operation({
     // A restore brings back the lock and the position, but perhaps not the entries just processed.
     draft.require(!findDivergence(draft.get(journalSlot), history, next - 1), 'consumerRestored');
     saveConsumer(draft, { ...consumer, next });
+    clearError(draft, name);
+    return {};
+  },
+});
+
+/** Stores the error that keeps a consumer at `next`, until the consumer moves. */
+export const failConsumer = operation({
+  ...commonRules,
+  since: featureLevels.consumerErrors,
+  code: 30,
+  input: { name, next: count(), error },
+  output: {},
+  permission: needsConsumer,
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  apply: (draft, { name, next, error }) => {
+    const consumer = requireConsumer(draft, name);
+    draft.require(consumer.next === next, `consumerMoved ${consumer.next}`);
+    const state = draft.get(journalSlot);
+    const consumerErrors = state.consumerErrors.with(name, { name, error });
+    draft.set(journalSlot, { ...state, consumerErrors });
     return {};
   },
 });
@@ -101,6 +129,7 @@ export const removeConsumer = operation({
   whenFull: remedyWithReserve,
   apply: (draft, { name }) => {
     requireConsumer(draft, name);
+    clearError(draft, name);
     const state = draft.get(journalSlot);
     draft.set(journalSlot, { ...state, consumers: state.consumers.without(name) });
     return {};
@@ -119,17 +148,65 @@ function saveConsumer(draft: Draft, consumer: Consumer): void {
   draft.set(journalSlot, { ...state, consumers: state.consumers.with(consumer.name, consumer) });
 }
 
+function clearError(draft: Draft, name: string): void {
+  const state = draft.get(journalSlot);
+  if (state.consumerErrors.get(name) === undefined) return;
+  draft.set(journalSlot, { ...state, consumerErrors: state.consumerErrors.without(name) });
+}
+
+const listedFields = { ...consumerFields, holder: optional(text({ max: 1024 })) };
+const needsStatus = ({ name = '' }: { readonly name: string | undefined }): Permission =>
+  needs.any([needs.lock('read', toConsumerLock(name)), needs.monitor()]);
+
 /** Lists one consumer or all. Only the server knows what it retains, so there is no `execute`. */
 export const consumersQuery = query({
   input: { name: optional(name) },
   output: {
-    consumers: list(fields({ ...consumerFields, holder: optional(text({ max: 1024 })) })),
+    consumers: list(fields(listedFields)),
     lastSeq: count(),
     firstKept: count(),
   },
-  permission: ({ name = '' }) =>
-    needs.any([needs.lock('read', toConsumerLock(name)), needs.monitor()]),
+  permission: needsStatus,
   cost: ({ consumers }: JournalState, { name }) => (name === undefined ? 1 + consumers.size : 1),
+});
+
+/** Like `consumers`, with the entries that wait for each. Releases up to 0.7.0 lack this query. */
+export const consumerProgressQuery = query({
+  input: consumersQuery.input,
+  output: {
+    consumers: list(
+      fields({
+        ...listedFields,
+        lag: count(),
+        overtaken: flag,
+        stuck: flag,
+        /** The age of the first waiting entry. */
+        ageMs: optional(count()),
+        error: optional(error),
+      }),
+    ),
+  },
+  permission: needsStatus,
+  cost: consumersQuery.cost,
+});
+
+/**
+ * Waits until one of the consumers may have an entry at or after `from`, or no longer has the given
+ * position, filter or history. The results are in the order of the request.
+ */
+export const awaitConsumersQuery = query({
+  input: {
+    consumers: list(
+      fields({ ...consumerFields, from: count({ min: 1 }), history: optional(historyCodec) }),
+      { max: awaitedConsumersMax },
+    ),
+    waitMs: count({ max: consumerWaitMaxMs }),
+  },
+  output: { consumers: list(fields({ from: count(), ready: flag, changed: flag })) },
+  permission: ({ consumers }) =>
+    needs.all([needs.someKeyOrLock('write'), ...consumers.map(needsConsumer)]),
+  // It reads only memory, and must not occupy the budget of expensive reads while it waits.
+  cost: unitCost,
 });
 
 /** Whether retention has dropped entries that the consumer has not reached. */

@@ -21,9 +21,13 @@ import { append, appendToStream, batchId, endGroup } from './appends.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import {
+  awaitConsumersQuery,
   consumerCodec,
+  consumerErrorCodec,
+  consumerProgressQuery,
   consumerRowBytes,
   consumersQuery,
+  failConsumer,
   moveConsumer,
   openConsumer,
   removeConsumer,
@@ -141,6 +145,7 @@ export const journal = machine(journalSlot, {
     forgetStreams: forgetOperation,
     openConsumer,
     moveConsumer,
+    failConsumer,
     removeConsumer,
   },
   conditions: {},
@@ -150,6 +155,8 @@ export const journal = machine(journalSlot, {
     firstWithin: firstWithinQuery,
     select: selectQuery,
     streams: streamsQuery,
+    consumerProgress: consumerProgressQuery,
+    awaitConsumers: awaitConsumersQuery,
     consumers: consumersQuery,
   },
   timerRule: noTimers,
@@ -164,6 +171,7 @@ export const journal = machine(journalSlot, {
     streamBytes: derived(({ streams }: JournalState) => sumBytes(streams.values(), weighStream)),
     forgottenBefore: persistedOnceChanged(count({ min: 1 }), 1),
     consumers: persistedMap(consumerCodec, ({ name }) => name),
+    consumerErrors: persistedMap(consumerErrorCodec, ({ name }) => name),
     places: persisted({
       row: positionCodec,
       // Each server drops the positions of the entries that it has archived.
@@ -199,7 +207,9 @@ export const journal = machine(journalSlot, {
   }),
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.
-  memoryBytes: ({ byBatchId, streamBytes, consumers }) =>
-    byBatchId.size * batchRowBytes + streamBytes + consumers.size * consumerRowBytes,
+  memoryBytes: ({ byBatchId, streamBytes, consumers, consumerErrors }) =>
+    byBatchId.size * batchRowBytes +
+    streamBytes +
+    (consumers.size + consumerErrors.size) * consumerRowBytes,
   metrics: ({ lastSeq, streams }) => ({ entries: lastSeq, streams: streams.size }),
 });

@@ -33,6 +33,8 @@ export type JournalState = StreamTable & {
   readonly places: PositionTable;
   readonly byBatchId: BatchTable;
   readonly consumers: PersistentMap<Consumer>;
+  /** The last error of each consumer that has not moved since. */
+  readonly consumerErrors: PersistentMap<{ readonly name: string; readonly error: string }>;
   /** The histories that restores have begun, oldest first. */
   readonly histories: readonly HistoryStart[];
 };
@@ -56,6 +58,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     streamBytes: 0,
     forgottenBefore: 1,
     consumers: PersistentMap.empty(),
+    consumerErrors: PersistentMap.empty(),
   }),
 };
 

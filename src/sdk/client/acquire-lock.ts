@@ -6,6 +6,7 @@ import { callFields } from './call-options.ts';
 import { type Check, type FieldChecks, milliseconds } from './checks.ts';
 import { checkTtl, defaultTtlMs, type LeaseKeeper, requestLease } from './lease-keeper.ts';
 import { createHolderId, followHolders } from './lock-holders.ts';
+import type { SharedRenewals } from './shared-renewals.ts';
 import type { ClientSession } from './transport.ts';
 
 export type AcquireOptions = {
@@ -37,6 +38,7 @@ type LockRequest = AcquireOptions & {
   readonly holder: string;
   /** Replaces the default way to make `holder` unique. Each call must return a new ID. */
   readonly makeUnique?: (holder: string) => string;
+  readonly renewals?: SharedRenewals | undefined;
 };
 type AcquireBody = { readonly lease: number; readonly token?: number };
 
@@ -73,13 +75,13 @@ async function joinQueue(
   request: LockRequest,
   waiting: AbortSignal,
 ): Promise<AcquiredLock | undefined> {
-  const { name, signal, timeoutMs, ttlMs = defaultTtlMs } = request;
+  const { name, signal, timeoutMs, renewals, ttlMs = defaultTtlMs } = request;
   const holder = request.makeUnique?.(request.holder) ?? createHolderId(request.holder);
   const wait = request.waitMs !== 0;
   const { body, keeper } = await requestLease<AcquireBody>(
     session,
     { op: 'acquire', lock: name, holder, ttl: ttlMs / 1000, wait },
-    { signal, timeoutMs, ttlMs, describe: () => `the lock ${JSON.stringify(name)}` },
+    { signal, timeoutMs, ttlMs, renewals, describe: () => `the lock ${JSON.stringify(name)}` },
   );
   const scope = new AbortScope(waiting, keeper.signal);
   try {

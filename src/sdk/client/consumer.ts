@@ -1,17 +1,23 @@
+import { inspect } from 'node:util';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { consumerErrorMaxLength } from '../../common/consumer-limits.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
-import { AbortScope, sleep } from '../../common/platform/abort.ts';
+import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
+import { timerMaxMs } from '../../common/types.ts';
+import { isError } from '../is-error.ts';
 import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { UnrepeatableError } from '../session/retry.ts';
+import { BatchSize } from './batch-size.ts';
 import { callFields } from './call-options.ts';
-import { all, callback, integer, object, optional } from './checks.ts';
+import { all, callback, integer, milliseconds, object, optional } from './checks.ts';
+import { getConsumerHub } from './consumer-hub.ts';
 import { EntryWaiter } from './entry-waiter.ts';
 import { hasOneStreamFilter, streamFilterFields } from './journal-checks.ts';
 import { type JsonObject, type LogEntry, type LogPage, readPage } from './journal-entries.ts';
-import { checkTtl } from './lease-keeper.ts';
+import { checkTtl, defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
 import { pageMaxItems, type TxnOperation } from './operations.ts';
 import {
@@ -28,16 +34,20 @@ type Operations = readonly TxnOperation[];
 type ConsumerContext = {
   /**
    * Runs a transaction whose `success` branch also stores the position after this batch, so that it
-   * takes effect exactly once. If no call succeeds, the handler gets the entries again.
+   * takes effect exactly once. If no call succeeds, the handler gets the entries again, so the
+   * `failure` branch may only read.
    */
   commit<const Success extends Operations = [], const Failure extends Operations = []>(
     request?: TxnRequest<Success, Failure>,
   ): Promise<TxnResult<Success, Failure>>;
-  /** Aborts when the consumer stops, or this process is no longer the active one. */
+  /** Aborts when the consumer stops, this process is no longer the active one, or time runs out. */
   readonly signal: AbortSignal;
 };
 
-/** If it returns without calling `commit`, the position is stored then. If it throws, it is retried. */
+/**
+ * If it returns without calling `commit`, the position is stored then. If it throws, it is
+ * retried with half as many entries.
+ */
 export type ConsumerHandler<Data = JsonObject> = (
   entries: LogEntry<Data>[],
   context: ConsumerContext,
@@ -50,6 +60,11 @@ export type ConsumeOptions = StreamFilter & {
   readonly limit?: number | undefined;
   /** Milliseconds until another process takes over from one that has died. Defaults to 10,000. */
   readonly ttlMs?: number | undefined;
+  /**
+   * Milliseconds after which a call of the handler counts as failed and can no longer commit. A
+   * standby then takes over, or else this process retries. Defaults to no limit.
+   */
+  readonly handlerTimeoutMs?: number | undefined;
   /** Receives each error that is followed by a retry. Defaults to a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
   /** Stops the consumer. The call rejects with the signal's reason once the handler has returned. */
@@ -65,6 +80,7 @@ export const checkConsumeOptions = all(
       from: optional(integer(1)),
       limit: optional(integer(1, pageMaxItems)),
       ttlMs: checkTtl,
+      handlerTimeoutMs: optional(milliseconds(1, timerMaxMs)),
       onError: optional(callback),
       ...callFields,
     },
@@ -73,7 +89,10 @@ export const checkConsumeOptions = all(
   hasOneStreamFilter,
 );
 
-/** How often an idle consumer stores its progress past other streams, and notices a move. */
+const defaultLimit = 100;
+/** A failed consumer should not wait long to store its error. */
+const errorTimeoutMs = 3000;
+/** How often an idle consumer checks its position in a cluster up to 0.7.0. */
 const idleCheckMs = 2000;
 const handlerBackoff: BackoffLimits = { firstMs: 100, maxMs: 30_000 };
 const outageBackoff: BackoffLimits = { firstMs: 100, maxMs: 2000 };
@@ -92,6 +111,17 @@ const getCode = (error: unknown): unknown =>
 /** A page, and the stored position from which it was read. */
 type Batch<Data> = LogPage<Data> & { readonly from: number; readonly end: number };
 
+/** The stored position, and the first unread entry. No entry between them passes the filter. */
+type Position = {
+  readonly next: number;
+  readonly from: number;
+  readonly history?: string | undefined;
+};
+
+class HandlerTimeoutError extends Error {
+  override readonly name = 'TimeoutError';
+}
+
 /** Runs one call of `client.log.consume`. */
 export class Consumer<Data> {
   readonly #session: ClientSession;
@@ -99,7 +129,9 @@ export class Consumer<Data> {
   readonly #handler: ConsumerHandler<Data>;
   readonly #options: ConsumeOptions;
   readonly #scope: AbortScope;
+  readonly #size: BatchSize;
   #failures = 0;
+  #storedError: string | undefined;
 
   constructor(
     session: ClientSession,
@@ -111,6 +143,7 @@ export class Consumer<Data> {
     this.#name = name;
     this.#handler = handler;
     this.#options = options;
+    this.#size = new BatchSize(options.limit ?? defaultLimit);
     this.#scope = new AbortScope(options.signal, session.closing);
   }
 
@@ -144,9 +177,9 @@ export class Consumer<Data> {
     );
   }
 
-  /** Waits for the lock, and works until the lock is lost or the cluster is unavailable. */
+  /** Waits for the lock, and works until the lock is lost, the handler hangs or the cluster fails. */
   async #takeTurn(signal: AbortSignal): Promise<void> {
-    const { ttlMs, timeoutMs } = this.#options;
+    const { ttlMs = defaultTtlMs, timeoutMs } = this.#options;
     const options = { ttlMs, timeoutMs, signal, waitMs: Number.POSITIVE_INFINITY };
     try {
       await runWithLock(
@@ -154,45 +187,71 @@ export class Consumer<Data> {
         toConsumerLock(this.#name),
         lock => this.#work(lock),
         options,
+        getConsumerHub(this.#session).getRenewals(ttlMs),
       );
     } catch (error) {
       if (finalCodes.includes(getCode(error))) throw error;
-      await this.#reportAndWait(error, outageBackoff, signal);
+      signal.throwIfAborted();
+      this.#report(error);
+      await sleep(computeBackoffMs(this.#failures++, outageBackoff), signal);
     }
   }
 
   async #work(lock: HeldLock): Promise<never> {
-    const { stream, prefix, limit, timeoutMs } = this.#options;
     const { signal } = lock;
     const waiter = new EntryWaiter(this.#session, this.#options, signal);
     try {
-      for (let position: number | undefined; ; ) {
-        const from: number = position ?? (await this.#readPosition(signal));
-        const page = await readPage<Data>(this.#session, {
-          stream,
-          prefix,
-          limit,
-          timeoutMs,
-          signal,
-          from: from || undefined,
-        }).catch((error: unknown) => {
-          const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
-          throw isOvertaken ? this.#createOvertakenError(from, error.oldest) : error;
-        });
-        const end: number = page.next ?? page.last + 1;
-        position = await this.#process({ ...page, from, end }, lock);
-        if (position === undefined || page.next !== undefined) waiter.stop();
-        else {
-          await waiter.wait({ from: end, history: page.history }, idleCheckMs);
-          position = undefined;
-        }
+      for (let position: Position | undefined; ; ) {
+        const batch = await this.#readBatch(position ?? (await this.#readPosition(signal)), signal);
+        const { end, history } = batch;
+        position = (await this.#process(batch, lock)) ? { next: end, from: end } : undefined;
+        if (position === undefined || batch.next !== undefined) waiter.stop();
+        else position = await this.#waitForWork({ ...position, history }, waiter, signal);
       }
     } finally {
       waiter.stop();
     }
   }
 
-  async #readPosition(signal: AbortSignal): Promise<number> {
+  async #readBatch({ next, from, history }: Position, signal: AbortSignal): Promise<Batch<Data>> {
+    const { stream, prefix, timeoutMs } = this.#options;
+    const range = { from: from || undefined, history, limit: this.#size.value };
+    try {
+      const page = await readPage<Data>(this.#session, {
+        stream,
+        prefix,
+        timeoutMs,
+        signal,
+        ...range,
+      });
+      return { ...page, from: next, end: page.next ?? page.last + 1 };
+    } catch (error) {
+      const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
+      throw isOvertaken ? this.#createOvertakenError(from, error.oldest) : error;
+    }
+  }
+
+  /** Returns where to read, or undefined if the position must be read from the cluster again. */
+  async #waitForWork(
+    position: Position,
+    waiter: EntryWaiter,
+    signal: AbortSignal,
+  ): Promise<Position | undefined> {
+    const outcome = await this.#waitInCluster(position, signal);
+    if (outcome !== undefined) waiter.stop();
+    else await waiter.wait({ from: position.from, history: position.history }, idleCheckMs);
+    return outcome?.ready ? { ...position, from: outcome.from } : undefined;
+  }
+
+  #waitInCluster(position: Position, signal: AbortSignal) {
+    const { stream, prefix } = this.#options;
+    return getConsumerHub(this.#session).wait(
+      { name: this.#name, stream, prefix, ...position },
+      signal,
+    );
+  }
+
+  async #readPosition(signal: AbortSignal): Promise<Position> {
     const { stream, prefix, timeoutMs } = this.#options;
     const name = this.#name;
     const {
@@ -205,7 +264,8 @@ export class Consumer<Data> {
       throw new RequestProblem('consumerNotFound', detail, 'Call consume again to create it.');
     }
     if (stored.overtaken) throw this.#createOvertakenError(stored.next);
-    return stored.next;
+    this.#storedError = stored.error;
+    return { next: stored.next, from: stored.next };
   }
 
   #createOvertakenError(next: number, oldest?: number): ClusterError {
@@ -218,30 +278,91 @@ export class Consumer<Data> {
     );
   }
 
-  /** Returns the new position, or undefined if it must be read from the cluster again. */
-  async #process(batch: Batch<Data>, lock: HeldLock): Promise<number | undefined> {
+  /** Returns false if the batch has failed. */
+  async #process(page: Batch<Data>, lock: HeldLock): Promise<boolean> {
+    let batch = page;
     try {
-      if (batch.entries.length > 0) await this.#runHandler(await this.#fixStart(batch, lock), lock);
-      else if (batch.end > batch.from) await this.#commit(batch, {}, lock);
-      this.#failures = 0;
-      return batch.end;
+      if (batch.entries.length > 0) {
+        // At the position "oldest", a trim could remove a failed batch unnoticed.
+        if (batch.from === 0) batch = await this.#moveToFirstEntry(batch, lock);
+        await this.#runWithDeadline(batch, lock);
+      } else if (batch.end > batch.from) await this.#commit(batch, {}, lock);
     } catch (error) {
-      await this.#reportAndWait(error, handlerBackoff, lock.signal);
-      return undefined;
+      await this.#recover(error, batch, lock);
+      return false;
     }
+    this.#size.recordSuccess(batch.entries.length);
+    this.#failures = 0;
+    this.#storedError = undefined;
+    return true;
   }
 
-  /** Replaces the position "oldest" by a number, so that a trim cannot remove a failed batch unnoticed. */
-  async #fixStart(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {
-    const from = batch.from || (batch.entries[0]?.seq ?? 0);
+  async #moveToFirstEntry(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {
+    const from = batch.entries[0]?.seq ?? batch.from;
     if (from !== batch.from) await this.#commit({ ...batch, end: from }, {}, lock);
     return { ...batch, from };
   }
 
-  async #runHandler(batch: Batch<Data>, lock: HeldLock): Promise<void> {
+  /** Prepares the retry of a failed batch. Throws if this process must give up the lock. */
+  async #recover(error: unknown, batch: Batch<Data>, lock: HeldLock): Promise<void> {
+    this.#scope.signal.throwIfAborted();
+    const { length } = batch.entries;
+    if (length > 0 && getCode(error) !== 'consumerConflict') this.#size.recordFailure(length);
+    const { from: next } = await this.#moveToFirstEntry(batch, lock).catch(() => batch);
+    await this.#storeError(lock.signal.aborted ? lock.signal.reason : error, next);
+    lock.signal.throwIfAborted();
+    if (error instanceof HandlerTimeoutError) throw error;
+    this.#report(error);
+    // The delay grows only once the batch cannot shrink, so that a bad entry is found quickly.
+    const delayMs = computeBackoffMs(length > 1 ? 0 : this.#failures++, handlerBackoff);
+    await this.#sleepUnlessMoved(delayMs, next, lock.signal);
+  }
+
+  async #storeError(failure: unknown, next: number): Promise<void> {
+    const text = isError(failure) ? String(failure) : inspect(failure);
+    const error = text.slice(0, consumerErrorMaxLength).toWellFormed();
+    if (error === this.#storedError) return;
+    const operation = { op: 'fail_consumer', name: this.#name, next, error };
+    const options = { signal: this.#scope.signal, timeoutMs: errorTimeoutMs, isRepeatable: true };
+    // This fails after a move, and below feature level 16. `onError` gets the error in any case.
+    await sendOperation(this.#session, operation, options, () => undefined).catch(() => undefined);
+  }
+
+  async #sleepUnlessMoved(delayMs: number, next: number, signal: AbortSignal): Promise<void> {
+    const scope = new AbortScope(signal);
+    if (delayMs > idleCheckMs)
+      this.#waitInCluster({ next, from: Number.MAX_SAFE_INTEGER }, scope.signal).then(
+        outcome => outcome && scope.abort(),
+        () => undefined,
+      );
+    await sleep(delayMs, scope.signal);
+    scope.abort();
+  }
+
+  async #runWithDeadline(batch: Batch<Data>, lock: HeldLock): Promise<void> {
+    const { handlerTimeoutMs } = this.#options;
+    if (handlerTimeoutMs === undefined) return await this.#runHandler(batch, lock);
+    const deadline = new AbortController();
+    const scope = new AbortScope(lock.signal, deadline.signal);
+    const timer = setTimeout(() => {
+      const message = `the handler did not finish ${describeEntries(batch)} within ${handlerTimeoutMs} ms`;
+      deadline.abort(new HandlerTimeoutError(message));
+    }, handlerTimeoutMs);
+    try {
+      const run = this.#runHandler(batch, { ...lock, signal: scope.signal }, deadline.signal);
+      await unlessAborted(run, deadline.signal);
+    } finally {
+      clearTimeout(timer);
+      scope.detach();
+    }
+  }
+
+  async #runHandler(batch: Batch<Data>, lock: HeldLock, deadline?: AbortSignal): Promise<void> {
     const commits: Promise<TxnResult<Operations, Operations>>[] = [];
     const commit = (request: TxnRequest<Operations, Operations> = {}) => {
       const call = Promise.allSettled(commits).then(earlier => {
+        // A handler that returns because of its signal has not finished its entries.
+        deadline?.throwIfAborted();
         if (!earlier.some(hasSucceeded)) return this.#commit(batch, request, lock);
         const error = new InvalidArgumentError(
           `commit: the entries ${batch.entries[0]?.seq} to ${batch.end - 1} are already committed, so this call had no effect; pass the operations for all entries of a batch to one call`,
@@ -256,7 +377,8 @@ export class Consumer<Data> {
       return call as never;
     };
     try {
-      await this.#handler(batch.entries, { commit, signal: lock.signal });
+      // The handler may empty its array, which a retry needs.
+      await this.#handler([...batch.entries], { commit, signal: lock.signal });
     } finally {
       await Promise.allSettled(commits);
     }
@@ -275,19 +397,18 @@ export class Consumer<Data> {
     const move = { op: 'moveConsumer', name: this.#name, from, next: end, history } as const;
     const success = [...(request.success ?? []), move];
     const { timeoutMs } = this.#options;
+    // That branch does not store the position, so each retry would apply its writes again.
+    const write = request.failure?.find(({ op }) => op !== 'get' && op !== 'list');
     const result = await runTransaction(
       this.#session,
-      { ...request, success },
+      { ...request, success, failure: write ? [] : request.failure },
       { fence, timeoutMs },
     );
-    return result.succeeded ? { ...result, results: result.results.slice(0, -1) } : result;
-  }
-
-  async #reportAndWait(error: unknown, backoff: BackoffLimits, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
-    this.#report(error);
-    await sleep(computeBackoffMs(this.#failures, backoff), signal);
-    this.#failures += 1;
+    if (result.succeeded) return { ...result, results: result.results.slice(0, -1) };
+    if (write === undefined) return result;
+    throw new InvalidArgumentError(
+      `commit: a comparison failed, and "failure" has the write "${write.op}", which each retry would repeat. Nothing was changed. If "succeeded" is false, call commit again with that write in "success"`,
+    );
   }
 
   #report(error: unknown): void {
@@ -300,3 +421,8 @@ export class Consumer<Data> {
 
 const hasSucceeded = (outcome: PromiseSettledResult<{ readonly succeeded: boolean }>): boolean =>
   outcome.status === 'fulfilled' && outcome.value.succeeded;
+
+const describeEntries = ({ entries }: LogPage<unknown>): string =>
+  entries.length === 1
+    ? `entry ${entries[0]?.seq}`
+    : `the entries ${entries[0]?.seq} to ${entries.at(-1)?.seq}`;

@@ -3,7 +3,10 @@ import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { followEntries, type TailPosition } from './journal-entries.ts';
 import type { ClientSession } from './transport.ts';
 
-/** Wakes a consumer when its streams have new entries. If the tail fails, the time limit still does. */
+/**
+ * Wakes a consumer of a cluster up to 0.7.0 when its streams have new entries. If the tail fails, the
+ * time limit still does.
+ */
 export class EntryWaiter {
   readonly #session: ClientSession;
   readonly #filter: StreamFilter;

@@ -9,7 +9,13 @@ import { toInputText } from '../../api/custom/call-fields.ts';
 import { queryNamesSchema, queryParametersSchema } from '../../api/custom/query-fields.ts';
 import { type AppendOrder, withAppendOrder } from '../../api/journal/append-order.ts';
 import { serializeEntryLine } from '../../api/journal/entry-json.ts';
-import { consumersQuery, pageQuery, streamsQuery, tailQuery } from '../../api/journal/fields.ts';
+import {
+  type ConsumerWait,
+  consumersQuery,
+  pageQuery,
+  streamsQuery,
+  tailQuery,
+} from '../../api/journal/fields.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
 import { listSchema } from '../../api/kv/list-query.ts';
@@ -45,6 +51,7 @@ import {
   listStreams,
   prepareTail,
   readEntryPage,
+  waitForConsumers,
 } from '../../requests/journal-reads.ts';
 import { runMachineQuery } from '../../requests/machine-query.ts';
 import { readKeyPage } from '../../requests/read-key-page.ts';
@@ -57,6 +64,7 @@ import type { Batches } from '../session/subscription.ts';
 import { readWatch } from './grpc-streams.ts';
 import type {
   ConsumerListBody,
+  ConsumerWaitBody,
   DeployBody,
   DeploymentBody,
   DeploymentChange,
@@ -147,9 +155,17 @@ export class GrpcTransport implements Transport {
     );
   }
 
+  waitForConsumers(request: ConsumerWait, { timeoutMs }: Attempt): Promise<ConsumerWaitBody> {
+    return waitForConsumers(this.#cluster, request, timeoutMs);
+  }
+
   async keepAlive(lease: number, attempt: Attempt): Promise<boolean> {
-    const { leases } = await this.#query('leases.keepAlive', { leases: [lease] }, attempt);
-    return leases.some(({ ttlMs }) => ttlMs > 0);
+    return (await this.keepAllAlive([lease], attempt)).length > 0;
+  }
+
+  async keepAllAlive(ids: number[], attempt: Attempt): Promise<readonly number[]> {
+    const { leases } = await this.#query('leases.keepAlive', { leases: ids }, attempt);
+    return leases.filter(({ ttlMs }) => ttlMs > 0).map(({ lease }) => lease);
   }
 
   async getLease(lease: number, attempt: Attempt): Promise<LeaseBody | undefined> {

@@ -34,8 +34,7 @@ export function createHttpTransport(pool: GatewayPool): Transport {
       call('GET /v1/entries', { query, expects: 'entries' }, { ...attempt, prefersLeader: true }),
     listStreams: (query, attempt) =>
       call('GET /v1/streams', { query, expects: 'streams' }, attempt),
-    listConsumers: (query, attempt) =>
-      call('GET /v1/consumers', { query, expects: 'consumers' }, attempt),
+    ...createConsumerCalls(pool),
     async keepAlive(id, attempt) {
       const renewal = call(
         'POST /v1/leases/{id}/keepalive',
@@ -76,6 +75,23 @@ export function createHttpTransport(pool: GatewayPool): Transport {
       return readLockEvents(pool.stream(path, signal, { connectTimeoutMs }));
     },
     close: () => pool.close(),
+  };
+}
+
+function createConsumerCalls(
+  pool: GatewayPool,
+): Pick<Transport, 'listConsumers' | 'waitForConsumers' | 'keepAllAlive'> {
+  const call = bindCalls(pool);
+  return {
+    listConsumers: (query, attempt) =>
+      call('GET /v1/consumers', { query, expects: 'consumers' }, attempt),
+    waitForConsumers: (body, attempt) =>
+      call('POST /v1/consumers/wait', { body, expects: 'consumers' }, attempt),
+    async keepAllAlive(ids, attempt) {
+      const inputs = { body: { leases: ids }, expects: 'leases' } as const;
+      const { leases } = await call('POST /v1/leases/keepalive', inputs, attempt);
+      return leases.filter(({ alive }) => alive).map(({ lease }) => lease);
+    },
   };
 }
 

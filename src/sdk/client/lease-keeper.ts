@@ -5,6 +5,7 @@ import { timeoutMaxMs } from '../session/call-options.ts';
 import type { CallOptions } from './call-options.ts';
 import { milliseconds, optional } from './checks.ts';
 import { LeaseLostError } from './errors.ts';
+import type { SharedRenewals } from './shared-renewals.ts';
 import { sendOperation } from './transaction.ts';
 import type { ClientSession } from './transport.ts';
 
@@ -32,6 +33,7 @@ type GrantedLease = {
   readonly sentAtMs: number;
   /** Names the lease or its lock in errors. */
   readonly description: string;
+  readonly renewals?: SharedRenewals | undefined;
 };
 
 /** Renews a lease until it is revoked or lost, or the client closes. */
@@ -146,19 +148,20 @@ export class LeaseKeeper {
         this.#lastFailure = error;
         if (isAccessError(error)) this.#stop(this.#endedError('cannot be renewed', error));
       });
-      await sleep(intervalMs, this.signal);
+      await (this.#lease.renewals ?? { sleep }).sleep(intervalMs, this.signal);
     }
   }
 
   async #renew(intervalMs: number): Promise<void> {
-    const { id, ttlMs } = this.#lease;
+    const { id, ttlMs, renewals } = this.#lease;
     const timeoutMs = Math.min(Math.max(ttlMs, renewalMinMs), timeoutMaxMs);
     const options = { signal: this.signal, timeoutMs, isUrgent: true };
     let sentAtMs = 0;
     const isAlive = await this.#session.read(options, (transport, attempt) => {
       sentAtMs = performance.now();
       // The next renewal must not go to the same endpoint if that one is hung.
-      return transport.keepAlive(id, { ...attempt, failOverAfterMs: 0.9 * intervalMs });
+      const limited = { ...attempt, failOverAfterMs: 0.9 * intervalMs };
+      return renewals?.keepAlive(transport, id, limited) ?? transport.keepAlive(id, limited);
     });
     if (!isAlive) {
       this.#hasEnded = true;
@@ -204,9 +207,10 @@ export class LeaseKeeper {
 export async function requestLease<Body extends { readonly lease: number }>(
   session: ClientSession,
   operation: object,
-  options: CallOptions & Pick<GrantedLease, 'ttlMs'> & { describe(id: number): string },
+  options: CallOptions &
+    Pick<GrantedLease, 'ttlMs' | 'renewals'> & { describe(id: number): string },
 ): Promise<{ readonly body: Body; readonly keeper: LeaseKeeper }> {
-  const { ttlMs, timeoutMs, describe } = options;
+  const { ttlMs, timeoutMs, describe, renewals } = options;
   const scope = new AbortScope(options.signal, session.closing);
   scope.signal.throwIfAborted();
   const sentAtMs = performance.now();
@@ -214,7 +218,10 @@ export async function requestLease<Body extends { readonly lease: number }>(
   const granted = sendOperation(session, operation, sendOptions, (body: Body) => {
     const { lease: id } = body;
     const description = describe(id);
-    return { body, keeper: new LeaseKeeper(session, { id, ttlMs, sentAtMs, description }) };
+    return {
+      body,
+      keeper: new LeaseKeeper(session, { id, ttlMs, sentAtMs, description, renewals }),
+    };
   });
   session.cleanUp(granted);
   try {

@@ -7,6 +7,7 @@ import { type CallOptions, checkCallOptions, selectCallOptions } from './call-op
 import { callback, object, optional, pathName } from './checks.ts';
 import { defaultTtlMs } from './lease-keeper.ts';
 import { checkHolder, type LockHolder, readHolder } from './lock-holders.ts';
+import type { SharedRenewals } from './shared-renewals.ts';
 import type { ClientSession } from './transport.ts';
 
 export type LockOptions = AcquireOptions & {
@@ -36,11 +37,17 @@ const checkOptions = object(
   { wait: 'use "waitMs"; 0 tries once' },
 );
 
-function acquire(session: ClientSession, call: string, name: string, options: LockOptions) {
+function acquire(
+  session: ClientSession,
+  call: string,
+  name: string,
+  options: LockOptions,
+  renewals?: SharedRenewals,
+) {
   pathName(name, `${call}: name`);
   checkOptions(options, `${call}: options`);
   const { holder = `${hostname()}/${process.pid}` } = options;
-  return getLockOwner().adopt(name, acquireLock(session, { ...options, name, holder }));
+  return getLockOwner().adopt(name, acquireLock(session, { ...options, name, holder, renewals }));
 }
 
 /** Implements `client.lock`. */
@@ -49,9 +56,10 @@ export async function runWithLock<Result>(
   name: string,
   run: (lock: HeldLock) => Result,
   options: LockOptions,
+  renewals?: SharedRenewals,
 ): Promise<Awaited<Result>> {
   callback(run, 'lock: run');
-  const { token, keeper } = await acquire(session, 'lock', name, options);
+  const { token, keeper } = await acquire(session, 'lock', name, options, renewals);
   const scope = new AbortScope(keeper.signal, options.signal);
   try {
     const result = await run({ name, token, signal: scope.signal });

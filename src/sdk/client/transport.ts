@@ -1,5 +1,6 @@
 import type { toStatusBody } from '../../api/cluster/status-body.ts';
 import type { AppendOrder } from '../../api/journal/append-order.ts';
+import type { ConsumerWait } from '../../api/journal/fields.ts';
 import type { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
 import type { UpdateBody } from '../../api/services/update-body.ts';
@@ -23,6 +24,9 @@ export type Transport = Endpoints & {
   readEntries(parameters: QueryParameters, attempt: Attempt): Promise<EntryPageBody>;
   listStreams(parameters: QueryParameters, attempt: Attempt): Promise<StreamPageBody>;
   listConsumers(parameters: QueryParameters, attempt: Attempt): Promise<ConsumerListBody>;
+  waitForConsumers(request: ConsumerWait, attempt: Attempt): Promise<ConsumerWaitBody>;
+  /** Returns the leases that have not ended. */
+  keepAllAlive(leases: number[], attempt: Attempt): Promise<readonly number[]>;
   /** Returns false if the lease has ended. */
   keepAlive(lease: number, attempt: Attempt): Promise<boolean>;
   getLease(lease: number, attempt: Attempt): Promise<LeaseBody | undefined>;
@@ -111,12 +115,25 @@ export type ConsumerStatus = StreamFilter & {
   readonly name: string;
   /** The next entry to process. 0 means the oldest retained one. */
   readonly next: number;
-  /** The number of entries from `next` on, in any stream. */
+  /** The number of waiting entries. Above 100, and from servers up to 0.7.0, it is an upper bound. */
   readonly lag: number;
+  /** The age of the first waiting entry in milliseconds. */
+  readonly age_ms?: number | undefined;
+  /** The last error at this position. */
+  readonly error?: string | undefined;
+  /** Whether it has had work for a minute without moving. */
+  readonly stuck?: boolean | undefined;
   /** The active process, if there is one. */
   readonly holder?: string | undefined;
   /** Whether entry `next` has been dropped. The consumer then fails until it is moved. */
   readonly overtaken: boolean;
+};
+export type ConsumerWaitBody = {
+  readonly consumers: readonly {
+    readonly from: number;
+    readonly ready: boolean;
+    readonly changed: boolean;
+  }[];
 };
 export type ConsumerListBody = { readonly consumers: readonly ConsumerStatus[] };
 

@@ -101,6 +101,11 @@ export const journalModel: MachineModel<'journal'> = {
       addConsumer(draft, { ...consumer, next });
       return {};
     },
+    'journal.failConsumer': (draft, { name, next }) => {
+      const consumer = addConsumer(draft, takeConsumer(draft, name));
+      draft.require(next === consumer.next, `consumerMoved ${consumer.next}`);
+      return {};
+    },
     'journal.removeConsumer': (draft, { name }) => {
       takeConsumer(draft, name);
       return {};
@@ -144,6 +149,14 @@ export const journalModel: MachineModel<'journal'> = {
       const before = Math.max(1, getJournalData(draft).lastSeq + 2 - random.below(12));
       return { op: 'journal.trim', before };
     }
+    const [consumer] = getJournalData(draft).consumers;
+    if (level >= featureLevels.consumerErrors && consumer !== undefined && nonce % 19 === 0)
+      return {
+        op: 'journal.failConsumer',
+        name: consumer.name,
+        next: consumer.next,
+        error: `${nonce}`,
+      };
     const batchId = `${value}.${nonce}`;
     if (level >= featureLevels.appendGroups && nonce % 11 === 0) {
       const stored = [...getJournalData(draft).batches.keys()].at(-1);

@@ -39,9 +39,8 @@ test('every condition appears in health, doctor, the metric, an alert and the lo
     t.true(lines.join().endsWith(` condition ${code}: ${cause}. ${remedy}`), code);
     if (isAdvisory === true) {
       t.is(view.health, 'GREEN', code);
-      continue;
-    }
-    t.like(view, { health: 'YELLOW', reason: cause }, code);
+      if (alert === undefined) continue;
+    } else t.like(view, { health: 'YELLOW', reason: cause }, code);
     const name = alert ?? generatedAlerts.find(generated => generated.code === code)?.name;
     t.is(alertRules.filter(rule => rule.alert === name).length, 1, `${code} needs one alert`);
   }

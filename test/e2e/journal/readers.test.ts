@@ -9,6 +9,17 @@ import { until } from '../../fixtures/until.ts';
 import { openClient, transports } from '../../sdk/client/conformance.ts';
 import { take } from '../../sdk/client/streams.ts';
 
+/** Returns the ID with which an EventSource reconnects after the journal's last entry. */
+async function readEventId({ url }: TestCluster, seq: number): Promise<string> {
+  const { body } = await fetch(`${url}/v1/entries/tail?from=${seq}`);
+  let text = '';
+  for await (const chunk of body ?? []) {
+    text += Buffer.from(chunk);
+    if (text.includes('event:entry') && text.endsWith('\n\n')) break;
+  }
+  return text.match(/(?<=^id:).*/gm)?.at(-1) ?? '';
+}
+
 test.serial(
   'a tail continues after a restore that took back nothing it saw, and otherwise fails',
   async t => {
@@ -36,6 +47,7 @@ test.serial(
       await cluster.leader();
     };
     await receive(1);
+    const keptId = await readEventId(cluster, 1);
     await cli.run('backup', file);
     await restore();
     await cluster.put([{ n: 2 }]);
@@ -45,12 +57,25 @@ test.serial(
     await cluster.leader();
     await cluster.put([{ n: 3 }]);
     await receive(3);
+    const lostId = await readEventId(cluster, 3);
 
     await restore();
     await cluster.put([{}, {}, {}, {}]);
     for (const tail of tails) await t.throwsAsync(tail.next(), { code: 'restored' });
     for (const command of commands)
       t.regex((await command.ended()).text, /the cluster was restored/);
+    for (const [id, status] of [
+      [keptId, 200],
+      [lostId, 410],
+      ['3', 200],
+      ['3@', 400],
+    ] as const) {
+      const response = await fetch(`${cluster.url}/v1/entries/tail?from=1`, {
+        headers: { 'last-event-id': id },
+      });
+      t.is(response.status, status, id);
+      await response.body?.cancel();
+    }
     for (const path of ['/v1/entries', '/v1/entries/tail'])
       t.like(await cluster.get(`${path}?from=3&history=${history}`), {
         status: 410,
@@ -93,7 +118,7 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
   await until('the condition', async () =>
     (await target.view()).conditions.some(({ code }) => code === 'consumerOvertaken'),
   );
-  t.regex((await cli.run('consumer', 'list')).text, /^late .* 2 +7 +overtaken$/m);
+  t.regex((await cli.run('consumer', 'list')).text, /^late .* 2 +2 +overtaken /m);
   t.like(await cli.run('consumer', 'move', 'late', 'oldest'), { code: 0 });
   t.regex((await target.send('GET', '/metrics')).body, /consumer_lag_entries{consumer="late"} 2$/m);
   await t.throwsAsync(

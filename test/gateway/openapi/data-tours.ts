@@ -19,6 +19,10 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
     });
   await run('open_consumer', { prefix: 'a' });
   await run('move_consumer', { next: 2 });
+  await run('fail_consumer', { next: 2, error: 'no price' });
+  await api.call('POST /v1/consumers/wait', {
+    body: { consumers: [{ name: 'c', prefix: 'a', next: 2, from: 2 }], waitMs: 0 },
+  });
   await api.call('GET /v1/consumers');
   await run('remove_consumer');
   await api.call('GET /v1/entries', { query: 'limit=1' });

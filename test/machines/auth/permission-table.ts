@@ -88,10 +88,15 @@ export const permissionTable = {
       name: 'c',
       prefix: 'app/',
     }),
-    row('journal.moveConsumer journal.removeConsumer', writers, ['locks:write:consumers:c'], {
-      name: 'c',
-    }),
     row('journal.endGroup', writers, ['journal:write:app/']),
+    row(
+      'journal.moveConsumer journal.failConsumer journal.removeConsumer',
+      writers,
+      ['locks:write:consumers:c'],
+      {
+        name: 'c',
+      },
+    ),
     row('journal.forgetStreams', servers),
     row('jobs.add', writers, ['queues:submit:app/']),
     row('jobs.claim jobs.settle jobs.finish jobs.log', writers, ['queues:work:app/']),
@@ -203,7 +208,12 @@ export const permissionTable = {
     row('journal.entries journal.select journal.streams', readers, ['journal:read']),
     row('journal.select journal.streams', readers, ['journal:read:app/'], { prefix: 'app/' }),
     row('journal.select', readers, ['journal:read:app/'], { stream: 'app/s' }),
-    row('journal.consumers', monitors, ['locks:read:consumers:c'], { name: 'c' }),
+    row('journal.awaitConsumers', writers, ['locks:write:consumers:c'], {
+      consumers: [{ name: 'c' }],
+    }),
+    row('journal.consumers journal.consumerProgress', monitors, ['locks:read:consumers:c'], {
+      name: 'c',
+    }),
     row('journal.batch', readers),
     row('journal.firstWithin', admins, ['cluster:admin']),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),

@@ -54,6 +54,10 @@ export const checkers: readonly Checker[] = [
     'worker safety',
     async () => (await import('../../sdk/jobs/worker-safety-cases.ts')).workerSafetyCases,
   ),
+  fromCases(
+    'consumers',
+    async () => (await import('../../host/consumers/consumer-cases.ts')).consumerCases,
+  ),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases(
     'step replay',

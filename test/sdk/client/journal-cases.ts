@@ -3,10 +3,12 @@ import { randomUUID } from 'node:crypto';
 import type { ConsumerHandler, LogReadOptions } from '../../../src/sdk/client.ts';
 import { until } from '../../fixtures/until.ts';
 import type { ConformanceCase } from './conformance.ts';
+import { consumerCases } from './consumer-cases.ts';
 import { startOrderedAppends } from './ordered-appends.ts';
 import { range, take } from './streams.ts';
 
 export const journalCases: readonly ConformanceCase[] = [
+  ...consumerCases,
   {
     title: "a new client's burst of appends is stored in the order of the calls",
     async run({ client, name }) {

@@ -8,6 +8,7 @@ const readTimeoutMs = 1000;
 /** The Prometheus metrics of the journal's consumers. They are absent while there is no leader. */
 export class ConsumerMetrics {
   readonly #lag: Gauge;
+  readonly #age: Gauge;
   readonly #active: Gauge;
 
   constructor(registry: Registry) {
@@ -20,7 +21,11 @@ export class ConsumerMetrics {
       });
     this.#lag = gauge(
       'consumer_lag_entries',
-      'Journal entries, in any stream, that the consumer has not passed',
+      'Entries that wait for the consumer; above 100, an upper bound',
+    );
+    this.#age = gauge(
+      'consumer_lag_seconds',
+      'Age of the first entry that waits for the consumer, or 0',
     );
     this.#active = gauge('consumer_active', '1 if a process is working on the consumer');
   }
@@ -31,9 +36,11 @@ export class ConsumerMetrics {
         ? undefined
         : await listConsumers(client, {}, readTimeoutMs).catch(() => undefined);
     this.#lag.reset();
+    this.#age.reset();
     this.#active.reset();
-    for (const { name: consumer, lag, holder } of list?.consumers ?? []) {
+    for (const { name: consumer, lag, holder, age_ms: ageMs } of list?.consumers ?? []) {
       this.#lag.set({ consumer }, lag);
+      if (ageMs !== undefined || lag === 0) this.#age.set({ consumer }, (ageMs ?? 0) / 1000);
       this.#active.set({ consumer }, Number(holder !== undefined));
     }
   }

@@ -1,0 +1,5 @@
+/** The stored part of a handler's error, in UTF-16 code units. */
+export const consumerErrorMaxLength = 300;
+/** The number of consumers in one request that waits for work. */
+export const awaitedConsumersMax = 256;
+export const consumerWaitMaxMs = 30_000;

@@ -1,0 +1,174 @@
+import { connect, createServer, type Socket } from 'node:net';
+import { dirname, join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { type Client, createClient } from '../../../src/sdk/client.ts';
+import { Worker } from '../../../src/sdk/jobs/index.ts';
+import { runCli } from '../../fixtures/cli-runner.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
+import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+import { range } from '../../sdk/client/streams.ts';
+
+const onError = () => undefined;
+
+function open(t: ExecutionContext, endpoints: string[], create = createClient): Client {
+  const client = create({ endpoints });
+  t.teardown(() => client.close());
+  return client;
+}
+
+/** Counts the entries of the stream `name` in the key `name`. */
+const count = ({ log }: Client, name: string, ttlMs?: number) =>
+  void log.consume(
+    name,
+    ({ length: by }, { commit }) => commit({ success: [{ op: 'increment', key: name, by }] }),
+    { stream: name, ttlMs, onError },
+  );
+
+async function appendAndAwait({ log, kv }: Client, stream: string, total: number) {
+  await log.append([{}], { stream });
+  await until(`${total} entries`, async () => Number((await kv.get(stream))?.value) === total);
+}
+
+/** A TCP proxy to the gateway that records the paths of requests, and can stop responding. */
+async function startProxy(t: ExecutionContext, { gatewayPort }: TestCluster) {
+  const proxy = { url: '', paths: [] as string[], isFrozen: false };
+  const sockets: Socket[] = [];
+  const server = createServer(socket => {
+    const gateway = connect(gatewayPort, '127.0.0.1');
+    sockets.push(socket.on('error', onError), gateway.on('error', onError));
+    socket.on('data', data => proxy.paths.push(...(String(data).match(/\/v1\/[\w/]+/g) ?? [])));
+    socket.pipe(gateway).on('data', data => proxy.isFrozen || socket.write(data));
+    gateway.on('end', () => proxy.isFrozen || socket.end());
+  });
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve));
+  t.teardown(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  proxy.url = `http://127.0.0.1:${(server.address() as { port: number }).port}`;
+  return proxy;
+}
+
+test.serial('idle consumers share their requests, and neither read nor commit', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const { url, paths } = await startProxy(t, cluster);
+  const [client, direct] = [open(t, [url]), open(t, [cluster.url])];
+  for (const index of range(40)) count(client, `c${index}`);
+  await until(
+    'a round of 40 consumers with only shared requests',
+    async () => {
+      await direct.log.append([{}], { stream: 'logs' });
+      const recent = paths.slice(-6);
+      const countOf = (path: string) => recent.filter(other => other === path).length;
+      return countOf('/v1/consumers/wait') === 2 && countOf('/v1/leases/keepalive') === 4;
+    },
+    60_000,
+  );
+  t.is((await direct.log.consumers()).filter(({ lag, holder }) => holder && lag === 0).length, 40);
+  await appendAndAwait(direct, 'c7', 1);
+});
+
+test.serial('an idle consumer resumes when its endpoint or the leader freezes', async t => {
+  const cluster = await TestCluster.start(t);
+  const proxy = await startProxy(t, cluster);
+  const direct = open(t, [cluster.url]);
+  // With this TTL, no renewal finds the fault first.
+  count(open(t, [proxy.url, cluster.url]), 'c', 3_600_000);
+  await until('the wait', () => proxy.paths.includes('/v1/consumers/wait'));
+  proxy.isFrozen = true;
+  await appendAndAwait(direct, 'c', 1);
+  const leader = await cluster.leader();
+  cluster.signal(leader, 'SIGSTOP');
+  await t.notThrowsAsync(appendAndAwait(direct, 'c', 2));
+  await cluster.kill(leader);
+});
+
+test.serial(
+  'a handler that blocks the event loop gets through its backlog, up to a bad entry',
+  async t => {
+    const { url } = await TestCluster.start(t, { count: 1 });
+    const { log } = open(t, [url]);
+    await log.append(range(20).map(() => ({})));
+    void log.consume(
+      'slow',
+      entries => {
+        if (entries.some(({ seq }) => seq === 20)) throw new Error('no\ncurrency');
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100 * entries.length);
+      },
+      { limit: 16, ttlMs: 1000, onError },
+    );
+    await until('entry 20', async () =>
+      (await log.consumers()).some(({ next, error }) => next === 20 && error),
+    );
+    const { stdout } = await runCli(['consumer', 'list', '--url', url]);
+    t.regex(stdout, /^slow .* 20 +1 .* [\d.]+ s +Error: no.+currency$/m);
+    t.regex(
+      await (await fetch(`${url}/metrics`)).text(),
+      /consumer_lag_seconds{consumer="slow"} [1-9]/,
+    );
+  },
+);
+
+test.serial(
+  'any stream name is a group, whose jobs run in order beside the other groups',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const { log } = open(t, [cluster.url]);
+    const streams = ['orders/1', '__proto__', '..', `${'€'.repeat(85)}a`, `${'€'.repeat(85)}b`];
+    await cluster.send('PATCH', '/v1/queues/q', '{"groupOrdered":true}');
+    for (const stream of streams) await log.append([{}, {}], { stream });
+    void log.consume('dispatch', (entries, { commit }) => {
+      const jobs = entries.map(({ stream: group, seq }) => ({ queue: 'q', group, payload: seq }));
+      return commit({ success: [{ op: 'addJobs', jobs }] });
+    });
+    const started: unknown[] = [];
+    const worker = new Worker(
+      cluster.url,
+      'q',
+      async ({ data }) => {
+        started.push(data);
+        await until('a job of each stream', () => started.length >= streams.length);
+      },
+      { concurrency: 10 },
+    );
+    t.teardown(() => worker.close());
+    await until('all jobs', () => started.length === 10);
+    t.deepEqual(new Set(started.slice(0, 5)), new Set([1, 3, 5, 7, 9]));
+  },
+);
+
+testUnless(missingRelease('0.7.0'))(
+  'a consumer is shared with the SDK of 0.7.0 throughout an upgrade',
+  async t => {
+    const { main } = buildRelease('0.7.0');
+    const released = await import(join(dirname(main), 'client.js'));
+    const cluster = await TestCluster.start(t, { count: 1 }, main);
+    const direct = open(t, [cluster.url]);
+    let total = 0;
+    const takeTurns = async () => {
+      let active: Client | undefined;
+      for (const create of [createClient, released.createClient, createClient]) {
+        const standby = open(t, [cluster.url], create);
+        count(standby, 'c');
+        await active?.close();
+        active = standby;
+        await appendAndAwait(direct, 'c', ++total);
+        await direct.log.append([{}], { stream: 'logs' });
+        await appendAndAwait(direct, 'c', ++total);
+      }
+      await active?.close();
+    };
+    await takeTurns();
+    await cluster.kill('client');
+    cluster.startGateway();
+    await cluster.leader();
+    await takeTurns();
+    await cluster.kill('n0');
+    cluster.startServer('n0');
+    await cluster.leader();
+    await takeTurns();
+    t.like(await direct.log.consumers(), [{ lag: 0, stuck: false }]);
+  },
+);
