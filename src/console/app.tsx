@@ -6,12 +6,13 @@ import { type ClusterHistory, useCluster } from './api/use-cluster.ts';
 import { type Resource, useResource } from './api/use-resource.ts';
 import { Header, sections } from './header.tsx';
 import { ClusterPage } from './pages/cluster/cluster-page.tsx';
-import { JournalPage } from './pages/data/journal-page.tsx';
 import { KeysPage } from './pages/data/keys-page.tsx';
 import { LeasesPage } from './pages/data/leases-page.tsx';
 import { LocksPage } from './pages/data/locks-page.tsx';
 import { MachinesPage } from './pages/data/machines-page.tsx';
-import { StreamsPage } from './pages/data/streams-page.tsx';
+import { ConsumersPage } from './pages/journal/consumers-page.tsx';
+import { JournalPage } from './pages/journal/journal-page.tsx';
+import { StreamsPage } from './pages/journal/streams-page.tsx';
 import { QueuesPage } from './pages/queues/queues-page.tsx';
 import { SchedulesPage } from './pages/queues/schedules-page.tsx';
 import { WorkersPage } from './pages/queues/workers-page.tsx';
@@ -41,9 +42,10 @@ const pagesByPath: ReadonlyMap<string, ComponentType<PageProps>> = new Map([
   ['/data', KeysPage],
   ['/data/leases', LeasesPage],
   ['/data/locks', LocksPage],
-  ['/data/journal', JournalPage],
-  ['/data/streams', StreamsPage],
   ['/data/machines', MachinesPage],
+  ['/journal', JournalPage],
+  ['/journal/streams', StreamsPage],
+  ['/journal/consumers', ConsumersPage],
   ['/queues', QueuesPage],
   ['/queues/schedules', SchedulesPage],
   ['/queues/workers', WorkersPage],

@@ -22,7 +22,8 @@ const defineSection = (label: string, ...tabLabels: string[]): Section => {
 
 export const sections: readonly Section[] = [
   defineSection('Cluster'),
-  defineSection('Data', 'Keys', 'Leases', 'Locks', 'Journal', 'Streams', 'Machines'),
+  defineSection('Data', 'Keys', 'Leases', 'Locks', 'Machines'),
+  defineSection('Journal', 'Entries', 'Streams', 'Consumers'),
   defineSection('Queues', 'Jobs', 'Schedules', 'Workers'),
   defineSection('Services', 'Deployments', 'Volumes', 'Nodes', 'Placements'),
   ...(securityMode === 'off' ? [] : [defineSection('Tokens')]),

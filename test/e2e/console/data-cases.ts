@@ -155,10 +155,11 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
       'POST /put_all',
       Array.from({ length: 70 }, (_, order) => ({ event: 'paid', order })),
     );
-    await tab.follow('Data', 'Journal');
+    await tab.follow('Journal');
     await tab.see('"order":69');
     await api('POST /put_all', `[{"id":12345678901234567890,"note":"${markup}"}]`);
     await tab.see(`{"id":12345678901234567890,"note":"${markup}"}`);
+    await tab.page.locator('.feed time').last().waitFor();
     await tab.review('journal');
     await tab.lookUp('Sequence number', '3');
     await tab.row('Entries', '"order":2}').waitFor();
@@ -180,10 +181,12 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     );
     await api(
       'POST /v1/txn',
-      '{"then":[{"op":"open_consumer","name":"billing","prefix":"orders/"}]}',
+      '{"then":[{"op":"open_consumer","name":"billing","prefix":"orders/"},{"op":"fail_consumer","name":"billing","next":0,"error":"Error: the order has no currency"}]}',
     );
-    await tab.follow('Data', 'Streams');
-    await tab.row('Consumers', 'billing').waitFor();
+    await tab.follow('Journal', 'Consumers');
+    await tab.row('Consumers', 'no currency').waitFor();
+    await tab.review('consumers');
+    await tab.page.goto(tab.page.url().replace(/#.*/, '#/data/streams'));
     await tab.row('Streams', markup).waitFor();
     await tab.review('streams');
     await tab.follow('orders/17');

@@ -22,7 +22,7 @@ export function readFilter(param: (name: string) => string | undefined, readable
 
 export const StreamLink = ({ stream }: { readonly stream?: string | undefined }) =>
   stream === undefined ? null : (
-    <Name text={stream} href={linkTo('/data/journal', { stream, order: 'descend' })} />
+    <Name text={stream} href={linkTo('/journal', { stream, order: 'descend' })} />
   );
 
 /** Converts an RFC 3339 time to the value of a `datetime-local` input. */
@@ -38,7 +38,7 @@ function submit(event: SubmitEvent): void {
   const field = (name: string): string | undefined => String(form.get(name)) || undefined;
   const time = (name: string): string | undefined =>
     new Date(field(name) ?? '').toJSON() ?? undefined;
-  navigate('/data/journal', {
+  navigate('/journal', {
     [field('match') ?? 'stream']: field('name'),
     from: field('from'),
     since: time('since'),

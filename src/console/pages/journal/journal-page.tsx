@@ -20,6 +20,13 @@ const EntryText = ({ data }: Entry) => (
   <bdi class="name">{truncate(JSON.stringify(data), entryLengthMax)}</bdi>
 );
 
+const EntryTime = ({ time }: Entry) =>
+  time === undefined ? null : (
+    <time dateTime={time} title={time}>
+      {new Date(time).toLocaleString()}
+    </time>
+  );
+
 export function JournalPage() {
   const [readablePrefix] = useAccess().prefixes('journal:read');
   const filter = readFilter(useLocation().param, readablePrefix);
@@ -42,6 +49,9 @@ function renderEntry({ data }: FeedEvent) {
   return (
     <>
       <span class="muted">{entry.seq}</span>
+      <span class="muted optional">
+        <EntryTime {...entry} />
+      </span>
       <StreamLink stream={entry.stream} />
       <EntryText {...entry} />
     </>
@@ -77,7 +87,7 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
       }
       renderEvent={renderEntry}
       actions={
-        <a class="button" href={linkTo('/data/journal', { stream, prefix, order: 'descend' })}>
+        <a class="button" href={linkTo('/journal', { stream, prefix, order: 'descend' })}>
           Older entries
         </a>
       }
@@ -96,16 +106,7 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
 
 const columns: Column<Entry>[] = [
   { title: 'Sequence', kind: 'number', cell: ({ seq }) => seq },
-  {
-    title: 'Time',
-    isOptional: true,
-    cell: ({ time }) =>
-      time && (
-        <time dateTime={time} title={time}>
-          {new Date(time).toLocaleString()}
-        </time>
-      ),
-  },
+  { title: 'Time', isOptional: true, cell: EntryTime },
   { title: 'Stream', kind: 'text', cell: StreamLink },
   { title: 'Entry', kind: 'text', cell: EntryText },
 ];
@@ -118,7 +119,7 @@ function EntryList({ filter }: { readonly filter: EntryFilter }) {
   const { next, history } = page.data ?? {};
   const { stream, prefix } = filter;
   const follow = (
-    <a class="button" href={linkTo('/data/journal', { stream, prefix })}>
+    <a class="button" href={linkTo('/journal', { stream, prefix })}>
       Follow
     </a>
   );

@@ -1,0 +1,76 @@
+import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { formatDuration, none } from '../../model/format.ts';
+import { linkTo } from '../../state/location.ts';
+import { useAccess } from '../../state/session.ts';
+import { Panel } from '../../ui/layout.tsx';
+import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
+import { type Column, Table } from '../../ui/table.tsx';
+import { Count, Name, StateBadge } from '../../ui/values.tsx';
+
+type Consumer = ResponseBody<'GET /v1/consumers'>['consumers'][number];
+
+function describeState({ holder, overtaken, stuck }: Consumer): string {
+  if (overtaken) return 'overtaken';
+  if (holder === undefined) return 'stopped';
+  return stuck ? 'stuck' : 'running';
+}
+
+const consumerColumns: Column<Consumer>[] = [
+  {
+    title: 'Consumer',
+    kind: 'text',
+    cell: ({ name, stream, prefix, next }) => (
+      <Name text={name} href={linkTo('/journal', { stream, prefix, from: next || 1 })} />
+    ),
+  },
+  {
+    title: 'Stream or prefix',
+    kind: 'text',
+    isOptional: true,
+    cell: ({ stream, prefix = '' }) => <Name text={stream ?? `${prefix}*`} />,
+  },
+  { title: 'State', cell: consumer => <StateBadge state={describeState(consumer)} /> },
+  { title: 'Next entry', kind: 'number', isOptional: true, cell: ({ next }) => next || 'oldest' },
+  { title: 'Lag', kind: 'number', cell: ({ lag }) => <Count value={lag} /> },
+  {
+    title: 'Age',
+    kind: 'number',
+    isOptional: true,
+    cell: ({ age_ms: ageMs }) => formatDuration(ageMs),
+  },
+  { title: 'Last error', kind: 'text', cell: ({ error = none }) => <Name text={error} /> },
+];
+
+export function ConsumersPage() {
+  const access = useAccess();
+  const canList = access.can('locks:read', 'consumers:') || access.can('cluster:monitor');
+  return canList ? <Consumers /> : <Forbidden permission="locks:read" />;
+}
+
+function Consumers() {
+  const list = useResource(routeRequest('GET /v1/consumers', {}));
+  const empty = (
+    <Empty title="No consumers">
+      Start one with <code>client.log.consume</code>.
+    </Empty>
+  );
+  return (
+    <Panel
+      title="Consumers"
+      note="The lag counts the waiting entries, and the age is that of the first."
+    >
+      <Loaded resource={list}>
+        {({ consumers }) => (
+          <Table
+            label="Consumers"
+            columns={consumerColumns}
+            rows={consumers}
+            getKey={({ name }) => name}
+            empty={empty}
+          />
+        )}
+      </Loaded>
+    </Panel>
+  );
+}
