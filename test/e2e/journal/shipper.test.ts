@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
@@ -39,5 +39,51 @@ testUnless(missingProgram('syslog-ng'))(
       await cluster.entries(),
       lines.map(message => ({ stream: 'logs/web', data: { message } })),
     );
+  },
+);
+
+const rsyslogBin = process.env['RSYSLOG_BIN'] ?? '';
+
+testUnless(rsyslogBin === '' ? 'RSYSLOG_BIN is not set' : undefined)(
+  "rsyslog ships invalid UTF-8 through an outage with the guide's configuration",
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const path = (name: string) => join(cluster.folder, name);
+    const lines = Array.from({ length: 1000 }, (_, index) => `line ${index}: "größe" \\ ✓`);
+    const text = Buffer.from(`${lines.join('\n')}\n`);
+    writeFileSync(path('app.log'), Buffer.concat([Buffer.from('café au lait\n', 'latin1'), text]));
+    const [actions = ''] =
+      /^module\(.*?^\)/ms.exec(readFileSync('docs/guides/journal.md', 'utf8')) ?? [];
+    writeFileSync(
+      path('rsyslog.conf'),
+      `global(workDirectory="${cluster.folder}")
+      module(load="imfile")
+      input(type="imfile" file="${path('app.log')}" tag="app")
+      if $syslogtag != "app" then { action(type="omfile" file="${path('own.log')}") stop }
+      ${actions.replace('8000', String(cluster.gatewayPort))}`,
+    );
+    writeFileSync(path('own.log'), '');
+    const loader = readdirSync(rsyslogBin).find(name => name.startsWith('ld-linux')) ?? '';
+    const flags = ['-n', '-iNONE', '-M', rsyslogBin, '-f', path('rsyslog.conf')];
+    const shipper = spawn(
+      join(rsyslogBin, loader),
+      ['--library-path', rsyslogBin, join(rsyslogBin, 'rsyslogd'), ...flags],
+      { stdio: 'inherit', env: { RSYSLOG_DFLT_LOG_INTERNAL: '1' } },
+    );
+    t.teardown(() => void shipper.kill('SIGKILL'));
+    const receive = async (messages: readonly string[]) => {
+      await until('all lines', async () => (await cluster.entries()).length >= messages.length);
+      t.like(
+        await cluster.entries(),
+        messages.map(message => ({ stream: 'logs/web', data: { message } })),
+      );
+    };
+    await receive(['caf? au lait', ...lines]);
+    await cluster.kill('client');
+    writeFileSync(path('app.log'), text, { flag: 'a' });
+    await until('a failed request', () => /suspend/.test(readFileSync(path('own.log'), 'utf8')));
+    cluster.startGateway();
+    await cluster.leader();
+    await receive(['caf? au lait', ...lines, ...lines]);
   },
 );
