@@ -339,7 +339,7 @@ groups:
           severity: warning
         annotations:
           summary: At least 80 % of the memory quota is used{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Delete keys or finished jobs, or give the servers that set the quota more memory.
+          description: Delete keys or finished jobs, trim streams, or give the servers that set the quota more memory.
       - alert: GossipRaftClaimsHeld
         expr: max by (job, server) (gossip_raft_condition{code="claimsHeld"}) == 1
         for: 2m

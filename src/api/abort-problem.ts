@@ -263,6 +263,16 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     `cannot trim entries that do not exist yet: the next entry will be ${nextSeq}`,
     `Nothing was trimmed. To trim every entry, pass ${nextSeq}.`,
   ],
+  tooManyRules: max => [
+    'badParameter',
+    `the journal already has ${max} retention rules`,
+    'Remove a rule, or give the streams with the same retention a common prefix.',
+  ],
+  ruleConflict: prefix => [
+    'badParameter',
+    `this rule conflicts with the one for "${prefix}": the shorter prefix would trim entries that the longer one keeps`,
+    'Give the streams that must be kept for longer a separate prefix.',
+  ],
   nowhereToGo: reasons => [
     'cannotMove',
     `the instance cannot be moved: ${reasons}`,

@@ -120,6 +120,7 @@ type StorageEvent = Extract<
       | 'persisted'
       | 'metadataWritten'
       | 'savingSnapshot'
+      | 'journalLimits'
       | 'entriesRead'
       | 'compacted'
       | 'snapshotFetched'
@@ -137,6 +138,9 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
       break;
     case 'metadataWritten':
       onMetadataWritten(replica, event.durationMs, context.now);
+      break;
+    case 'journalLimits':
+      replica.ownFact.journalLimits = event.limits;
       break;
     case 'savingSnapshot':
       replica.ownFact.isSavingSnapshot = event.isSaving;

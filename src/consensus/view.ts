@@ -107,6 +107,8 @@ export type View = {
   readonly ownSequence: number;
   /** Returns the wall-clock time in each member's latest gossip, and the age of that gossip. */
   memberClocks(now: MonotonicMs): readonly { id: NodeId; wallMs: number; ageMs: number }[];
+  /** The latest fact of a server, however old it is. */
+  factOf(id: NodeId): Fact | undefined;
   /** Returns the latest gossiped state of each member that has been heard from. */
   memberFacts(): readonly Fact[];
   /** Returns the servers whose lack of disk space rules out an ordinary write of this size. */
@@ -310,6 +312,10 @@ class ReplicaView implements View {
         ? []
         : [{ id, wallMs: fact.wallMs, ageMs: now - writtenAt }];
     });
+  }
+
+  factOf(id: NodeId): Fact | undefined {
+    return this.#replica.facts.get(id)?.fact;
   }
 
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {

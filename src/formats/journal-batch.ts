@@ -50,6 +50,41 @@ export function decodeBatch(frame: Buffer): ArchivedBatch {
   return { index, term: -term, wallMs, firstSeq, count, data: frame.subarray(dataOffset), stream };
 }
 
+/** A hole is a batch without data. It keeps the numbers of entries that were trimmed. */
+export const isHole = ({ data }: Pick<ArchivedBatch, 'data'>): boolean => data.length === 0;
+
+const noData = Buffer.alloc(0);
+
+/** Returns a hole in place of a batch's entries in `[firstSeq, endSeq)`. */
+export const toHole = (
+  { index, term, wallMs }: ArchivedBatch,
+  firstSeq: number,
+  endSeq: number,
+): ArchivedBatch => ({ index, term, wallMs, firstSeq, count: endSeq - firstSeq, data: noData });
+
+/** Ends a hole at `lastSeq` at the latest. Unlike a batch, it can span several log entries. */
+export const clipHole = (batch: ArchivedBatch, lastSeq: number): ArchivedBatch =>
+  isHole(batch) && batch.firstSeq + batch.count > lastSeq + 1
+    ? toHole(batch, batch.firstSeq, lastSeq + 1)
+    : batch;
+
+/** Joins adjacent holes. The result has the log position of the last one. */
+export async function* joinHoles(
+  batches: AsyncIterable<ArchivedBatch>,
+): AsyncGenerator<ArchivedBatch> {
+  let hole: ArchivedBatch | undefined;
+  for await (const batch of batches) {
+    if (hole !== undefined && isHole(batch) && hole.firstSeq + hole.count === batch.firstSeq) {
+      hole = toHole(batch, hole.firstSeq, batch.firstSeq + batch.count);
+      continue;
+    }
+    if (hole !== undefined) yield hole;
+    hole = isHole(batch) ? batch : undefined;
+    if (hole === undefined) yield batch;
+  }
+  if (hole !== undefined) yield hole;
+}
+
 export const isSelected = (selection: BatchSelection, batch: ArchivedBatch): boolean =>
   batch.firstSeq <= selection.lastSeq &&
   batch.firstSeq + batch.count > selection.firstSeq &&
@@ -65,6 +100,7 @@ export const continueAfterBatch = (
 export function sliceBatch(batch: ArchivedBatch, seq: number): ArchivedBatch {
   const droppedCount = seq - batch.firstSeq;
   if (droppedCount <= 0) return batch;
+  if (isHole(batch)) return toHole(batch, seq, batch.firstSeq + batch.count);
   const data = Buffer.from(joinJsonArray(readStoredBatch(batch.data).slice(droppedCount)));
   return { ...batch, firstSeq: seq, count: batch.count - droppedCount, data };
 }
@@ -78,3 +114,7 @@ export async function* skipEntriesBefore(
     if (batch.firstSeq + batch.count > seq) yield sliceBatch(batch, seq);
   }
 }
+
+export type BatchTransform = (
+  batches: AsyncIterable<ArchivedBatch>,
+) => AsyncIterable<ArchivedBatch>;

@@ -134,12 +134,11 @@ function runAllEffects(effects: readonly Effect[], runEffect: (effect: Effect) =
 }
 
 const createCompactor = (
-  { state, log, archive, timers, retention, snapshot }: HostOptions,
+  { state, log, archive, timers, snapshot }: HostOptions,
   host: Host,
 ): Compactor =>
   new Compactor({
     sources: { state, log, archive, timers },
-    archiveMaxBytes: retention.maxBytes,
     snapshotIndex: snapshot.position.index,
     compacted: baseIndex => host.dispatch({ type: 'compacted', baseIndex }),
   });
@@ -209,7 +208,7 @@ function createTasks(
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
   context.conditions.addSource(() => customMachines.listConditions());
   const verifier = new StateVerifier(context, options.hashing);
-  const retention = createRetention(context, options, compactor);
+  const { retention, dates, proposer } = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const tasks = [
     // Starts first, because its command must precede all others.
@@ -226,10 +225,11 @@ function createTasks(
     customMachines,
     verifier,
     retention,
+    proposer,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const jobSources = { dispatcher, meter };
-  const queries = new QueryExecutor({ ...context, ...sources, ...jobSources, retention, runner });
+  const queries = new QueryExecutor({ ...context, ...sources, ...jobSources, dates, runner });
   const writes = new WriteScheduler(context, options.limits.transactionMaxCost);
   context.conditions.addSource(() =>
     [queries, writes, executor].flatMap(source => source.listConditions()),
@@ -268,7 +268,7 @@ export function createHost(options: HostOptions): CreatedHost {
       if (customMachines.onStateChanged()) snapshotter.requestSnapshot();
       snapshotter.onApplied(state, entry);
       services.verifier.onApplied(entry);
-      services.retention.onApplied(entry.wallMs);
+      services.retention.onApplied(entry);
       observer.applied(entry, items);
       services.executor.onApplied(entry, items);
       requests.applied(entry, items);

@@ -17,6 +17,7 @@ import type { HostContext } from './core/host-context.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
 import {
+  BusyError,
   fromQueryError,
   minIndexRejection,
   type ReadRejection,
@@ -27,11 +28,21 @@ import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CodeRunner } from './custom/code-runner.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
 import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
-import { listConsumers, type SelectRequest, startSelect } from './journal/journal-queries.ts';
-import { type JournalSources, UnreadableJournalError } from './journal/journal-reader.ts';
+import {
+  listConsumers,
+  type SelectRequest,
+  startSelect,
+  toConsecutivePage,
+} from './journal/journal-queries.ts';
+import {
+  firstRetainedSeq,
+  type JournalSources,
+  UnreadableJournalError,
+} from './journal/journal-reader.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
-import { JournalAges } from './retention/journal-ages.ts';
-import type { JournalRetention } from './retention/journal-retention.ts';
+import type { EntryDates } from './retention/entry-dates.ts';
+import { findAgeLimit } from './retention/journal-limits.ts';
+import { planTrim } from './retention/trim-plan.ts';
 import type { NodeLease } from './services/node-lease.ts';
 import type { NodeMonitor } from './services/node-monitor.ts';
 
@@ -61,14 +72,10 @@ class UndecidedError extends Error {
   override readonly name = 'UndecidedError';
 }
 
-class BusyError extends Error {
-  override readonly name = 'BusyError';
-}
-
 type QueryServices = HostContext &
   OverviewSources & {
     readonly archive: Archive;
-    readonly retention: JournalRetention;
+    readonly dates: EntryDates;
     readonly leases: LeaseManager;
     readonly nodeLease: NodeLease;
     readonly nodeMonitor: NodeMonitor;
@@ -358,24 +365,34 @@ export class QueryExecutor {
 
   /** Returns undefined for a query that does not depend on the journal's files. */
   #startJournalRead(name: QueryName, query: unknown): (() => unknown) | undefined {
-    const { retention } = this.#context;
+    const { dates } = this.#context;
     const sources = this.#journalSources;
     switch (name) {
       case 'journal.consumerProgress':
         return this.#consumers.startList(query as QueryFields<typeof name>);
       case 'journal.awaitConsumers':
         return () => awaitConsumers(this.#context, sources, query as QueryFields<typeof name>);
-      case 'journal.entries':
+      case 'journal.entries': {
+        const read = startSelect(sources, query as SelectRequest);
+        return async () => toConsecutivePage(await read());
+      }
       case 'journal.select':
-        return startSelect(sources, retention, query as SelectRequest);
+      case 'journal.selectStreams':
+        return startSelect(sources, query as SelectRequest);
+      case 'journal.planTrim':
+        return () => planTrim(sources, dates, query as QueryFields<typeof name>);
       case 'journal.consumers': {
         const consumers = listConsumers(sources, query as QueryFields<typeof name>);
         return () => consumers;
       }
       case 'journal.firstWithin': {
         const { ageMs } = query as QueryFields<typeof name>;
-        const cutoffWallMs = logClockNow(this.#context).wallMs - ageMs;
-        return async () => ({ seq: await new JournalAges(sources).findFirstAfter(cutoffWallMs) });
+        return async () => ({
+          seq: Math.max(
+            firstRetainedSeq(sources),
+            await findAgeLimit(sources, await dates.require(), ageMs),
+          ),
+        });
       }
       default:
         return undefined;

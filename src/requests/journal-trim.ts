@@ -1,27 +1,111 @@
-import type { ResultFor } from '../api/core/operation-result.ts';
+import { expectResult } from '../api/core/operation-result.ts';
+import { RequestProblem } from '../api/core/problem.ts';
+import type { TrimBody, TrimRequest } from '../api/journal/trim.ts';
+import { requireApplied } from '../api/transaction-result.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
-import type { Operation } from '../machines/runtime/registry.ts';
+import { isUnknownQuery } from '../client/read/select-entries.ts';
+import { ClusterError } from '../common/errors/cluster-error.ts';
+import { isFiltered } from '../common/journal-filter.ts';
+import { counterMax } from '../common/types.ts';
+import type { Operation, QueryResult } from '../machines/runtime/registry.ts';
+import { singleOperation } from '../machines/runtime/transaction.ts';
 
-/** The entries to trim: those before a sequence number, or those of at least an age. */
-export type TrimRequest = { readonly before: number } | { readonly olderThanMs: number };
+type Client = Pick<ClusterClient, 'query' | 'transact'>;
+type TrimPlan = QueryResult<'journal.planTrim'>;
 
-/** Builds the operation for a trim. The leader converts an age to a sequence number. */
-export async function prepareTrim(
-  client: Pick<ClusterClient, 'query'>,
+/** Runs the trim itself, with the request's idempotency key. */
+type TrimWriter = (operation: Operation) => Promise<Parameters<typeof expectResult>[1]>;
+
+const linearizable = { consistency: 'lease' } as const;
+
+/** Returns the body of `POST /v1/entries/trim`. The leader first finds what the trim removes. */
+export async function runTrim(
+  client: Client,
   request: TrimRequest,
   timeoutMs: number,
-): Promise<Operation & { readonly op: 'journal.trim' }> {
-  if ('before' in request) return { op: 'journal.trim', before: request.before };
-  const query = { ageMs: request.olderThanMs };
-  const options = { consistency: 'lease' } as const;
-  const { answer } = await client.query('journal.firstWithin', query, options, timeoutMs);
-  return { op: 'journal.trim', before: answer.seq };
+  write: TrimWriter,
+): Promise<TrimBody & { readonly leader: string }> {
+  const { stream, prefix, before, olderThanMs, dryRun } = request;
+  const name = stream ?? prefix;
+  if (before === undefined ? (olderThanMs ?? name) === undefined : olderThanMs !== undefined) {
+    const detail =
+      'expected exactly one of "before" and "olderThanMs", or neither with "stream" or "prefix"';
+    throw new RequestProblem('wrongShape', detail, 'Send a body such as {"before":1000}.');
+  }
+  const planned = await client
+    .query('journal.planTrim', { stream, prefix, before, olderThanMs }, linearizable, timeoutMs)
+    .catch((error: unknown) => (isUnknownQuery(error) ? undefined : Promise.reject(error)));
+  if (planned === undefined) return trimOnOldServer(client, request, timeoutMs, write);
+  const { answer: plan, view } = planned;
+  if (plan.before > plan.lastSeq + 1)
+    requireApplied({
+      type: 'aborted',
+      place: undefined,
+      reason: `futureEntry ${plan.lastSeq + 1}`,
+    });
+  const body = { ...describePlan(plan, name !== undefined), leader: view.server };
+  if (dryRun === true) return body;
+  if (name !== undefined) {
+    await write({
+      op: 'journal.trimStreams',
+      name,
+      isPrefix: stream === undefined,
+      before: plan.before,
+    });
+    return body;
+  }
+  if (plan.quietRanges.length > 0)
+    await client.transact(singleOperation({ op: 'journal.markQuiet', ranges: plan.quietRanges }), {
+      timeoutMs,
+    });
+  return { ...body, ...(await trimOldest(plan.before, write)) };
 }
 
-export type TrimBody = ReturnType<typeof toTrimBody>;
-
-export const toTrimBody = ({ trimmedCount, firstKept, lastSeq }: ResultFor<'journal.trim'>) => ({
-  trimmed: trimmedCount,
-  first_kept: firstKept,
-  last: lastSeq,
+const describePlan = (plan: TrimPlan, hasFilter: boolean): TrimBody => ({
+  trimmed: plan.entryCount,
+  ...(plan.hasMore && { more: true }),
+  ...(plan.consumers.length > 0 && { consumers: plan.consumers }),
+  first_kept: hasFilter ? plan.firstSeq : Math.max(plan.firstSeq, plan.before),
+  last: plan.lastSeq,
 });
+
+async function trimOldest(before: number, write: TrimWriter) {
+  const answer = expectResult('journal.trim', await write({ op: 'journal.trim', before }));
+  return {
+    trimmed: answer.trimmedCount,
+    first_kept: answer.firstKept,
+    last: answer.lastSeq,
+  };
+}
+
+async function trimOnOldServer(
+  client: Client,
+  request: TrimRequest,
+  timeoutMs: number,
+  write: TrimWriter,
+) {
+  // With `before`, the query only names the leader.
+  const { before, olderThanMs: ageMs = counterMax, dryRun } = request;
+  if (isFiltered(request) || dryRun === true) throw trimLevelError();
+  const { answer, view } = await client.query(
+    'journal.firstWithin',
+    { ageMs },
+    linearizable,
+    timeoutMs,
+  );
+  return { ...(await trimOldest(before ?? answer.seq, write)), leader: view.server };
+}
+
+/** Returns the body of `GET /v1/retention`. */
+export async function listRetentionRules(client: Client, timeoutMs: number) {
+  const { answer } = await client
+    .query('journal.rules', {}, linearizable, timeoutMs)
+    .catch((error: unknown) => Promise.reject(isUnknownQuery(error) ? trimLevelError() : error));
+  return { rules: answer.rules.map(({ prefix, maxAgeMs }) => ({ prefix, max_age_ms: maxAgeMs })) };
+}
+
+const trimLevelError = (): ClusterError =>
+  new ClusterError(
+    'level',
+    'trims of streams, dry runs and retention rules need feature level 16; upgrade all servers',
+  );

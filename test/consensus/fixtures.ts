@@ -190,6 +190,8 @@ export function fact(
     neededTimeoutMs: undefined,
     isReplaying: false,
     isSavingSnapshot: false,
+    journalMaxBytes: undefined,
+    journalMaxAgeMs: undefined,
     isRecovering: false,
     divergedAt: undefined,
     timing: { heartbeatIntervalMs, electionTimeoutMs, leaseMs },

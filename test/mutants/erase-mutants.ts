@@ -35,14 +35,6 @@ export const eraseMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'retention trusts a wall clock that jumped ahead',
-    inFile(
-      retention,
-      'Math.min(clock.wallNow(), clock.monotonicNow() + this.#stampOffsetMs)',
-      'clock.wallNow()',
-    ),
-  ),
-  mutant(
     'retention leaves dropped entries in the log',
     inFile(retention, 'if (isInLog) await purger.purge();', ''),
   ),

@@ -6,7 +6,7 @@ const table = 'machines/leases/lease-table.ts';
 const heap = 'common/collections/min-heap.ts';
 const featureLevel = 'host/core/feature-level.ts';
 const admission = 'host/core/admission.ts';
-const upgrading = 'host/core/upgrading.ts';
+const upgrading = 'host/journal/legacy-journal.ts';
 
 /** Mutants of the leader's lease expiry, feature level upgrades and admission control. */
 export const leaderMutants: readonly Mutant[] = [

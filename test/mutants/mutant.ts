@@ -33,6 +33,7 @@ export type Mutant = {
     | 'legacy'
     | 'limits'
     | 'restore'
+    | 'retention'
     | 'slowness'
     | 'tls'
     | 'tree'

@@ -37,6 +37,7 @@ import { recoveryMutants } from './recovery-mutants.ts';
 import { regressionMutants } from './regression-mutants.ts';
 import { repairMutants } from './repair-mutants.ts';
 import { restoreMutants } from './restore-mutants.ts';
+import { retentionMutants } from './retention-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
@@ -100,6 +101,7 @@ export const mutants: readonly Mutant[] = [
   ...livenessMutants,
   ...treeMutants,
   ...slownessMutants,
+  ...retentionMutants,
   ...optimizationMutants,
   ...storageMutants,
   ...streamMutants,

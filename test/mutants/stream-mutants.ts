@@ -14,7 +14,11 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'streams: a trim forgets a stream that still has an entry',
-    inFile('machines/journal/streams.ts', 'last < before', 'last <= before'),
+    inFile(
+      'machines/journal/streams.ts',
+      'toNameRange(filter), before)',
+      'toNameRange(filter), before + 1)',
+    ),
   ),
   mutant(
     'consumers: a wait passes a waiting entry',

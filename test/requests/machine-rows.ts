@@ -273,6 +273,15 @@ export const operationRows: OperationRows = {
     return { batchId: 'b', stream: 'large', count, data: Buffer.from(emptyObjects(count)) };
   }),
   'journal.trim': load('streams', { before: 2 }),
+  'journal.trimStreams': load('streams', { name: 'large', isPrefix: false, before: 2 }),
+  'journal.setRule': load('streams', { prefix: 'logs/', maxAgeMs: 1e9 }, constant),
+  'journal.markQuiet': load('streams', { ranges: [] }),
+  'journal.redate': load(
+    'streams',
+    { first: 1, last: 1, wallMs: 1 },
+    { ...serversOnly, ...constant },
+  ),
+  'journal.expire': load('streams', { before: 2 ** 40 }, { ...serversOnly, ...consumes }),
   'journal.forgetStreams': load('streams', { before: 2 ** 40 }, { ...serversOnly, ...consumes }),
   'journal.endGroup': load('streams', {}, constant),
   'journal.openConsumer': load('streams', { name: 'c', next: 0 }, constant),

@@ -91,6 +91,15 @@ export const queryRows: QueryRows = {
     isDescending: true,
     isGrouped: false,
   }),
+  'journal.selectStreams': load('streams', {
+    from: 1,
+    ...longPage,
+    prefix: '',
+    isDescending: false,
+    isGrouped: false,
+  }),
+  'journal.planTrim': load('streams', { prefix: '' }),
+  'journal.rules': load('streams', {}, constant),
   'journal.streams': load('streams', { prefix: '', start: '', ...page }),
   'journal.consumerProgress': load('streams', {}, constant),
   'journal.awaitConsumers': load(

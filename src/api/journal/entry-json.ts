@@ -42,6 +42,13 @@ export function serializePage(page: JournalPage, hasView: boolean): string {
   const view = hasView
     ? { server, applied: appliedIndex, known_commit: knownCommitIndex, behind }
     : undefined;
-  const rest = JSON.stringify({ next, last: lastSeq, first_kept: firstKept, history, view });
+  const rest = JSON.stringify({
+    next,
+    last: lastSeq,
+    first_kept: firstKept,
+    truncated: page.isTruncated || undefined,
+    history,
+    view,
+  });
   return `{"entries":[${entries.map(serializeEntry).join(',')}],${rest.slice(1)}`;
 }

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { counterMax } from '../../common/types.ts';
 import { jsonBody, singleObjectBody } from '../core/request-body.ts';
 import {
   appendQuery,
@@ -11,6 +10,7 @@ import {
   tailQuery,
 } from '../journal/fields.ts';
 import { entriesBody } from '../journal/ndjson.ts';
+import { retentionRuleSchema, trimSchema } from '../journal/trim.ts';
 import { eventStream, integer, leader } from '../schemas/fields.ts';
 import type { RouteGroup } from './definition.ts';
 
@@ -19,12 +19,6 @@ import type { RouteGroup } from './definition.ts';
  * within 256 bytes of UTF-8.
  */
 const batchIdMaxLength = 64;
-
-const positiveInteger = z.int().min(1).max(counterMax);
-export const trimSchema = z.strictObject({
-  before: positiveInteger.optional(),
-  olderThanMs: positiveInteger.optional(),
-});
 
 const append = {
   permission: 'journal:write',
@@ -40,6 +34,16 @@ const append = {
   retryHint:
     'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' +
     'to make retries safe.',
+} as const;
+
+const ruleChange = {
+  isEssential: true,
+  permission: 'cluster:admin',
+  isWrite: true,
+  retryHint: 'The request is safe to retry.',
+  responses: () => ({
+    200: z.object({ existed: z.boolean().describe('Whether the prefix had a rule.'), leader }),
+  }),
 } as const;
 
 export const journalGroup = {
@@ -131,24 +135,54 @@ export const journalGroup = {
     },
     'POST /v1/entries/trim': {
       id: 'trimEntries',
-      summary: 'Delete the oldest entries on every server',
+      summary: 'Delete streams or the oldest entries on every server',
       isEssential: true,
       permission: 'cluster:admin',
       body: jsonBody(trimSchema, '{"before":1}'),
       isWrite: true,
       retryHint: 'A trim is safe to retry.',
       inputs: {
+        dryRun: 'Report what would be trimmed, and change nothing.',
         before: 'Trim the entries before this sequence number.',
         olderThanMs: 'Instead of `before`: trim the entries of at least this age.',
       },
       responses: () => ({
         200: z.object({
           trimmed: integer.describe('The number of entries that no earlier trim had covered.'),
+          more: z
+            .boolean()
+            .optional()
+            .describe('True if counting stopped early, so that the trim covers more entries.'),
+          consumers: z
+            .array(z.string())
+            .optional()
+            .describe('The consumers that had not processed all of them, if any.'),
           first_kept: integer.describe('The oldest sequence number that is not trimmed.'),
           last: integer.describe('The newest sequence number.'),
           leader,
         }),
       }),
+    },
+    'GET /v1/retention': {
+      id: 'listRetentionRules',
+      summary: 'List the retention rules',
+      permission: 'cluster:monitor',
+      responses: () => ({
+        200: z.object({ rules: z.array(z.object({ prefix: z.string(), max_age_ms: integer })) }),
+      }),
+    },
+    'PUT /v1/retention': {
+      id: 'setRetentionRule',
+      summary: 'Keep the streams with a prefix for a limited time',
+      ...ruleChange,
+      body: jsonBody(retentionRuleSchema, '{"prefix":"logs/","maxAgeMs":604800000}'),
+      inputs: { maxAgeMs: 'The age at which an entry is trimmed.' },
+    },
+    'DELETE /v1/retention': {
+      id: 'removeRetentionRule',
+      summary: 'Remove the retention rule of a prefix',
+      ...ruleChange,
+      query: retentionRuleSchema.pick({ prefix: true }),
     },
     'GET /v1/batches/{uuid}': {
       id: 'getBatch',

@@ -36,6 +36,11 @@ export const entryPage = z.object({
   next: integer.nullable().describe('Pass it as `from` to continue. Null at the end.'),
   last: integer.describe('The newest sequence number.'),
   first_kept: integer.describe('The oldest retained sequence number.'),
+  truncated: flag
+    .optional()
+    .describe(
+      'True if the `stream`, or with `prefix` any stream on the page, has lost its first entries.',
+    ),
   history: text
     .optional()
     .describe('Pass it beside a later `from`. Absent below feature level 15.'),

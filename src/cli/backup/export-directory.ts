@@ -7,6 +7,7 @@ import { serializeEntryLine } from '../../api/journal/entry-json.ts';
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { isHole } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { customState, isActive, listRecords } from '../../machines/custom/state.ts';
@@ -113,6 +114,7 @@ async function* generateLines(
       continue;
     }
     const { batch } = chunk;
+    if (isHole(batch)) continue;
     for (const [offset, data] of readStoredBatch(batch.data).entries()) {
       counts.objects += 1;
       const entry = serializeEntryLine({ ...batch, seq: batch.firstSeq + offset, data });

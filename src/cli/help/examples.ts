@@ -44,7 +44,12 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   stream: ['gossip-raft stream list --prefix orders/'],
   consumer: ['gossip-raft consumer list', 'gossip-raft consumer move billing oldest'],
   snapshot: ['gossip-raft snapshot', 'gossip-raft snapshot --erase'],
-  trim: ['gossip-raft trim --before 5000', 'gossip-raft trim --older-than 30d'],
+  trim: [
+    'gossip-raft trim --before 5000',
+    'gossip-raft trim --older-than 30d',
+    'gossip-raft trim --stream customers/17 --dry-run',
+  ],
+  retention: ['gossip-raft retention set logs/ 7d', 'gossip-raft retention list'],
   job: [`gossip-raft job add emails '{"to":"a@example.com"}'`, 'gossip-raft job list --state dead'],
   queue: ['gossip-raft queue list', `gossip-raft queue set emails '{"concurrency":10}'`],
   schedule: [`gossip-raft schedule put daily '{"cron":"0 8 * * *","payload":1}'`],

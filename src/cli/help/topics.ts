@@ -5,7 +5,17 @@ import { examples } from './examples.ts';
 export const topics: Readonly<Record<string, readonly string[]>> = {
   'Run a cluster': ['dev', 'server', 'client', 'init', 'config'],
   'Check and operate': ['status', 'doctor', 'member', 'join', 'leader', 'snapshot', 'loganalyze'],
-  'Keys and journal': ['kv', 'lock', 'lease', 'put', 'log', 'trim', 'stream', 'consumer'],
+  'Keys and journal': [
+    'kv',
+    'lock',
+    'lease',
+    'put',
+    'log',
+    'trim',
+    'retention',
+    'stream',
+    'consumer',
+  ],
   Jobs: ['job', 'queue', 'schedule', 'worker'],
   Services: ['deploy', 'service', 'volume', 'node'],
   Security: ['security', 'tls', 'user', 'role', 'token', 'whoami', 'audit'],

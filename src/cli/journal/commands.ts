@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
-/** Registers `put`, `log`, `trim`, `stream` and `consumer`. */
+/** Registers `put`, `log`, `trim`, `retention`, `stream` and `consumer`. */
 export function addJournalCommands(program: Command): void {
   program
     .command('put')
@@ -54,13 +54,21 @@ export function addJournalCommands(program: Command): void {
     .option('-f, --follow', 'keep printing new entries, also across failovers')
     .addOption(configOption())
     .action(async options => (await import('./log.ts')).printLog(options));
+  addTrimCommands(program);
   addAdminCommands(program);
 }
 
-function addAdminCommands(program: Command): void {
+function addTrimCommands(program: Command): void {
   program
     .command('trim')
-    .description('delete the oldest journal entries on every server')
+    .description('delete streams or the oldest journal entries on every server')
+    .option('--stream <name>', 'delete only from this stream')
+    .addOption(
+      new Option('--prefix <text>', 'delete only from the streams that start with this').conflicts(
+        'stream',
+      ),
+    )
+    .option('--dry-run', 'show what would be deleted, and which consumers still need it')
     .option('--before <seq>', 'delete the entries before this sequence number', integerParser(1))
     .addOption(
       new Option('--older-than <duration>', 'delete the entries of at least this age, such as 30d')
@@ -69,6 +77,32 @@ function addAdminCommands(program: Command): void {
     )
     .addOption(configOption())
     .action(async options => (await import('./trim.ts')).trimJournal(options));
+  const retention = program.command('retention').description('keep streams for a limited time');
+  retention
+    .command('list')
+    .description('list the prefixes with the age at which their entries are deleted')
+    .addOption(configOption())
+    .action(async options => (await import('./retention.ts')).listRules(options));
+  retention
+    .command('set')
+    .description('delete the entries of a prefix when they reach an age')
+    .argument('<prefix>', 'the start of the names, such as logs/')
+    .argument('<age>', 'a duration, such as 7d', parseAgeMs)
+    .addOption(configOption())
+    .action(async (prefix: string, ageMs: number, options) =>
+      (await import('./retention.ts')).setRule(prefix, ageMs, options),
+    );
+  retention
+    .command('remove')
+    .description('stop deleting the entries of a prefix')
+    .argument('<prefix>', 'the prefix of the rule')
+    .addOption(configOption())
+    .action(async (prefix: string, options) =>
+      (await import('./retention.ts')).removeRule(prefix, options),
+    );
+}
+
+function addAdminCommands(program: Command): void {
   program
     .command('stream')
     .description("inspect the journal's streams")

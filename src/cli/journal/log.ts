@@ -81,14 +81,27 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
   let from: number | null = await findStart(api, filter, bounds, options);
   // Without --from, retention may move the start until the first page is read.
   let isFixed = options.from !== undefined;
+  const warnIfTruncated = createTruncationWarning(options);
+  warnIfTruncated(bounds);
   while (from !== null && from >= 1 && from <= last) {
     const page: TextPage = await readPage(api, { ...query, from, history }, patience);
     if (isFixed) requireRetained(page, from);
+    warnIfTruncated(page);
     last = Math.min(last, page.last);
     yield page.entries.filter(entry => getSeq(entry) <= last);
     [from, history, isFixed] = [page.next, page.history, true];
   }
   if (follow === true) yield* tailEntries(api, filter, { from: last + 1, history });
+}
+
+function createTruncationWarning({ stream }: StreamFilter): (page: TextPage) => void {
+  const subject = stream === undefined ? 'some of these streams' : `the stream "${stream}"`;
+  let hasWarned = false;
+  return ({ truncated = false }) => {
+    if (truncated && !hasWarned)
+      printNotice(`warning: retention or a trim has deleted the first entries of ${subject}`);
+    hasWarned ||= truncated;
+  };
 }
 
 function requireRetained(
@@ -102,14 +115,15 @@ function requireRetained(
 async function findStart(
   api: Api,
   filter: QueryParameters,
-  { last }: TextPage,
+  { last, history }: TextPage,
   { from, tail, reverse }: LogOptions,
 ): Promise<number> {
   if (from !== undefined && from > last + 1)
     throw new StartupError(`entry ${from} does not exist; the next entry will be ${last + 1}`);
   if (reverse) return Math.min(from ?? last, last);
   if (tail === undefined) return from ?? 1;
-  if (Object.values(filter).every(value => value === undefined))
+  // A cluster without histories cannot read backwards, but has no holes either.
+  if (history === undefined && Object.values(filter).every(value => value === undefined))
     return Math.max(1, last + 1 - tail);
   let start = last + 1;
   for (let count = 0; count < tail && start > 1; ) {

@@ -1,33 +1,47 @@
+import type { TrimBody, TrimRequest } from '../../api/journal/trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import type { TrimRequest } from '../../requests/journal-trim.ts';
+import { isFiltered } from '../../common/journal-filter.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { printNotice, printResult } from '../support/print.ts';
 import { readConsumers } from './consumers.ts';
 import { withJournal } from './journal.ts';
 
-type TrimOptions = ClientOptions & { readonly before?: number; readonly olderThan?: number };
+type TrimOptions = ClientOptions &
+  Omit<TrimRequest, 'olderThanMs'> & { readonly olderThan?: number };
 
-/** `gossip-raft trim`: deletes the oldest journal entries on every server. */
+/** `gossip-raft trim`: deletes streams or the oldest journal entries on every server. */
 export function trimJournal(options: TrimOptions): Promise<void> {
-  const request = toTrimRequest(options);
+  const { stream, prefix, before, olderThan: olderThanMs, dryRun } = options;
+  if ((before ?? olderThanMs ?? stream ?? prefix) === undefined)
+    throw new StartupError(
+      'pass --before SEQ or --older-than DURATION to choose the entries to trim, or --stream or --prefix',
+    );
   return withJournal(options, async api => {
     const { leader: _, ...result } = await api.call('POST /v1/entries/trim', {
-      body: request,
+      body: { stream, prefix, before, olderThanMs, dryRun },
       expects: 'trimmed',
     });
-    const { trimmed, first_kept: firstKept, last } = result;
-    const remainder =
-      firstKept > last
-        ? `the journal is empty, and the next entry will be ${firstKept}`
-        : `the journal now starts at entry ${firstKept} and ends at ${last}`;
-    printResult(
-      options,
-      result,
-      `trimmed ${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}; ${remainder}`,
-    );
-    if (trimmed > 0) await warnOfOvertakenConsumers(api);
+    printResult(options, result, describeTrim(options, result));
+    if (dryRun || isFiltered(options)) {
+      for (const name of result.consumers ?? [])
+        printNotice(`warning: the consumer "${name}" has not processed all of these entries`);
+    } else if (result.trimmed > 0) await warnOfOvertakenConsumers(api);
   });
+}
+
+function describeTrim(
+  { stream, prefix, dryRun }: TrimOptions,
+  { trimmed, more, first_kept: firstKept, last }: TrimBody,
+): string {
+  const amount = `${more ? 'more than ' : ''}${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}`;
+  const action = `${dryRun ? 'would trim' : 'trimmed'} ${amount}`;
+  if (stream !== undefined) return `${action} of the stream "${stream}"`;
+  if (prefix !== undefined) return `${action} of the streams that start with "${prefix}"`;
+  if (dryRun) return `${action} of the whole journal, up to entry ${firstKept - 1}`;
+  return firstKept > last
+    ? `${action}; the journal is empty, and the next entry will be ${firstKept}`
+    : `${action}; the journal now starts at entry ${firstKept} and ends at ${last}`;
 }
 
 async function warnOfOvertakenConsumers(api: Api): Promise<void> {
@@ -38,12 +52,4 @@ async function warnOfOvertakenConsumers(api: Api): Promise<void> {
       `warning: the consumer "${name}" needs entry ${next}, which is deleted; to continue without it, run "gossip-raft consumer move ${name} oldest"`,
     );
   }
-}
-
-function toTrimRequest({ before, olderThan }: TrimOptions): TrimRequest {
-  if (before !== undefined) return { before };
-  if (olderThan !== undefined) return { olderThanMs: olderThan };
-  throw new StartupError(
-    'pass --before SEQ or --older-than DURATION to choose the entries to trim',
-  );
 }

@@ -20,6 +20,8 @@ export type JournalPage = {
   readonly next?: number | undefined;
   /** Pass it beside a later `from` to detect a restore. Undefined below feature level 15. */
   readonly history?: string | undefined;
+  /** Whether the requested stream, or with a prefix any stream on the page, has lost its start. */
+  readonly isTruncated?: boolean | undefined;
 } & ReadView;
 
 /**

@@ -6,7 +6,10 @@ import type { JournalPage } from './journal-page.ts';
 import { sendQuery } from './query.ts';
 import { type JournalRange, type QuerySender, selectEntries } from './select-entries.ts';
 
-type JournalRequest = JournalRange & { readonly token?: ForwardedToken };
+type JournalRequest = JournalRange & {
+  readonly token?: ForwardedToken;
+  readonly minIndex?: number;
+};
 
 /**
  * Reads a linearizable page of journal entries. If the leader has a corrupt or missing file, it
@@ -35,7 +38,8 @@ export async function readJournal(
       const page = await readJournalAt(
         calls,
         server,
-        { ...range, from, history: undefined },
+        // A server that lags may not know of a trim.
+        { ...range, from, history: undefined, minIndex: bounds.appliedIndex },
         remainingMs(),
       );
       const merged = mergeWithBounds(page, bounds, { ...range, from });
@@ -58,7 +62,8 @@ function mergeWithBounds(
   if (page.firstKept > oldestNeeded || page.lastSeq < from) return undefined;
   const entries = page.entries.filter(({ seq }) => seq <= lastSeq);
   const next = page.next ?? (isDescending ? undefined : page.lastSeq + 1);
-  return { ...bounds, entries, next: (next ?? 0) > lastSeq ? undefined : next };
+  const truncation = page.isTruncated && { isTruncated: true };
+  return { ...bounds, ...truncation, entries, next: (next ?? 0) > lastSeq ? undefined : next };
 }
 
 /** Reads a page without gaps from one server, whose data may be stale. */
@@ -68,7 +73,12 @@ export const readJournalAt = (
   range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> =>
-  selectEntries(bindQuery(calls, range), range, { consistency: 'local', server }, timeoutMs);
+  selectEntries(
+    bindQuery(calls, range),
+    range,
+    { consistency: 'local', server, minIndex: range.minIndex },
+    timeoutMs,
+  );
 
 /** The end of the journal in each client's latest page. */
 const lastSeqs = new WeakMap<ServerCalls, number>();
@@ -94,7 +104,7 @@ const bindQuery = (calls: ServerCalls, { token }: JournalRequest): QuerySender =
 function recordOrRethrow(error: unknown, errors: string[]): void {
   const isClusterError = error instanceof ClusterError;
   const canFailOver =
-    isClusterError && (error.code === 'unreadable' || error.code === 'serverUnreachable');
+    isClusterError && ['unreadable', 'serverUnreachable', 'tooStale'].includes(error.code);
   if (!canFailOver) throw error;
   errors.push(error.message);
 }

@@ -35,7 +35,7 @@ export async function selectEntries(
   const { isGrouped = false } = range;
   const query = { from, limit, stream, prefix, sinceMs, untilMs, isDescending, history, isGrouped };
   const isConsecutive = !isDescending && !isFiltered(range);
-  const page = await sender.query('journal.select', query, options, timeoutMs).then(
+  const page = await sendSelect(sender, query, options, timeoutMs).then(
     ({ answer: { restored, ...answer }, view }) => {
       if (restored !== undefined) throw restoredError(restored.lastShared);
       return { ...answer, ...view };
@@ -47,8 +47,23 @@ export async function selectEntries(
     },
   );
   const missingSeq = isConsecutive && limit > 0 ? findGap(page, from) : undefined;
-  if (missingSeq === undefined) return page;
+  // An item without data is a hole.
+  if (missingSeq === undefined)
+    return { ...page, entries: page.entries.filter(({ data }) => data.length > 0) };
   throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
+}
+
+function sendSelect(
+  sender: QuerySender,
+  query: QueryFields<'journal.select'>,
+  options: ReadOptions,
+  timeoutMs: number,
+): Promise<Read<'journal.select' | 'journal.selectStreams'>> {
+  const send = () => sender.query('journal.select', query, options, timeoutMs);
+  if ((query.stream ?? query.prefix) === undefined) return send();
+  return sender
+    .query('journal.selectStreams', query, options, timeoutMs)
+    .catch((error: unknown) => (isUnknownQuery(error) ? send() : Promise.reject(error)));
 }
 
 export const isUnknownQuery = (error: unknown): boolean =>

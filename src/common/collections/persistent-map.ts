@@ -8,6 +8,7 @@ import {
 } from './btree-bulk.ts';
 import { type Difference, diffTrees } from './btree-diff.ts';
 import { leavesBefore, leavesFrom } from './btree-iterate.ts';
+import type { MinimumSearch, TreeRange } from './btree-minimum.ts';
 import {
   type Branch,
   buildRoot,
@@ -220,6 +221,15 @@ export class PersistentMap<Value extends object> {
    */
   differences(before: PersistentMap<Value>): Difference<Value>[] {
     return diffTrees(before.#root, this.#root);
+  }
+
+  /** Yields groups of the keys in a range whose values measure less than `limit`. */
+  keysBelow(
+    search: MinimumSearch<Value>,
+    range: TreeRange,
+    limit: number,
+  ): Iterable<readonly string[]> {
+    return search.find(this.#root, range, limit);
   }
 
   /** The sum of the weights of all values. */

@@ -13,7 +13,8 @@ export const memberConditions = {
     check: 'quota',
     severity: 'warning',
     summary: 'At least 80 % of the memory quota is used',
-    remedy: 'Delete keys or finished jobs, or give the servers that set the quota more memory.',
+    remedy:
+      'Delete keys or finished jobs, trim streams, or give the servers that set the quota more memory.',
     limits: ['limits.memoryQuotaBytes', 'quotaExceeded'],
   },
   claimsHeld: {

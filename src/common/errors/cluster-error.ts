@@ -129,7 +129,7 @@ export const clusterErrors = {
     status: 507,
     outcome: 'rejected',
     title: 'Memory quota exceeded',
-    hint: 'Delete keys or jobs, or give all servers more memory (see limits.memoryQuotaBytes).',
+    hint: 'Delete keys or jobs, trim streams, or give all servers more memory (see limits.memoryQuotaBytes).',
   },
   unauthenticated: {
     status: 401,

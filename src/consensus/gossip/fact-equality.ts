@@ -42,6 +42,8 @@ const isSameLogState = (a: Fact, b: Fact): boolean =>
   a.neededTimeoutMs === b.neededTimeoutMs &&
   a.isReplaying === b.isReplaying &&
   a.isSavingSnapshot === b.isSavingSnapshot &&
+  a.journalMaxBytes === b.journalMaxBytes &&
+  a.journalMaxAgeMs === b.journalMaxAgeMs &&
   a.divergedAt === b.divergedAt &&
   a.isRecovering === b.isRecovering;
 

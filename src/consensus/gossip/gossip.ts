@@ -150,6 +150,8 @@ export function buildOwnFact(
     neededTimeoutMs: getNeededTimeoutMs(replica),
     isReplaying: replica.replay.isReplaying,
     isSavingSnapshot: replica.ownFact.isSavingSnapshot === true,
+    journalMaxBytes: replica.ownFact.journalLimits?.maxBytes,
+    journalMaxAgeMs: replica.ownFact.journalLimits?.maxAgeMs,
     diskRoom: replica.ownFact.diskRoom,
     isRecovering: replica.recovery.isRecovering,
     divergedAt: replica.recovery.divergence?.index,

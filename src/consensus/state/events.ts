@@ -1,3 +1,4 @@
+import type { JournalLimits } from '../../common/journal-filter.ts';
 import type { LogIndex, MemberChange, NodeId, Position, WallMs } from '../../common/types.ts';
 import type { DiskRoom, Entry } from './facts.ts';
 import type { Message } from './messages.ts';
@@ -51,6 +52,7 @@ export type Event =
   | { readonly type: 'metadataWritten'; readonly durationMs: number }
   /** The host has started or finished a snapshot. */
   | { readonly type: 'savingSnapshot'; readonly isSaving: boolean }
+  | { readonly type: 'journalLimits'; readonly limits: JournalLimits }
   /** The result of `readEntries`. Empty if the log changed during the read. */
   | {
       readonly type: 'entriesRead';

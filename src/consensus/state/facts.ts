@@ -140,6 +140,9 @@ export type Fact = {
   /** Whether the server's applied state is too far behind to serve requests. */
   readonly isReplaying?: boolean;
   readonly isSavingSnapshot?: boolean;
+  /** The owner's limits on the journal. Only those of a majority take effect. */
+  readonly journalMaxBytes?: number | undefined;
+  readonly journalMaxAgeMs?: number | undefined;
   /** Set if the server is short of disk space. */
   readonly diskRoom?: DiskRoom | undefined;
   /**

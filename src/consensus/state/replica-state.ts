@@ -1,3 +1,4 @@
+import type { JournalLimits } from '../../common/journal-filter.ts';
 import type {
   ClusterId,
   Config,
@@ -362,6 +363,7 @@ export type OwnGossipState = {
   hashNote?: string;
   diskRoom?: Fact['diskRoom'];
   isSavingSnapshot?: boolean;
+  journalLimits?: JournalLimits;
   /** The wall clock minus the monotonic clock, as of the host's latest reading. */
   wallOffsetMs?: number;
   /** The host's latest report about its custom state machines, if it has any. */

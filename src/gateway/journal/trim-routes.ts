@@ -1,22 +1,33 @@
-import type { z } from 'zod';
-import { RequestProblem } from '../../api/core/problem.ts';
-import { journalGroup, type trimSchema } from '../../api/routes/journal.ts';
-import { prepareTrim, type TrimRequest, toTrimBody } from '../../requests/journal-trim.ts';
+import { journalGroup } from '../../api/routes/journal.ts';
+import { listRetentionRules, runTrim } from '../../requests/journal-trim.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-function toTrimRequest({ before, olderThanMs }: z.output<typeof trimSchema>): TrimRequest {
-  if (before !== undefined && olderThanMs === undefined) return { before };
-  if (before === undefined && olderThanMs !== undefined) return { olderThanMs };
-  const detail = 'expected exactly one of "before" and "olderThanMs"';
-  throw new RequestProblem('wrongShape', detail, 'Send a body such as {"before":1000}.');
-}
-
-/** The route that drops the oldest journal entries. */
+/** The routes that delete journal entries, at once or by a rule. */
 export const trimRoutes: readonly Route[] = [
   route(journalGroup, 'POST /v1/entries/trim', async (ctx, context, { body, ...options }) => {
-    const trim = await prepareTrim(context.client, toTrimRequest(body), options.deadlineMs);
-    const { answer, leader } = await runOperation(ctx, context, trim, options);
-    ctx.body = { ...toTrimBody(answer), leader };
+    ctx.body = await runTrim(
+      context.client,
+      body,
+      options.deadlineMs,
+      async operation => (await runOperation(ctx, context, operation, options)).answer,
+    );
+  }),
+  route(journalGroup, 'GET /v1/retention', async (ctx, { client }, { deadlineMs }) => {
+    ctx.body = await listRetentionRules(client, deadlineMs);
+  }),
+  route(journalGroup, 'PUT /v1/retention', async (ctx, context, { body, ...options }) => {
+    const { answer, leader } = await runOperation(
+      ctx,
+      context,
+      { op: 'journal.setRule', ...body },
+      options,
+    );
+    ctx.body = { existed: answer.existed, leader };
+  }),
+  route(journalGroup, 'DELETE /v1/retention', async (ctx, context, { query, ...options }) => {
+    const removal = { op: 'journal.setRule', ...query, maxAgeMs: undefined } as const;
+    const { answer, leader } = await runOperation(ctx, context, removal, options);
+    ctx.body = { existed: answer.existed, leader };
   }),
 ];

@@ -1,4 +1,5 @@
 import { isFiltered } from '../../common/journal-filter.ts';
+import { isHole } from '../../formats/journal-batch.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import { readPage } from '../journal/journal-page.ts';
 import { getJournalState, type JournalSources } from '../journal/journal-reader.ts';
@@ -69,5 +70,5 @@ async function readEntries(
   if (from > lastSeq || !maySelectAny(sources, { stream, prefix, firstSeq: from, lastSeq }))
     return { entries: [], next: lastSeq + 1 };
   const page = await readPage(sources, { stream, prefix, from, limit, throughSeq: lastSeq });
-  return { entries: page.entries, next: page.next ?? lastSeq + 1 };
+  return { entries: page.entries.filter(entry => !isHole(entry)), next: page.next ?? lastSeq + 1 };
 }

@@ -2,7 +2,7 @@ import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { isOvertaken } from '../../machines/journal/consumers.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
-import { listConsumers } from '../journal/journal-queries.ts';
+import { firstKeptFor, listConsumers } from '../journal/journal-queries.ts';
 import {
   getJournalState,
   type JournalSources,
@@ -44,7 +44,7 @@ export class ConsumerMonitor {
   ): () => Promise<QueryResult<'journal.consumerProgress'>> {
     const sources = this.#options.getSources();
     const { consumers: records, consumerErrors } = getJournalState(sources.state);
-    const { consumers: listed, firstKept } = listConsumers(sources, query);
+    const { consumers: listed } = listConsumers(sources, query);
     return async () => {
       const consumers = [];
       for (const consumer of listed) {
@@ -54,7 +54,7 @@ export class ConsumerMonitor {
         consumers.push({
           ...consumer,
           lag: estimateLag(sources, record, backlog),
-          overtaken: isOvertaken(record, firstKept),
+          overtaken: isOvertaken(record, firstKeptFor(sources, record)),
           stuck: this.#isStuck(record),
           ageMs: wallMs && Math.max(0, Math.round(this.#options.wallNow() - wallMs)),
           error: consumerErrors.get(consumer.name)?.error,

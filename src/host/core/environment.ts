@@ -11,7 +11,7 @@ import type {
   Term,
   WallMs,
 } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import type { ArchivedBatch, BatchTransform } from '../../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
 
@@ -78,11 +78,10 @@ export type Archive = {
   /** The archive covers the log up to this index. */
   readonly throughIndex: number;
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void>;
-  /** The range, newest timestamp and size of each readable file, in sequence order. */
+  /** The range and size of each readable file, in sequence order. */
   readonly files: readonly {
     firstSeq: number;
     lastSeq: number;
-    wallMs: number;
     sizeBytes: number;
   }[];
   /** Entries before this one must not be served or restored, although files may still hold them. */
@@ -90,8 +89,16 @@ export type Archive = {
   /** Whether a file holds an entry before `seq`. */
   holdsEntriesBefore(seq: number): boolean;
   expireBefore(seq: number): void;
-  /** Drops the expired entries and the files beyond `maxBytes`. It deletes only whole files. */
-  drop(maxBytes?: number): Promise<void>;
+  /** Drops the expired entries and, before `keptSeq`, the files beyond `maxBytes`. It rewrites none. */
+  drop(maxBytes?: number, keptSeq?: number): Promise<void>;
+  /** Replaces the file that holds entry `seq` by a copy of its transformed batches. */
+  rewrite(seq: number, transform: BatchTransform): Promise<void>;
+  /** The number of the last trim of streams whose entries have left the files. It is durable. */
+  readonly purgedTrim: number;
+  setPurgedTrim(number: number): Promise<void>;
+  readonly hasCorruptFiles: boolean;
+  /** Returns a function that tells whether all present holds have ended. */
+  watchHolds(): () => boolean;
   /** Deletes dropped entries from a file that also holds retained ones. */
   rewriteOldestFile(): Promise<void>;
   /** Keeps journal entries from `fromSeq` on from being dropped. Returns the release function. */

@@ -5,6 +5,8 @@ import { formatBytes } from '../../common/format-bytes.ts';
 import type { View } from '../../consensus/index.ts';
 import type { SmallJoiner } from '../../consensus/membership/memory-admission.ts';
 import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { journalSlot } from '../../machines/journal/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { type MeteredState, usedBytes } from '../../machines/runtime/quota/memory-usage.ts';
 import type { HostContext } from './host-context.ts';
@@ -105,10 +107,17 @@ const listQuotaConditions = (
   ...reportLowQuota(
     { usedBytes: usedBytes(state), quotaBytes: state.quotaBytes ?? Number.POSITIVE_INFINITY },
     members,
-  ),
+  ).map(report => ({ ...report, cause: report.cause + describeStreamShare(state) })),
   ...smallJoiners.map(reportSmallJoiner),
   ...members.flatMap(member => reportSmallMember(state, member)),
 ];
+
+/** The journal is on disk, so users do not expect its streams to fill the quota. */
+function describeStreamShare(state: MeteredState): string {
+  const { streams, streamBytes } = getState(state.states, journalSlot);
+  if (streamBytes < usedBytes(state) / 4) return '';
+  return `; ${streams.size} streams of the journal take ${formatBytes(streamBytes)}`;
+}
 
 const reportSmallJoiner = (joiner: SmallJoiner): ConditionReport => ({
   code: 'joinerTooSmall',

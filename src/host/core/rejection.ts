@@ -63,3 +63,8 @@ export function rejectIfDiverged({ host }: { readonly host: Host }): ReadRejecti
   const problem = `the state of ${identity.id} differs from the majority's and is being repaired`;
   return { reason: 'tooStale', detail: `${problem}; use another server` };
 }
+
+/** Refuses a query as `overloaded`, so that its client tries again. */
+export class BusyError extends Error {
+  override readonly name = 'BusyError';
+}

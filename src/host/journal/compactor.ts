@@ -4,16 +4,16 @@ import {
   findJournalGap,
   firstUntrimmedSeq,
   getJournal,
+  getJournalState,
   type JournalSources,
   readUnarchivedBatches,
 } from './journal-reader.ts';
+import { removeTrimmed } from './trimmed-entries.ts';
 
 export type CompactorOptions = {
   readonly sources: JournalSources & {
     readonly log: Pick<CompactableLog, 'compact' | 'dropThrough'>;
   };
-  /** Size limit of the journal archive. Undefined means unlimited. */
-  readonly archiveMaxBytes: number | undefined;
   /** Index of the snapshot loaded at startup. */
   readonly snapshotIndex: number;
   readonly compacted: (baseIndex: LogIndex) => void;
@@ -40,16 +40,19 @@ export class Compactor {
 
   /** With `keepsLog`, it only archives, and the snapshot does not count as the previous one. */
   async snapshotSaved({ index }: Position, keepsLog = false): Promise<void> {
-    const { sources, archiveMaxBytes } = this.#options;
+    const { sources } = this.#options;
     const { archive, state } = sources;
     // Drop first, so that trimmed and expired entries are not copied to the archive.
     archive.expireBefore(firstUntrimmedSeq(state));
-    await archive.drop(archiveMaxBytes);
+    await archive.drop();
     // Skip lost journal entries, which would block compaction forever. Peers may still have them.
     const journalGap = findJournalGap(sources);
     if (journalGap !== undefined) await archive.skip(journalGap);
-    await archive.add(readUnarchivedBatches(sources, index), index);
-    await archive.drop(archiveMaxBytes);
+    const batches = readUnarchivedBatches(sources, index);
+    // A backup that began before a trim still needs its entries. A purge removes them later.
+    const isUnread = archive.watchHolds();
+    await archive.add(isUnread() ? removeTrimmed(getJournalState(state), batches) : batches, index);
+    await archive.drop();
     getJournal(state).places.dropThrough(archive.throughIndex);
     this.#snapshotIndex = index;
     if (keepsLog) return;

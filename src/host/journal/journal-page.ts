@@ -7,7 +7,10 @@ import {
   type JournalFilter,
 } from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
+import { findFirstKeptFor } from '../../machines/journal/retention-state.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import { hasLostStart } from '../../machines/journal/trims.ts';
 import { type BatchPart, batchChunkBytes, readLargeBatch } from './journal-batch-reader.ts';
 import {
   getJournalState,
@@ -34,16 +37,20 @@ export type PageRequest = JournalFilter & {
 };
 
 export type EntryPage = {
+  /** Without a filter and in ascending order, it has holes too, so that a client can detect a gap. */
   readonly entries: readonly JournalEntry[];
   /** The `from` of the next page, if more entries may match. */
   readonly next: number | undefined;
   /** The read has left out the entries before this one, because they are no longer retained. */
   readonly firstKept: number;
+  /** Whether the requested stream, or with a prefix any stream on the page, has lost its start. */
+  readonly isTruncated: boolean;
 };
 
 /** Reads a page of retained entries. Throws UnreadableJournalError rather than skipping one. */
 export async function readPage(sources: JournalSources, request: PageRequest): Promise<EntryPage> {
   const { from, limit, throughSeq, isDescending } = request;
+  const journal = getJournalState(sources.state);
   const firstKept = firstSelectableSeq(sources, request);
   const selection = narrowToStream(sources, {
     ...request,
@@ -56,12 +63,34 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
       ? selectBatches(sources, selection)
       : readBatches(sources, selection.firstSeq, throughSeq, { keepsTrimmed: true });
   for await (const batch of limit === 0 ? [] : batches) {
-    const wholeMaxBytes = batch.count <= limit ? wholeBatchMaxBytes : batchChunkBytes;
-    if (batch.data.length > wholeMaxBytes) await page.addInParts(sources, batch);
-    else page.addWhole(batch, getJournalState(sources.state).validFrom);
+    if (isHole(batch)) page.addHole(batch);
+    else if (isLarge(batch, limit)) await page.addInParts(sources, batch);
+    else page.addWhole(batch, journal.validFrom);
     if (page.isFull) break;
   }
-  return { entries: page.entries, next: page.isFull ? page.next : undefined, firstKept };
+  return {
+    entries: page.entries,
+    next: page.isFull ? page.next : undefined,
+    firstKept: findFirstKeptFor(journal, request, firstKept),
+    isTruncated: isTruncated(journal, request, { entries: page.entries, firstKept }),
+  };
+}
+
+const isLarge = ({ data, count }: ArchivedBatch, limit: number): boolean =>
+  data.length > (count <= limit ? wholeBatchMaxBytes : batchChunkBytes);
+
+function isTruncated(
+  journal: JournalState,
+  filter: JournalFilter,
+  { entries, firstKept }: Pick<EntryPage, 'entries' | 'firstKept'>,
+): boolean {
+  if (firstKept === 1 && journal.floors.size === 0) return false;
+  const streams = new Set(
+    (filter.prefix === undefined ? [filter] : entries).map(({ stream }) => stream),
+  );
+  return [...streams].some(
+    stream => stream !== undefined && hasLostStart(journal, stream, firstKept),
+  );
 }
 
 class PageBuilder {
@@ -92,6 +121,22 @@ class PageBuilder {
   get next(): number | undefined {
     if (this.#lowSeq > this.#highSeq) return undefined;
     return this.#step < 0 ? this.#highSeq : this.#lowSeq;
+  }
+
+  /** A hole does not count towards the limit, so only the last page can lack entries. */
+  addHole({ firstSeq, count, term, wallMs, data }: ArchivedBatch): void {
+    const previous = this.entries.at(-1);
+    const seq =
+      (previous && isHole(previous) ? this.entries.pop()?.seq : undefined) ?? this.#lowSeq;
+    this.#lowSeq = firstSeq + count;
+    this.entries.push({
+      seq,
+      term,
+      data,
+      wallMs,
+      stream: undefined,
+      groupSize: this.#lowSeq - seq,
+    });
   }
 
   addWhole(batch: ArchivedBatch, validFrom: number): void {

@@ -1,8 +1,10 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { toConsumerLock } from '../../common/journal-filter.ts';
+import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
+import { isHole } from '../../formats/journal-batch.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { currentHistory } from '../../machines/journal/histories.ts';
+import { findFirstKeptFor } from '../../machines/journal/retention-state.ts';
 import { findDivergence } from '../../machines/journal/state.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
 import { keysSlot } from '../../machines/kv/state.ts';
@@ -10,7 +12,8 @@ import type { QueryFields, QueryResult } from '../../machines/runtime/registry.t
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { ReadRejection } from '../core/rejection.ts';
 import { type PageRequest, readPage } from './journal-page.ts';
-import { firstRetainedSeq, getJournalState, type JournalSources } from './journal-reader.ts';
+import { getJournalState, type JournalSources } from './journal-reader.ts';
+import { firstSelectableSeq } from './journal-selection.ts';
 
 /* The journal's queries that depend on a server's files. */
 
@@ -21,9 +24,8 @@ export type SelectRequest = Omit<PageRequest, 'throughSeq'> & {
 /** Determines the range of entries now and reads them later, which is safe because they never change. */
 export function startSelect(
   sources: JournalSources,
-  retention: { expire(): Promise<void> },
   request: SelectRequest,
-): () => Promise<QueryResult<'journal.select'>> {
+): () => Promise<QueryResult<'journal.selectStreams'>> {
   const { state } = sources;
   const journal = getJournalState(state);
   const { lastSeq } = journal;
@@ -32,9 +34,23 @@ export function startSelect(
   const restored = findDivergence(journal, request.history, reachedSeq);
   const limit = restored === undefined ? request.limit : 0;
   return async () => {
-    await retention.expire();
     const page = await readPage(sources, { ...request, limit, throughSeq: lastSeq });
     return { ...page, lastSeq, history, restored };
+  };
+}
+
+/** Clients up to 0.6.0 take only consecutive entries, so a hole ends their page or precedes `firstKept`. */
+export function toConsecutivePage({
+  entries,
+  lastSeq,
+  firstKept,
+}: QueryResult<'journal.select'>): QueryResult<'journal.entries'> {
+  const start = entries[0] !== undefined && isHole(entries[0]) ? 1 : 0;
+  const end = entries.findIndex((entry, at) => at >= start && isHole(entry));
+  return {
+    entries: entries.slice(start, end < 0 ? undefined : end),
+    lastSeq,
+    firstKept: start === 0 ? firstKept : (entries[1]?.seq ?? lastSeq + 1),
   };
 }
 
@@ -54,12 +70,25 @@ export function listConsumers(
   sources: Pick<JournalSources, 'state' | 'archive'>,
   { name }: QueryFields<'journal.consumers'>,
 ): QueryResult<'journal.consumers'> {
-  const { consumers: table, lastSeq, forgottenBefore } = getJournalState(sources.state);
+  const { consumers: table, lastSeq } = getJournalState(sources.state);
   const { keys } = getState(sources.state.states, keysSlot);
   const selected = name === undefined ? table.values() : table.valuesIn(name, `${name}\0`);
   const consumers = selected.map(consumer => {
     const lock = keys.get(lockKey(toConsumerLock(consumer.name)));
     return { ...consumer, holder: lock && decodeUtf8(lock.value) };
   });
-  return { consumers, lastSeq, firstKept: Math.max(firstRetainedSeq(sources), forgottenBefore) };
+  // Clients of 0.7.0 compare a consumer's position with this number.
+  const [reader = { next: 0 }] = name === undefined ? [] : selected;
+  return { consumers, lastSeq, firstKept: firstKeptFor(sources, reader) };
 }
+
+/** Returns the oldest position from which a consumer misses no entry. */
+export const firstKeptFor = (
+  sources: Pick<JournalSources, 'state' | 'archive'>,
+  { next: from, ...filter }: StreamFilter & { readonly next: number },
+): number =>
+  findFirstKeptFor(
+    getJournalState(sources.state),
+    { ...filter, from },
+    firstSelectableSeq(sources, filter),
+  );

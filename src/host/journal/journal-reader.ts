@@ -1,5 +1,5 @@
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
-import { type ArchivedBatch, sliceBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, clipHole, sliceBatch } from '../../formats/journal-batch.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { isAppend } from '../../machines/journal/appends.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
@@ -10,6 +10,7 @@ import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Archive, Timers } from '../core/environment.ts';
+import { hideTrimmed } from './trimmed-entries.ts';
 
 /** One journal entry, with its data exactly as the client sent it. */
 export type JournalEntry = {
@@ -50,6 +51,14 @@ export class UnreadableJournalError extends Error {
   }
 }
 
+/** Returns a handler that turns an UnreadableJournalError into `fallback`. */
+export const ifUnreadable =
+  <Fallback>(fallback: Fallback) =>
+  (error: unknown): Fallback => {
+    if (error instanceof UnreadableJournalError) return fallback;
+    throw error;
+  };
+
 export const getJournal = ({
   legacy,
   states,
@@ -74,12 +83,13 @@ export const firstRetainedSeq = ({
  * Yields the consecutive batches that cover sequence numbers `from` to `throughSeq`, from the
  * archive and the log. Throws UnreadableJournalError at a gap. With `keepsTrimmed`, the first batch
  * keeps its trimmed entries, because removing them costs as much as reading the whole batch.
+ * The trims of streams in `journal` appear as holes.
  */
 export async function* readBatches(
   sources: JournalSources,
   from: number,
   throughSeq = getJournal(sources.state).lastSeq,
-  { keepsTrimmed = false } = {},
+  { keepsTrimmed = false, journal = getJournalState(sources.state) } = {},
 ): AsyncGenerator<ArchivedBatch> {
   const releaseHold = sources.archive.hold(from);
   const firstVisibleSeq = keepsTrimmed ? 0 : Math.min(from, firstRetainedSeq(sources));
@@ -87,7 +97,8 @@ export async function* readBatches(
     let nextSeq = from;
     while (nextSeq <= throughSeq) {
       const previousSeq = nextSeq;
-      for await (const batch of readArchiveOrLog(sources, nextSeq)) {
+      for await (const stored of readArchiveOrLog(sources, nextSeq, journal)) {
+        const batch = clipHole(stored, throughSeq);
         requireContiguous(batch, nextSeq, { from, throughSeq });
         // A trim can end within a batch.
         yield sliceBatch(batch, firstVisibleSeq);
@@ -120,6 +131,7 @@ function requireContiguous(
 async function* readArchiveOrLog(
   sources: JournalSources,
   nextSeq: number,
+  journal: JournalState,
 ): AsyncGenerator<ArchivedBatch> {
   const { archive, state } = sources;
   let cursorSeq = nextSeq;
@@ -128,14 +140,14 @@ async function* readArchiveOrLog(
       ? archive.read(nextSeq)
       : readLogBatches(sources, nextSeq, state.appliedIndex);
   try {
-    for await (const batch of batches) {
+    for await (const batch of hideTrimmed(journal, batches)) {
       const endSeq = batch.firstSeq + batch.count;
       if (endSeq > cursorSeq) yield batch;
       cursorSeq = Math.max(cursorSeq, endSeq);
     }
   } catch (error) {
     requireMoved(error, cursorSeq);
-    yield* readArchiveOrLog(sources, cursorSeq);
+    yield* readArchiveOrLog(sources, cursorSeq, journal);
   }
 }
 

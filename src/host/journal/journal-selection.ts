@@ -2,6 +2,7 @@ import { type BatchSelection, continueAfter, isFiltered } from '../../common/jou
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, continueAfterBatch, isSelected } from '../../formats/journal-batch.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
 import {
   createBatchLookup,
   firstRetainedSeq,
@@ -13,6 +14,7 @@ import {
   requireMoved,
   UnreadableJournalError,
 } from './journal-reader.ts';
+import { firstVisibleSeq, withoutTrimmed } from './trimmed-entries.ts';
 
 /** One read of the log covers the neighbours of an entry, which often hold the next batches. */
 const windowEntries = 32;
@@ -20,7 +22,7 @@ const windowMaxBytes = 128 * 1024;
 
 /** Returns the oldest sequence number from which this server can serve a filter completely. */
 export const firstSelectableSeq = (
-  sources: JournalSources,
+  sources: Pick<JournalSources, 'state' | 'archive'>,
   { stream }: Pick<BatchSelection, 'stream'>,
 ): number =>
   // A leader that retains less than this server may have removed the stream from the table.
@@ -29,13 +31,14 @@ export const firstSelectableSeq = (
     stream === undefined ? 1 : getJournalState(sources.state).forgottenBefore,
   );
 
-/** Limits the selection of one stream to the range of its entries. */
+/** Limits the selection of streams to the range of their visible entries. */
 export function narrowToStream(
   { state }: JournalSources,
   selection: BatchSelection,
 ): BatchSelection {
-  const { stream, firstSeq, lastSeq } = selection;
-  if (stream === undefined) return selection;
+  const { stream, lastSeq } = selection;
+  const firstSeq = Math.max(selection.firstSeq, firstVisibleSeq(getJournalState(state), selection));
+  if (stream === undefined) return { ...selection, firstSeq };
   const { first = 1, last = 0 } = getJournalState(state).streams.get(stream) ?? {};
   return { ...selection, firstSeq: Math.max(firstSeq, first), lastSeq: Math.min(lastSeq, last) };
 }
@@ -51,14 +54,15 @@ export function maySelectAny(sources: JournalSources, selection: BatchSelection)
 }
 
 /**
- * Yields the selected batches from the archive and the log. Throws UnreadableJournalError rather than
- * skipping a range that it cannot read.
+ * Yields the selected batches from the archive and the log, without trimmed entries. Throws
+ * UnreadableJournalError rather than skipping a range that it cannot read.
  */
 export async function* selectBatches(
   sources: JournalSources,
   selection: BatchSelection,
 ): AsyncGenerator<ArchivedBatch> {
   const { archive } = sources;
+  const journal = getJournalState(sources.state);
   const releaseHold = archive.hold(selection.firstSeq);
   try {
     for (let rest = selection; rest.firstSeq <= rest.lastSeq; ) {
@@ -68,6 +72,7 @@ export async function* selectBatches(
         ? { ...rest, lastSeq: Math.min(rest.lastSeq, archivedSeq) }
         : { ...rest, firstSeq: Math.max(rest.firstSeq, archivedSeq + 1) };
       rest = yield* readPart(
+        journal,
         rest,
         part,
         isArchived ? archive.select(part) : selectFromLog(sources, part),
@@ -78,18 +83,37 @@ export async function* selectBatches(
   }
 }
 
+/** Returns the number of the first retained entry of a selection, in the selection's order. */
+export async function findEntry(
+  sources: JournalSources,
+  selection: BatchSelection,
+): Promise<number | undefined> {
+  const firstSeq = Math.max(selection.firstSeq, firstRetainedSeq(sources));
+  const range = narrowToStream(sources, { ...selection, firstSeq });
+  for await (const batch of selectBatches(sources, range)) {
+    return range.isDescending
+      ? Math.min(range.lastSeq, batch.firstSeq + batch.count - 1)
+      : Math.max(range.firstSeq, batch.firstSeq);
+  }
+  return undefined;
+}
+
 const getStartSeq = ({ isDescending, firstSeq, lastSeq }: BatchSelection): number =>
   isDescending ? lastSeq : firstSeq;
 
 /** Yields the batches of a part until they end or move to another file. Returns what remains. */
 async function* readPart(
+  journal: JournalState,
   selection: BatchSelection,
   part: BatchSelection,
   batches: AsyncIterable<ArchivedBatch>,
 ): AsyncGenerator<ArchivedBatch, BatchSelection> {
   let lastBatch: ArchivedBatch | undefined;
   try {
-    for await (lastBatch of batches) yield lastBatch;
+    for await (lastBatch of batches) {
+      const visible = withoutTrimmed(journal, lastBatch);
+      if (visible !== undefined && visible.firstSeq <= part.lastSeq) yield visible;
+    }
     return continueAfter(selection, part);
   } catch (error) {
     const rest = lastBatch === undefined ? selection : continueAfterBatch(selection, lastBatch);

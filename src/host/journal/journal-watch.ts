@@ -1,4 +1,5 @@
 import type { JournalFilter } from '../../common/journal-filter.ts';
+import { isHole } from '../../formats/journal-batch.ts';
 import { defaultWatchLimits, type Watcher } from '../core/machine-watch.ts';
 import { readPage } from './journal-page.ts';
 import {
@@ -11,15 +12,13 @@ import { maySelectAny } from './journal-selection.ts';
 
 const messageMaxEntries = 10_000;
 
-type WatchSources = JournalSources & { readonly retention: { expire(): Promise<void> } };
-
 /**
  * Streams journal entries to one watcher, like a MachineWatch. Entries are not part of the state,
  * so it reads them from the log and the archive. It stores only a cursor.
  */
 export class JournalWatch {
   readonly #watcher: Watcher<JournalEntry>;
-  readonly #sources: WatchSources;
+  readonly #sources: JournalSources;
   readonly #filter: JournalFilter;
   readonly #onFailure: (error: unknown) => void;
   /** All entries up to this sequence number have been sent. */
@@ -29,7 +28,7 @@ export class JournalWatch {
   /** If `after` is undefined, the watch starts at the end of the journal. */
   constructor(
     watcher: Watcher<JournalEntry>,
-    sources: WatchSources,
+    sources: JournalSources,
     watch: {
       readonly filter?: JournalFilter;
       readonly after: number | undefined;
@@ -70,7 +69,6 @@ export class JournalWatch {
 
   async #sendEntries(): Promise<void> {
     do {
-      await this.#sources.retention.expire();
       const from = this.#cursor + 1;
       const throughSeq = getJournal(this.#sources.state).lastSeq;
       const request = { ...this.#filter, from, throughSeq, limit: messageMaxEntries };
@@ -78,7 +76,11 @@ export class JournalWatch {
       // A read skips the entries that retention has dropped. The watcher must not miss them.
       if (firstKept > from) return this.#endAsDropped(from, firstKept);
       this.#cursor = next - 1;
-      if (!this.#watcher.isClosed) this.#watcher.send(entries, this.#cursor);
+      if (!this.#watcher.isClosed)
+        this.#watcher.send(
+          entries.filter(entry => !isHole(entry)),
+          this.#cursor,
+        );
     } while (this.#prepareRead());
     this.#isReading = false;
   }

@@ -1,6 +1,8 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import type { JournalLimits } from '../../common/journal-filter.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import { isAppend } from '../../machines/journal/appends.ts';
 import { decodeCommand } from '../../machines/runtime/command.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
@@ -8,16 +10,18 @@ import type { Clock } from '../core/environment.ts';
 import {
   firstRetainedSeq,
   firstUntrimmedSeq,
+  getJournalState,
   type JournalSources,
   readBatches,
   readLogEntries,
-  readUnarchivedBatches,
 } from '../journal/journal-reader.ts';
-import { JournalAges } from './journal-ages.ts';
+import type { EntryDates } from './entry-dates.ts';
+import { findAgeLimit, findLogSizeLimit } from './journal-limits.ts';
 import type { LogPurger } from './log-purger.ts';
+import { StreamPurger } from './stream-purger.ts';
 
 /** Interval at which dropped entries are recorded and whole archive files are deleted. */
-const passIntervalMs = 2000;
+export const retentionIntervalMs = 2000;
 /**
  * Minimum interval between two purges, which rewrite an archive file and may take a snapshot. A
  * full disk cannot wait that long.
@@ -27,14 +31,10 @@ const fullDiskPurgeIntervalMs = 5000;
 /** A failure becomes a condition after this time, because a short backup can cause one. */
 const failureGraceMs = 150_000;
 
-/** This server's limits on the journal. Undefined means unlimited. */
-export type Retention = {
-  readonly maxBytes: number | undefined;
-  readonly maxAgeMs: number | undefined;
-};
-
 export type JournalRetentionOptions = {
-  readonly limits: Retention;
+  readonly limits: JournalLimits;
+  readonly getMajorityLimits: () => JournalLimits;
+  readonly dates: Pick<EntryDates, 'get' | 'onApplied'>;
   readonly sources: JournalSources;
   readonly clock: Clock;
   readonly purger: Pick<LogPurger, 'purge' | 'stop'>;
@@ -42,8 +42,6 @@ export type JournalRetentionOptions = {
   /** How long a purge that is due waits for those of other servers. Default: not at all. */
   readonly getPurgeDelayMs?: () => number;
   readonly onFailure: (error: Error) => void;
-  /** Called after each periodic attempt to drop entries. */
-  readonly onPass?: () => void;
 };
 
 /**
@@ -52,9 +50,7 @@ export type JournalRetentionOptions = {
  */
 export class JournalRetention {
   readonly #options: JournalRetentionOptions;
-  readonly #ages: JournalAges;
-  /** The highest difference seen between an applied entry's timestamp and the monotonic clock. */
-  #stampOffsetMs: number;
+  readonly #streams: StreamPurger;
   /** No file holds an entry before this one. */
   #purgedBefore = 1;
   #purgedAtMs = Number.NEGATIVE_INFINITY;
@@ -67,8 +63,7 @@ export class JournalRetention {
 
   constructor(options: JournalRetentionOptions) {
     this.#options = options;
-    this.#ages = new JournalAges(options.sources);
-    this.#stampOffsetMs = options.sources.state.clock.wallMs - options.clock.monotonicNow();
+    this.#streams = new StreamPurger(options.sources);
   }
 
   start(): void {
@@ -83,29 +78,17 @@ export class JournalRetention {
     await this.#tasks;
   }
 
-  /** Records the timestamp of an applied log entry. */
-  onApplied(wallMs: number): void {
-    const { limits, clock } = this.#options;
-    if (limits.maxAgeMs === undefined) return;
-    this.#stampOffsetMs = Math.max(this.#stampOffsetMs, wallMs - clock.monotonicNow());
+  onApplied(entry: Entry): void {
+    this.#options.dates.onApplied(entry);
+    this.#streams.collect();
   }
 
-  /** Takes over the cluster's trim. Call it whenever the state has advanced. */
+  /** Takes over the cluster's trims. Call it whenever the state has advanced. */
   onTrimmed(): void {
     const { state, archive } = this.#options.sources;
-    if (firstUntrimmedSeq(state) <= archive.expiredBefore) return;
+    if (firstUntrimmedSeq(state) <= archive.expiredBefore && !this.#streams.hasWork) return;
     archive.expireBefore(firstUntrimmedSeq(state));
     this.#schedulePass(0);
-  }
-
-  /** Hides the entries beyond the age limit. Call it before serving entries. */
-  async expire(): Promise<void> {
-    const { limits, clock, sources } = this.#options;
-    if (limits.maxAgeMs === undefined) return;
-    // Trust our wall clock only as far as the log's timestamps confirm it. A clock that jumps
-    // ahead, or a suspended leader whose timestamps lag, would otherwise expire entries early.
-    const nowMs = Math.min(clock.wallNow(), clock.monotonicNow() + this.#stampOffsetMs);
-    sources.archive.expireBefore(await this.#ages.findFirstAfter(nowMs - limits.maxAgeMs));
   }
 
   /**
@@ -119,6 +102,12 @@ export class JournalRetention {
       await this.#options.purger.purge();
       await this.#purgeArchive(firstSeq);
       this.#purgedBefore = firstSeq;
+      await this.#purgeStreams();
+      const { archive } = this.#options.sources;
+      if (archive.purgedTrim > 0 && archive.hasCorruptFiles)
+        throw new Error(
+          'a corrupt archive file may hold trimmed streams until a peer has replaced it',
+        );
     });
   }
 
@@ -148,12 +137,16 @@ export class JournalRetention {
         .catch((error: Error) => this.#reportFailure(error))
         .finally(() => {
           this.#cancelTimer = undefined;
-          this.#schedulePass(passIntervalMs);
+          this.#schedulePass(retentionIntervalMs);
         });
     });
   }
 
   get #needsPurge(): boolean {
+    return this.#holdsDroppedEntries || this.#streams.hasWork;
+  }
+
+  get #holdsDroppedEntries(): boolean {
     const { archive } = this.#options.sources;
     const { expiredBefore } = archive;
     return expiredBefore > this.#purgedBefore || archive.holdsEntriesBefore(expiredBefore);
@@ -168,25 +161,44 @@ export class JournalRetention {
   }
 
   async #runPass(): Promise<void> {
-    const { clock, isDiskFull, limits, sources, purger } = this.#options;
+    const { clock, isDiskFull, sources } = this.#options;
     await this.#dropFiles();
-    this.#options.onPass?.();
     if (!this.#needsPurge) this.#failure = undefined;
     const intervalMs = isDiskFull() ? fullDiskPurgeIntervalMs : purgeIntervalMs;
     if (clock.monotonicNow() - this.#purgedAtMs < intervalMs) return;
-    if (isDiskFull() && limits.maxBytes !== undefined) {
+    const { maxBytes } = this.#getLimits();
+    if (isDiskFull() && maxBytes !== undefined) {
       // A full disk cannot archive, so the size limit must apply to the entries in the log.
-      sources.archive.expireBefore(await findFirstSeqWithin(sources, limits.maxBytes));
+      sources.archive.expireBefore(await findLogSizeLimit(sources, maxBytes));
       await this.#dropFiles();
     }
     if (!this.#takePurgeTurn()) return;
+    try {
+      if (this.#holdsDroppedEntries) await this.#purgeDroppedEntries();
+    } finally {
+      await this.#purgeStreams();
+    }
+    this.#failure = undefined;
+  }
+
+  async #purgeDroppedEntries(): Promise<void> {
+    const { sources, purger } = this.#options;
     const { expiredBefore } = sources.archive;
     // If the check cannot read the files, assume the worst.
     const isInLog = await logHoldsDroppedEntries(sources).catch(() => true);
     if (isInLog) await purger.purge();
     await this.#purgeArchive(expiredBefore);
     this.#purgedBefore = expiredBefore;
-    this.#failure = undefined;
+  }
+
+  #purgeStreams(): Promise<void> {
+    return this.#streams.purge({
+      purgeLog: () => this.#options.purger.purge(),
+      onStep: () =>
+        this.#isStopped
+          ? Promise.reject(new Error('the server is shutting down'))
+          : this.#dropFiles(),
+    });
   }
 
   /** Returns whether a purge is due and may start now. */
@@ -202,12 +214,34 @@ export class JournalRetention {
     return true;
   }
 
+  /** Returns the limits by which this server drops entries, and the first entry that it must keep. */
+  #getLimits(): JournalLimits & { readonly keptSeq: number } {
+    const {
+      limits,
+      getMajorityLimits,
+      isDiskFull,
+      sources: { state },
+    } = this.#options;
+    const keptSeq = Number.POSITIVE_INFINITY;
+    if (state.level < featureLevels.streamTrims) return { ...limits, keptSeq };
+    if (!isDiskFull()) return { ...limits, keptSeq: getJournalState(state).expiredBefore };
+    // The disk may have no room for the leader's decision.
+    const majority = getMajorityLimits();
+    const loosen = (name: keyof JournalLimits): number | undefined =>
+      limits[name] && majority[name] && Math.max(limits[name], majority[name]);
+    return { maxBytes: loosen('maxBytes'), maxAgeMs: loosen('maxAgeMs'), keptSeq };
+  }
+
   async #dropFiles(): Promise<void> {
-    const { limits, sources } = this.#options;
+    const { dates, sources } = this.#options;
+    const { archive } = sources;
+    const { maxBytes, maxAgeMs, keptSeq } = this.#getLimits();
     // Free space first, because finding the age of entries can take a while.
-    await sources.archive.drop(limits.maxBytes);
-    await this.expire();
-    await sources.archive.drop(limits.maxBytes);
+    await archive.drop(maxBytes, keptSeq);
+    const basis = maxAgeMs && keptSeq > firstRetainedSeq(sources) && dates.get();
+    if (!basis) return;
+    archive.expireBefore(Math.min(keptSeq, await findAgeLimit(sources, basis, maxAgeMs)));
+    await archive.drop();
   }
 
   /** Deletes the entries before `seq` from the archive. */
@@ -230,7 +264,8 @@ async function logHoldsDroppedEntries(sources: JournalSources): Promise<boolean>
   const oldestBatch = await readOldestBatch(sources);
   const throughIndex = oldestBatch?.index ?? appliedIndex;
   for await (const entry of readLogEntries(sources, log.firstIndex, throughIndex)) {
-    const retainedCount = entry.index === oldestBatch?.index ? oldestBatch.count : 0;
+    const retainedCount =
+      entry.index === oldestBatch?.index && !isHole(oldestBatch) ? oldestBatch.count : 0;
     if (countAppendedEntries(entry) > retainedCount) return true;
   }
   return false;
@@ -250,21 +285,4 @@ function countAppendedEntries({ kind, payload }: Entry): number {
   return command.items
     .flatMap(({ transaction }) => [...transaction.success, ...transaction.failure])
     .reduce((sum, operation) => sum + (isAppend(operation) ? operation.count : 0), 0);
-}
-
-/**
- * Returns the sequence number from which the journal entries that are only in the Raft log fit in
- * `maxBytes`, or 1 if they all do.
- */
-async function findFirstSeqWithin(sources: JournalSources, maxBytes: number): Promise<number> {
-  const sizes: { readonly endSeq: number; readonly sizeBytes: number }[] = [];
-  for await (const batch of readUnarchivedBatches(sources, sources.state.appliedIndex)) {
-    sizes.push({ endSeq: batch.firstSeq + batch.count, sizeBytes: batch.data.length });
-  }
-  let totalBytes = 0;
-  for (const { endSeq, sizeBytes } of sizes.reverse()) {
-    totalBytes += sizeBytes;
-    if (totalBytes > maxBytes) return endSeq;
-  }
-  return 1;
 }

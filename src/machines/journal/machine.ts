@@ -1,7 +1,6 @@
 import type { Codec } from '../../common/codec/codec.ts';
 import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { getState, type States } from '../contract/draft.ts';
 import {
   derived,
   machine,
@@ -11,12 +10,10 @@ import {
   persistedMap,
   persistedValue,
   query,
-  stepwiseOperation,
   unitCost,
 } from '../contract/machine.ts';
-import { noResultBytes, sumBytes } from '../contract/memory-estimate.ts';
+import { sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
-import { remedy } from '../contract/when-full.ts';
 import { append, appendToStream, batchId, endGroup } from './appends.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
@@ -32,65 +29,24 @@ import {
   openConsumer,
   removeConsumer,
 } from './consumers.ts';
+import { floorCodec, floorRowBytes } from './floors.ts';
 import { beginHistory, historiesSection } from './histories.ts';
 import { PositionTable } from './position-table.ts';
-import { entriesFeed, entriesQuery, firstWithinQuery, selectFeed, selectQuery } from './select.ts';
+import { expire, forgetOperation, markQuiet, redate, rulesQuery, setRule } from './retention.ts';
+import { retentionSections } from './retention-state.ts';
+import {
+  entriesFeed,
+  entriesQuery,
+  firstWithinQuery,
+  selectFeed,
+  selectQuery,
+  selectStreamsQuery,
+} from './select.ts';
 import { indexedBatchesMax, type JournalState, journalSlot } from './state.ts';
-import { forgetStreams, streamCodec, streamsQuery, weighStream } from './streams.ts';
+import { streamCodec, streamsQuery, weighStream } from './streams.ts';
+import { planTrimQuery, trim, trimStreams } from './trims.ts';
 
 const batchRowBytes = 56;
-
-const countStreams = (_: unknown, states: States): number =>
-  1 + getState(states, journalSlot).streams.size;
-
-/** Drops the entries before a sequence number. Each server then deletes them from its files. */
-const trimOperation = stepwiseOperation({
-  code: 2,
-  since: featureLevels.journalTrim,
-  input: { before: count({ min: 1 }) },
-  output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
-  permission: needs.admin,
-  proposedBy: 'client',
-  isAudited: true,
-  whenFull: remedy,
-  resultBytes: noResultBytes,
-  cost: (trim, states) =>
-    trim.before <= getState(states, journalSlot).firstSeq ? 1 : countStreams(trim, states),
-  *apply(draft, { before }) {
-    const state = draft.get(journalSlot);
-    const { firstSeq, lastSeq } = state;
-    draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
-    // The trim to `firstSeq` has already forgotten every stream that this one could.
-    if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
-    draft.set(journalSlot, {
-      ...state,
-      ...(yield* forgetStreams(state, before)),
-      firstSeq: before,
-    });
-    return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };
-  },
-  text: ({ before }) => `TRIM ${before}`,
-});
-
-/** Removes the streams whose entries the leader's retention has dropped. */
-const forgetOperation = stepwiseOperation({
-  code: 4,
-  since: featureLevels.journalStreams,
-  input: { before: count({ min: 1 }) },
-  output: {},
-  permission: needs.server,
-  proposedBy: 'leader',
-  isAudited: false,
-  whenFull: remedy,
-  resultBytes: noResultBytes,
-  cost: countStreams,
-  *apply(draft, { before }) {
-    const state = draft.get(journalSlot);
-    draft.set(journalSlot, { ...state, ...(yield* forgetStreams(state, before)) });
-    return {};
-  },
-  text: ({ before }) => `FORGET_STREAMS ${before}`,
-});
 
 const positionCodec = fields({
   first: count(),
@@ -139,10 +95,15 @@ export const journal = machine(journalSlot, {
   since: featureLevels.initial,
   operations: {
     append,
-    trim: trimOperation,
+    trim,
     appendToStream,
     endGroup,
     forgetStreams: forgetOperation,
+    trimStreams,
+    setRule,
+    expire,
+    redate,
+    markQuiet,
     openConsumer,
     moveConsumer,
     failConsumer,
@@ -154,6 +115,9 @@ export const journal = machine(journalSlot, {
     entries: entriesQuery,
     firstWithin: firstWithinQuery,
     select: selectQuery,
+    selectStreams: selectStreamsQuery,
+    planTrim: planTrimQuery,
+    rules: rulesQuery,
     streams: streamsQuery,
     consumerProgress: consumerProgressQuery,
     awaitConsumers: awaitConsumersQuery,
@@ -192,6 +156,9 @@ export const journal = machine(journalSlot, {
         return batches;
       },
     }),
+    floors: persistedMap(floorCodec, ({ key }) => key),
+    expiredBefore: persistedOnceChanged(count({ min: 1 }), 1),
+    ...retentionSections,
   },
   changes: entriesFeed,
   feeds: { select: selectFeed },
@@ -207,9 +174,10 @@ export const journal = machine(journalSlot, {
   }),
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.
-  memoryBytes: ({ byBatchId, streamBytes, consumers, consumerErrors }) =>
+  memoryBytes: ({ byBatchId, streamBytes, consumers, consumerErrors, floors }) =>
     byBatchId.size * batchRowBytes +
     streamBytes +
-    (consumers.size + consumerErrors.size) * consumerRowBytes,
+    (consumers.size + consumerErrors.size) * consumerRowBytes +
+    floors.size * floorRowBytes,
   metrics: ({ lastSeq, streams }) => ({ entries: lastSeq, streams: streams.size }),
 });

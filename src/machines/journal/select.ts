@@ -1,3 +1,4 @@
+import type { ValuesOf } from '../../common/codec/codec.ts';
 import {
   bytes,
   count,
@@ -17,7 +18,7 @@ import { needsStreams, streamFilterFields } from './streams.ts';
 /* The reads of entries. The server serves them from its files, so the queries have no `execute`. */
 
 /** The cost of reading a batch from a file, in rows. It also limits how many are in memory at once. */
-const fileReadRows = 200;
+export const fileReadRows = 200;
 
 const entryFields = { seq: count(), term: count(), data: bytes() };
 const labelledEntryFields = {
@@ -45,8 +46,7 @@ export const entriesQuery = query({
   cost: ({ lastSeq }: JournalState, { from, limit }) => estimateRows(lastSeq - from + 1, limit),
 });
 
-/** Reads the entries that pass a filter, in either direction. */
-export const selectQuery = query({
+const selection = {
   input: {
     ...rangeFields,
     ...filterFields,
@@ -56,7 +56,7 @@ export const selectQuery = query({
     history: optional(historyCodec),
   },
   output: {
-    /** With `groupSize`, `data` holds that many entries and the commas between them. */
+    /** With `groupSize`, `data` holds that many entries and their commas, or nothing for a hole. */
     entries: list(fields({ ...labelledEntryFields, groupSize: optional(count({ min: 1 })) })),
     ...boundsFields,
     /** The `from` of the next page, if more entries may match. */
@@ -67,8 +67,23 @@ export const selectQuery = query({
     restored: optional(fields({ lastShared: optional(count()) })),
   },
   permission: needsStreams,
-  cost: ({ lastSeq }: JournalState, { from, limit, isDescending }) =>
-    estimateRows(isDescending ? Math.min(from, lastSeq) : lastSeq - from + 1, limit),
+  cost: (
+    { lastSeq }: JournalState,
+    {
+      from,
+      limit,
+      isDescending,
+    }: ValuesOf<typeof rangeFields> & { readonly isDescending: boolean },
+  ) => estimateRows(isDescending ? Math.min(from, lastSeq) : lastSeq - from + 1, limit),
+};
+
+/** Reads the entries that pass a filter, in either direction. */
+export const selectQuery = query(selection);
+
+/** Like `selectQuery`, and tells whether one of the page's streams has lost its start. */
+export const selectStreamsQuery = query({
+  ...selection,
+  output: { ...selection.output, isTruncated: flag },
 });
 
 /** Finds the oldest retained entry that is younger than `ageMs`, or else the next sequence number. */

@@ -5,6 +5,7 @@ import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import { findHistoryEnd, type HistoryStart } from './histories.ts';
 import { PositionTable } from './position-table.ts';
+import { createRetentionState, type RetentionState } from './retention-state.ts';
 import type { StreamTable } from './streams.ts';
 
 export type Consumer = {
@@ -21,23 +22,24 @@ export type Consumer = {
  * The entries themselves stay in the Raft log. The state holds their log positions (`places`) until
  * they are archived, and an index of recent batches by ID.
  */
-export type JournalState = StreamTable & {
-  /** The entries before this sequence number have been trimmed. */
-  readonly firstSeq: number;
-  readonly lastSeq: number;
-  /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
-  readonly checksum: number;
-  /** From this entry on, all batches are well-formed. 0 until the first append at feature level 15. */
-  readonly validFrom: number;
-  /** The log position of each retained batch. */
-  readonly places: PositionTable;
-  readonly byBatchId: BatchTable;
-  readonly consumers: PersistentMap<Consumer>;
-  /** The last error of each consumer that has not moved since. */
-  readonly consumerErrors: PersistentMap<{ readonly name: string; readonly error: string }>;
-  /** The histories that restores have begun, oldest first. */
-  readonly histories: readonly HistoryStart[];
-};
+export type JournalState = StreamTable &
+  RetentionState & {
+    /** The entries before this sequence number have been trimmed. */
+    readonly firstSeq: number;
+    readonly lastSeq: number;
+    /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
+    readonly checksum: number;
+    /** From this entry on, all batches are well-formed. 0 until the first append at feature level 15. */
+    readonly validFrom: number;
+    /** The log position of each retained batch. */
+    readonly places: PositionTable;
+    readonly byBatchId: BatchTable;
+    readonly consumers: PersistentMap<Consumer>;
+    /** The last error of each consumer that has not moved since. */
+    readonly consumerErrors: PersistentMap<{ readonly name: string; readonly error: string }>;
+    /** The histories that restores have begun, oldest first. */
+    readonly histories: readonly HistoryStart[];
+  };
 
 /**
  * Number of recent batches that can be looked up by ID. Older entries remain readable by number.
@@ -57,6 +59,8 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     streams: PersistentMap.empty(),
     streamBytes: 0,
     forgottenBefore: 1,
+    floors: PersistentMap.empty(),
+    ...createRetentionState(),
     consumers: PersistentMap.empty(),
     consumerErrors: PersistentMap.empty(),
   }),

@@ -1,16 +1,19 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list, optional, refined, text } from '../../common/codec/codecs.ts';
+import { MinimumSearch, type TreeRange } from '../../common/collections/btree-minimum.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import {
+  isFiltered,
   isStreamName,
   type StreamFilter,
   streamNameMaxBytes,
   streamNameRule,
 } from '../../common/journal-filter.ts';
-import { createRowCounter, type Steps } from '../../common/steps.ts';
+import type { Steps } from '../../common/steps.ts';
 import { query } from '../contract/machine.ts';
 import { stringBytes } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
+import { type Floor, toFloorKey } from './floors.ts';
 
 /* The table of streams. It decides conditional appends; the entries are found through the index. */
 
@@ -31,6 +34,7 @@ export type StreamTable = {
   readonly streamBytes: number;
   /** The streams that ended before this sequence number have left the table. */
   readonly forgottenBefore: number;
+  readonly floors: PersistentMap<Floor>;
 };
 
 export const weighStream = ({ name }: Pick<StreamRecord, 'name'>): number =>
@@ -39,23 +43,58 @@ export const weighStream = ({ name }: Pick<StreamRecord, 'name'>): number =>
 export const needsStreams = ({ stream, prefix }: StreamFilter): Permission =>
   needs.stream('read', stream ?? prefix ?? '');
 
-/** Removes the streams that have no entry from `before` on. */
-export function* forgetStreams(table: StreamTable, before: number): Steps<StreamTable> {
-  let { streams, streamBytes, forgottenBefore } = table;
-  if (before <= forgottenBefore) return { streams, streamBytes, forgottenBefore };
-  const isStepOver = createRowCounter();
-  const names: string[] = [];
-  for (const [name, { last }] of table.streams.entries()) {
-    if (last < before) {
-      names.push(name);
-      streamBytes -= weighStream({ name });
-      forgottenBefore = Math.max(forgottenBefore, last + 1);
+const byLastEntry = new MinimumSearch<StreamRecord>(({ last }) => last);
+const byFloor = new MinimumSearch<Floor>(({ before }) => before);
+const leavesPerStep = 16;
+
+/** Returns the range of the names that pass a filter. */
+export function toNameRange({ stream, prefix = '' }: StreamFilter): TreeRange {
+  if (stream !== undefined) return { start: stream, end: `${stream}\0` };
+  const stem = prefix.replace(/\uffff+$/, '');
+  const nextUnit = String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);
+  return { start: prefix, end: stem === '' ? undefined : stem.slice(0, -1) + nextUnit };
+}
+
+export function countStreams({ streams }: StreamTable, filter: StreamFilter): number {
+  const { start, end } = toNameRange(filter);
+  return streams.count(start, end);
+}
+
+/** Removes the streams that pass a filter and have no entry from `before` on. */
+export function* forgetStreams(
+  table: StreamTable,
+  before: number,
+  filter: StreamFilter = {},
+): Steps<StreamTable> {
+  let { streams, streamBytes, forgottenBefore, floors } = table;
+  let leafCount = 0;
+  for (const names of table.streams.keysBelow(byLastEntry, toNameRange(filter), before)) {
+    const { rest, removedEntries } = streams.extract(names);
+    streams = rest;
+    floors = floors.withoutAll(names.map(stream => toFloorKey({ stream })));
+    for (const [, record] of removedEntries) {
+      streamBytes -= weighStream(record);
+      if (!isFiltered(filter)) forgottenBefore = Math.max(forgottenBefore, record.last + 1);
     }
-    if (!isStepOver()) continue;
-    streams = streams.withoutAll(names.splice(0));
+    if (++leafCount % leavesPerStep === 0) yield;
+  }
+  return { streams, streamBytes, forgottenBefore, floors };
+}
+
+/** Like `forgetStreams`, but also removes the floors that a trim to `before` replaces. */
+export function* trimTable(
+  table: StreamTable,
+  before: number,
+  filter: StreamFilter = {},
+): Steps<StreamTable> {
+  const rest = yield* forgetStreams(table, before, filter);
+  const range = toNameRange({ prefix: toFloorKey(filter) });
+  let { floors } = rest;
+  for (const keys of rest.floors.keysBelow(byFloor, range, before + 1)) {
+    floors = floors.withoutAll(keys);
     yield;
   }
-  return { streams: streams.withoutAll(names), streamBytes, forgottenBefore };
+  return { ...rest, floors };
 }
 
 /** Lists streams in the order of their names. */

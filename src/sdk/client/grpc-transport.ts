@@ -16,6 +16,7 @@ import {
   streamsQuery,
   tailQuery,
 } from '../../api/journal/fields.ts';
+import { type TrimBody, type TrimRequest, trimSchema } from '../../api/journal/trim.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
 import { listSchema } from '../../api/kv/list-query.ts';
@@ -53,6 +54,7 @@ import {
   readEntryPage,
   waitForConsumers,
 } from '../../requests/journal-reads.ts';
+import { runTrim } from '../../requests/journal-trim.ts';
 import { runMachineQuery } from '../../requests/machine-query.ts';
 import { readKeyPage } from '../../requests/read-key-page.ts';
 import { sendToCluster } from '../../requests/send-transaction.ts';
@@ -134,6 +136,13 @@ export class GrpcTransport implements Transport {
   async readEntries(parameters: QueryParameters, { timeoutMs }: Attempt): Promise<EntryPageBody> {
     const query = parse(pageQuery, formatParameters(parameters));
     return JSON.parse(await readEntryPage(this.#cluster, query, timeoutMs));
+  }
+
+  async trimEntries(request: TrimRequest, attempt: Attempt): Promise<TrimBody> {
+    const trim = validateInput(trimSchema, request);
+    return await runTrim(this.#cluster, trim, attempt.timeoutMs, operation =>
+      this.#run(operation, attempt, request),
+    );
   }
 
   async listStreams(parameters: QueryParameters, { timeoutMs }: Attempt): Promise<StreamPageBody> {

@@ -32,6 +32,8 @@ export function createHttpTransport(pool: GatewayPool): Transport {
     // Any other gateway would copy each page from the leader.
     readEntries: (query, attempt) =>
       call('GET /v1/entries', { query, expects: 'entries' }, { ...attempt, prefersLeader: true }),
+    trimEntries: (body, attempt) =>
+      call('POST /v1/entries/trim', { body, expects: 'trimmed' }, attempt),
     listStreams: (query, attempt) =>
       call('GET /v1/streams', { query, expects: 'streams' }, attempt),
     ...createConsumerCalls(pool),

@@ -17,7 +17,7 @@ import type {
 export type JsonObject = Record<string, unknown>;
 
 export type LogEntry<Data = JsonObject> = {
-  /** The sequence number. The entries of all streams together are numbered from 1, without gaps. */
+  /** The sequence number. The entries of all streams together are numbered from 1. Only trims leave gaps. */
   readonly seq: number;
   readonly data: Data;
   readonly stream?: string;
@@ -53,6 +53,8 @@ export type LogPage<Data = JsonObject> = {
   readonly next: number | undefined;
   /** The sequence number of the newest entry in the whole journal, or 0 if there is none. */
   readonly last: number;
+  /** True if the `stream`, or with `prefix` any stream on the page, has lost its first entries. */
+  readonly truncated?: boolean;
   /** Store it with a sequence number, to detect a restore. Undefined below feature level 15. */
   readonly history?: string | undefined;
 };
@@ -99,6 +101,7 @@ export async function readPage<Data>(
     next: next ?? undefined,
     last,
     history: page.history,
+    ...(page.truncated && { truncated: true }),
   };
 }
 

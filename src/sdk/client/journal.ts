@@ -35,6 +35,7 @@ import {
   readPage,
   type TailPosition,
 } from './journal-entries.ts';
+import { type TrimOptions, type TrimResult, trimEntries } from './journal-trim.ts';
 import { type AppendResult, type AppendTarget, checkEntries, pageMaxItems } from './operations.ts';
 import { type FencedWriteOptions, fencedWriteFields } from './transaction.ts';
 import type { ClientSession, ConsumerStatus, TailBatch } from './transport.ts';
@@ -175,6 +176,14 @@ export class Journal {
     callback(handler, 'log.consume: handler');
     checkConsumeOptions(options, 'log.consume: options');
     await new Consumer(this.#session, name, handler, options).run();
+  }
+
+  /**
+   * Deletes a stream, the streams with a prefix, or the oldest entries. Needs `cluster:admin`.
+   * @example await client.log.trim({ stream: 'customers/17' });
+   */
+  async trim(options: TrimOptions): Promise<TrimResult> {
+    return await trimEntries(this.#session, options);
   }
 
   /** Lists a page of streams, in the order of their names. */

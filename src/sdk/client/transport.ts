@@ -1,6 +1,7 @@
 import type { toStatusBody } from '../../api/cluster/status-body.ts';
 import type { AppendOrder } from '../../api/journal/append-order.ts';
 import type { ConsumerWait } from '../../api/journal/fields.ts';
+import type { TrimBody, TrimRequest } from '../../api/journal/trim.ts';
 import type { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
 import type { UpdateBody } from '../../api/services/update-body.ts';
@@ -22,6 +23,7 @@ export type Transport = Endpoints & {
   ): Promise<TransactionResponseBody>;
   listKeys(parameters: QueryParameters, attempt: Attempt): Promise<KeyPageBody>;
   readEntries(parameters: QueryParameters, attempt: Attempt): Promise<EntryPageBody>;
+  trimEntries(request: TrimRequest, attempt: Attempt): Promise<TrimBody>;
   listStreams(parameters: QueryParameters, attempt: Attempt): Promise<StreamPageBody>;
   listConsumers(parameters: QueryParameters, attempt: Attempt): Promise<ConsumerListBody>;
   waitForConsumers(request: ConsumerWait, attempt: Attempt): Promise<ConsumerWaitBody>;
@@ -103,6 +105,7 @@ export type EntryPageBody = {
   readonly next: number | null;
   readonly last: number;
   readonly first_kept: number;
+  readonly truncated?: boolean | undefined;
   readonly history?: string | undefined;
 };
 /** Entries as JSON text, in which numbers stay exact. The first batch names the current history. */

@@ -1,7 +1,8 @@
+import type { JournalLimits } from '../../common/journal-filter.ts';
 import { hourMs } from '../../common/units.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { CodeChannel } from '../../host/custom/isolation/protocol.ts';
-import type { Retention } from '../../host/retention/journal-retention.ts';
+
 import { runWithin } from '../core/run-within.ts';
 
 const defaultMigrationTimeoutMs = 30_000;
@@ -31,7 +32,7 @@ export const toHostLimits = (
   };
 };
 
-const toRetention = ({ retention }: LoadedConfiguration): Retention => ({
+const toRetention = ({ retention }: LoadedConfiguration): JournalLimits => ({
   maxBytes: retention.entriesMaxBytes,
   maxAgeMs:
     retention.entriesMaxHours === undefined ? undefined : retention.entriesMaxHours * hourMs,

@@ -13,6 +13,7 @@ import { waitForEntry } from '../../host/core/whole-state.ts';
 import {
   firstRetainedSeq,
   getJournal,
+  getJournalState,
   readBatches,
   UnreadableJournalError,
 } from '../../host/journal/journal-reader.ts';
@@ -126,16 +127,18 @@ async function capture({ applyLoop, host, archive }: ServerContext, call: Call) 
   return {
     header,
     records: isBase ? captureState(blankInvitationsInState(state)) : captureBackup(state),
+    journal: getJournalState(state),
     releaseArchiveHold: archive.hold(header.firstSeq),
   };
 }
 
 async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
-  await context.retention.expire();
   const sender = new BackupItemSender(context, call);
   // The buffer budget thereby also limits the number of copies.
   await sender.reserve();
-  const { header, records, releaseArchiveHold } = await oneAtATime(() => capture(context, call));
+  const { header, records, journal, releaseArchiveHold } = await oneAtATime(() =>
+    capture(context, call),
+  );
   try {
     const { clusterId } = context.cluster();
     await writeWithBackpressure(call, { header: { ...header, ...(clusterId && { clusterId }) } });
@@ -143,7 +146,12 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
       await sender.send({ type: 'record', bytes: record, keys: countKeysInRecord(record) });
     }
     await sender.end();
-    await sendJournal(context, call, { fromSeq: header.firstSeq, throughSeq: header.lastSeq });
+    await sendJournal(
+      context,
+      call,
+      { fromSeq: header.firstSeq, throughSeq: header.lastSeq },
+      journal,
+    );
   } finally {
     releaseArchiveHold();
   }
@@ -153,12 +161,13 @@ async function sendJournal(
   context: ServerContext,
   call: Call,
   { fromSeq, throughSeq }: Pick<BackupRange, 'fromSeq' | 'throughSeq'>,
+  journal = getJournalState(context.applyLoop.state),
 ): Promise<void> {
   const { applyLoop, log, archive, timers } = context;
   const sources = { state: applyLoop.state, log, archive, timers };
   const sender = new BackupItemSender(context, call);
   try {
-    for await (const batch of readBatches(sources, fromSeq, throughSeq)) {
+    for await (const batch of readBatches(sources, fromSeq, throughSeq, { journal })) {
       await sender.send({ type: 'batch', batch: sliceBatch(batch, fromSeq) });
     }
   } catch (error) {

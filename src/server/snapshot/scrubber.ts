@@ -3,8 +3,13 @@ import { setTimeout as after } from 'node:timers/promises';
 import { unreachable } from '../../common/assert.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { findJournalGap, type JournalSources } from '../../host/journal/journal-reader.ts';
+import type { ArchivedBatch, BatchTransform } from '../../formats/journal-batch.ts';
+import {
+  findJournalGap,
+  getJournalState,
+  type JournalSources,
+} from '../../host/journal/journal-reader.ts';
+import { removeTrimmed } from '../../host/journal/trimmed-entries.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import type { LogCorruption } from '../../storage/log/check-log.ts';
@@ -114,12 +119,15 @@ export class Scrubber {
 
   async #repairAll(): Promise<void> {
     const { archive, sources } = this.#options;
+    // A lagging peer may still send entries that this server has trimmed.
+    const clean: BatchTransform = batches => removeTrimmed(getJournalState(sources.state), batches);
     for (const gap of archive.missing) {
       if (this.#stopController.signal.aborted) return;
-      await this.#fillJournalGap(gap, batches => archive.fill(gap, batches));
+      await this.#fillJournalGap(gap, batches => archive.fill(gap, clean(batches)));
     }
     const gap = findJournalGap(sources);
-    if (gap !== undefined) await this.#fillJournalGap(gap, batches => archive.extend(gap, batches));
+    if (gap !== undefined)
+      await this.#fillJournalGap(gap, batches => archive.extend(gap, clean(batches)));
     await this.#dropCorruptSegments();
   }
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { ClientReadableStream } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, Envelope, NodeId, Position } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, joinHoles } from '../../formats/journal-batch.ts';
 import type { FetchedSnapshot } from '../../host/core/environment.ts';
 import { getJournal } from '../../host/journal/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
@@ -200,7 +200,7 @@ export class SnapshotFetcher {
       // If the source has dropped every entry that we lack, no batch shows that they are not lost.
       if (firstKeptSeq > lastSeq && archive.lastSeq < lastSeq) archive.expireBefore(lastSeq + 1);
     });
-    await archive.add(batches, position.index, { replacesAll: minIndex > 0 });
+    await archive.add(joinHoles(batches), position.index, { replacesAll: minIndex > 0 });
     await archive.drop();
     const commandLevel = state.level;
     this.#options.beforeInstall?.(commandLevel);

@@ -54,10 +54,14 @@ export class SnapshotSource {
       });
       return;
     }
-    this.#send(call).then(
-      () => call.end(),
-      (error: Error) => call.emit('error', { code: status.ABORTED, details: error.message }),
-    );
+    // A purge could join a hole within the snapshot with one after it.
+    const releaseHold = this.#journalSources.archive.hold(Number.POSITIVE_INFINITY);
+    this.#send(call)
+      .finally(releaseHold)
+      .then(
+        () => call.end(),
+        (error: Error) => call.emit('error', { code: status.ABORTED, details: error.message }),
+      );
   }
 
   async #send(call: Call): Promise<void> {

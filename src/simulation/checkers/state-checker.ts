@@ -1,5 +1,6 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
+import { isHole } from '../../formats/journal-batch.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
 import type { EntryPage, PageRequest } from '../../host/journal/journal-page.ts';
 import { bullmqSlot } from '../../machines/bullmq/state.ts';
@@ -11,6 +12,7 @@ import { assertInvariant } from '../core/failure.ts';
 import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
 import {
   getJournalData,
+  isTrimmed,
   type ModelJournalEntry,
   selectModelEntries,
 } from '../models/journal-model.ts';
@@ -315,7 +317,9 @@ export class StateChecker {
 
   /** Checks a page that was read at an applied index. It may leave out trimmed entries only. */
   checkJournalPage(request: Omit<PageRequest, 'throughSeq'>, page: EntryPage, index: number): void {
-    const { firstSeq, lastSeq } = getJournalData(this.#modelLog.at(index) ?? this.latest);
+    const { firstSeq, lastSeq, trims, streams } = getJournalData(
+      this.#modelLog.at(index) ?? this.latest,
+    );
     const { firstKept } = page;
     assertInvariant(
       firstKept >= firstSeq,
@@ -325,10 +329,19 @@ export class StateChecker {
       firstKept <= getJournalData(this.latest).firstSeq,
       `the journal starts at ${firstKept} without a trim`,
     );
-    const matches = selectModelEntries(this.#journal.slice(firstKept - 1, lastSeq), request);
+    const entries = page.entries.filter(entry => !isHole(entry));
+    // The files of a server that is catching up can be ahead of its state.
+    const isServed = (entry: ModelJournalEntry): boolean =>
+      !isTrimmed(
+        entries.some(({ seq }) => seq === entry.seq) ? trims : getJournalData(this.latest).trims,
+        entry,
+      );
+    const matches = selectModelEntries(this.#journal.slice(firstKept - 1, lastSeq), request).filter(
+      isServed,
+    );
     const expected = JSON.stringify(matches.slice(0, request.limit));
     const actual = JSON.stringify(
-      page.entries.map(({ seq, wallMs, stream, data }) => ({
+      entries.map(({ seq, wallMs, stream, data }) => ({
         seq,
         wallMs,
         stream,
@@ -341,6 +354,12 @@ export class StateChecker {
       page.next !== undefined || matches.length <= request.limit,
       `${read} ended early`,
     );
+    const isTruncated = streams
+      .filter(({ name }) =>
+        (request.prefix === undefined ? [request] : entries).some(({ stream }) => stream === name),
+      )
+      .some(({ name: stream, first: seq }) => seq < firstKept || isTrimmed(trims, { stream, seq }));
+    assertInvariant(page.isTruncated === isTruncated, `${read} misreports a truncated stream`);
   }
 
   /** Returns the history offset of the first change after `revision`. */

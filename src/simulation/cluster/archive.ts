@@ -1,17 +1,30 @@
+import { ReaderHolds } from '../../common/collections/reader-holds.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
-import { type ArchivedBatch, isSelected, sliceBatch } from '../../formats/journal-batch.ts';
+import {
+  type ArchivedBatch,
+  type BatchTransform,
+  isSelected,
+  sliceBatch,
+} from '../../formats/journal-batch.ts';
 import type { Archive } from '../../host/core/environment.ts';
 
 const endOf = ({ firstSeq, count }: ArchivedBatch): number => firstSeq + count;
 
 /** An in-memory journal archive with atomic appends and no size limit. */
 export class SimulatedArchive implements Archive {
-  readonly files = [];
+  readonly hasCorruptFiles = false;
+  purgedTrim = 0;
   expiredBefore = 1;
   #batches: readonly ArchivedBatch[] = [];
   #droppedBefore = 1;
   #throughIndex = 0;
-  readonly #holds = new Set<{ readonly fromSeq: number }>();
+  readonly #holds = new ReaderHolds();
+
+  /** All batches count as one file. */
+  get files(): Archive['files'] {
+    const { lastSeq } = this;
+    return this.#batches.slice(0, 1).map(({ firstSeq }) => ({ firstSeq, lastSeq, sizeBytes: 0 }));
+  }
 
   get firstSeq(): number | undefined {
     return this.lastSeq === 0 ? undefined : this.#droppedBefore;
@@ -37,8 +50,7 @@ export class SimulatedArchive implements Archive {
   }
 
   drop(): Promise<void> {
-    const heldSeqs = [...this.#holds].map(({ fromSeq }) => fromSeq);
-    this.#dropBefore(Math.min(this.expiredBefore, ...heldSeqs));
+    this.#dropBefore(Math.min(this.expiredBefore, this.#holds.lowest));
     return Promise.resolve();
   }
 
@@ -57,9 +69,25 @@ export class SimulatedArchive implements Archive {
   }
 
   hold(fromSeq: number): () => void {
-    const hold = { fromSeq };
-    this.#holds.add(hold);
-    return () => this.#holds.delete(hold);
+    return this.#holds.add(fromSeq);
+  }
+
+  watchHolds(): () => boolean {
+    return this.#holds.watch();
+  }
+
+  async rewrite(seq: number, transform: BatchTransform): Promise<void> {
+    const original = this.#batches;
+    const copy: ArchivedBatch[] = [];
+    for await (const batch of transform(this.read(1))) copy.push(batch);
+    // The real archive serializes its writes.
+    if (this.#batches !== original) return this.rewrite(seq, transform);
+    this.#batches = copy;
+  }
+
+  setPurgedTrim(number: number): Promise<void> {
+    this.purgedTrim = number;
+    return Promise.resolve();
   }
 
   async *read(from: number): AsyncGenerator<ArchivedBatch> {
@@ -75,6 +103,7 @@ export class SimulatedArchive implements Archive {
     this.#batches = [];
     this.#droppedBefore = 1;
     this.expiredBefore = 1;
+    this.purgedTrim = 0;
     this.#throughIndex = 0;
   }
 

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { JournalLimits } from '../../common/journal-filter.ts';
 import { Scheduler } from '../../common/scheduling/scheduler.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
@@ -47,6 +48,7 @@ export type ProcessOptions = {
 export type ProcessOwner = {
   readonly planted: PlantedDivergence;
   readonly slowness: Slowness;
+  readonly journalLimits: JournalLimits;
   /** Called after the consensus core has processed an event, before the resulting effects run. */
   beforeEffects(): void;
   /** Called after an event's effects have run or a simulated power loss has interrupted them. */
@@ -321,7 +323,7 @@ export class SimulatedProcess implements ProcessLifetime {
         history: { ...defaultHistoryLimits, setsMax: workload.historySetsMax },
         jobsMaxBytes: defaultJobsMaxBytes,
       },
-      retention: { maxBytes: undefined, maxAgeMs: undefined },
+      retention: owner.journalLimits,
     });
   }
 

@@ -1,3 +1,4 @@
+import type { JournalLimits } from '../../common/journal-filter.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type {
   DirectoryId,
@@ -31,6 +32,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   startCount = 0;
   stepCount = 0;
   slowness = noSlowness;
+  journalLimits: JournalLimits = { maxBytes: undefined, maxAgeMs: undefined };
   readonly #env: Environment;
   readonly #random: Random;
   readonly #clock: SimulatedClock;

@@ -1,6 +1,7 @@
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { JournalFilter } from '../../common/journal-filter.ts';
+import type { RetentionRule } from '../../machines/journal/retention-state.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { Random } from '../core/random.ts';
@@ -22,8 +23,13 @@ export type ModelJournalEntry = {
   readonly text: string;
 };
 type StreamData = { readonly name: string; readonly first: number; readonly last: number };
+type ModelTrim = { readonly name: string; readonly isPrefix: boolean; readonly before: number };
+
 type JournalData = {
   readonly streams: readonly StreamData[];
+  /** Every trim of streams so far. */
+  readonly trims: readonly ModelTrim[];
+  readonly rules: readonly RetentionRule[];
   readonly consumers: readonly Consumer[];
   /** The entries before this one have been trimmed. */
   readonly firstSeq: number;
@@ -61,6 +67,8 @@ export const journalModel: MachineModel<'journal'> = {
     batches: new Map(),
     appendedBatches: [],
     streams: [],
+    trims: [],
+    rules: [],
     consumers: [],
   }),
   operations: {
@@ -85,6 +93,28 @@ export const journalModel: MachineModel<'journal'> = {
       return {};
     },
     'journal.forgetStreams': (draft, { before }) => forgetStreams(draft, before),
+    'journal.expire': (draft, { before }) => forgetStreams(draft, before),
+    'journal.redate': () => ({}),
+    'journal.markQuiet': () => ({}),
+    'journal.trimStreams': (draft, trim) => {
+      const { streams, trims, lastSeq } = getJournalData(draft);
+      draft.require(trim.before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
+      draft.change<JournalData>('journal', {
+        trims: [...trims, trim],
+        streams: streams.filter(
+          ({ name, last }) => !isTrimmed([trim], { stream: name, seq: last }),
+        ),
+      });
+      return {};
+    },
+    'journal.setRule': (draft, { prefix, maxAgeMs }) => {
+      const { rules } = getJournalData(draft);
+      const others = rules.filter(rule => rule.prefix !== prefix);
+      const added = maxAgeMs === undefined ? [] : [{ prefix, maxAgeMs }];
+      // The generated prefixes do not overlap, so they never conflict.
+      draft.change<JournalData>('journal', { rules: [...others, ...added] });
+      return { existed: others.length < rules.length };
+    },
     'journal.openConsumer': (draft, { op: _, ...consumer }) => {
       const known =
         getJournalData(draft).consumers.find(({ name }) => name === consumer.name) ??
@@ -157,6 +187,8 @@ export const journalModel: MachineModel<'journal'> = {
         next: consumer.next,
         error: `${nonce}`,
       };
+    if (level >= featureLevels.streamTrims && nonce % appendsPerTrim <= 3)
+      return randomTrim(new Random(nonce), getJournalData(draft));
     const batchId = `${value}.${nonce}`;
     if (level >= featureLevels.appendGroups && nonce % 11 === 0) {
       const stored = [...getJournalData(draft).batches.keys()].at(-1);
@@ -253,6 +285,31 @@ function randomStreamOperation(
     history: undefined,
   };
 }
+
+function randomTrim(random: Random, { lastSeq }: JournalData): Operation {
+  if (random.chance(0.25))
+    return {
+      op: 'journal.setRule',
+      prefix: random.pick(['a/', 'b']),
+      maxAgeMs: random.pick([undefined, 1000, 3000]),
+    };
+  const before = Math.max(1, lastSeq + 2 - random.below(8));
+  return {
+    op: 'journal.trimStreams',
+    name: random.pick(streamNames),
+    isPrefix: random.chance(0.5),
+    before,
+  };
+}
+
+export const isTrimmed = (
+  trims: readonly ModelTrim[],
+  { stream, seq }: Pick<ModelJournalEntry, 'stream' | 'seq'>,
+): boolean =>
+  trims.some(
+    ({ name, isPrefix, before }) =>
+      seq < before && (isPrefix ? stream?.indexOf(name) === 0 : stream === name),
+  );
 
 export const randomJournalFilter = (random: Random, wallMs: number): JournalFilter => ({
   ...random.pick([

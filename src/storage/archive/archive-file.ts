@@ -1,7 +1,8 @@
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError, type FramePosition, FrameReader } from '../fs/frames.ts';
+import type { SeqRange } from './archive-manifest.ts';
 
 /* A journal archive file is a sequence of frames, each holding a batch and its log position. */
 export const archiveMagic = Buffer.from('GRAFTJNL');
@@ -12,7 +13,7 @@ export type ArchiveFile = {
   readonly throughIndex: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
-  /** Timestamp of the newest batch, used for age-based retention. */
+  /** Timestamp of the newest batch. A copy with new holes adds 1, to get a name of its own. */
   readonly wallMs: number;
   readonly sizeBytes: number;
 };
@@ -45,6 +46,27 @@ export async function listArchiveFiles(
   return files.sort((a, b) => a.firstSeq - b.firstSeq);
 }
 
+/**
+ * A crash during a rewrite leaves files next to their replacement. Returns the files that no other
+ * covers, from `firstSeq` on. An interrupted rewrite is repeated, so either of two equals will do.
+ */
+export function withoutReplacedFiles(
+  files: readonly ArchiveFile[],
+  firstSeq: number,
+): ArchiveFile[] {
+  const getStart = (file: ArchiveFile): number => Math.max(file.firstSeq, firstSeq);
+  const widestFirst = files.toSorted(
+    (a, b) =>
+      getStart(a) - getStart(b) ||
+      b.lastSeq - a.lastSeq ||
+      b.firstSeq - a.firstSeq ||
+      b.wallMs - a.wallMs,
+  );
+  const kept: ArchiveFile[] = [];
+  for (const file of widestFirst) if (file.lastSeq > (kept.at(-1)?.lastSeq ?? 0)) kept.push(file);
+  return kept;
+}
+
 /** Receives a batch, and the position after it in its file. */
 export type BatchListener = (batch: ArchivedBatch, end: FramePosition) => void;
 
@@ -75,4 +97,23 @@ export async function* readArchiveFile(
   } finally {
     await openedFile.close();
   }
+}
+
+export function parseRange(path: string): SeqRange {
+  const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
+  return { firstSeq, lastSeq };
+}
+
+export function nameDamagedFiles(
+  corruptPaths: readonly string[],
+  missing: readonly SeqRange[],
+): string[] {
+  const names = corruptPaths.map(path => basename(path));
+  const hasFile = ({ firstSeq, lastSeq }: SeqRange): boolean =>
+    names.some(name => name.includes(`-${firstSeq}-${lastSeq}-`));
+  const rangesWithoutFile = missing.filter(range => !hasFile(range));
+  return [
+    ...names,
+    ...rangesWithoutFile.map(({ firstSeq, lastSeq }) => `entries-*-${firstSeq}-${lastSeq}-*.jrn`),
+  ];
 }

@@ -44,7 +44,7 @@ export function computeManifest(
   const firstSeq = followsGap
     ? newestFile.firstSeq
     : (storedManifest?.firstSeq ?? files[0]?.firstSeq ?? 1);
-  return { firstSeq, lastSeq, throughIndex };
+  return { ...storedManifest, firstSeq, lastSeq, throughIndex };
 }
 
 /** Returns the parts of `bounds` that the ascending `ranges` do not cover. */

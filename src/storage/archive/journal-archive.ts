@@ -1,8 +1,13 @@
 import { basename, join } from 'node:path';
 import { binarySearch } from '../../common/collections/binary-search.ts';
-import { type BatchSelection, continueAfter } from '../../common/journal-filter.ts';
+import { ReaderHolds } from '../../common/collections/reader-holds.ts';
+import { type BatchSelection, continueAfter, findSizeLimit } from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
+import {
+  type ArchivedBatch,
+  type BatchTransform,
+  skipEntriesBefore,
+} from '../../formats/journal-batch.ts';
 import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
 import type { ArchiveManifest } from '../metadata/metadata-document.ts';
@@ -11,9 +16,11 @@ import {
   type BatchListener,
   isIndexName,
   listArchiveFiles,
-  parseFileName,
+  nameDamagedFiles,
+  parseRange,
   readArchiveFile,
   toIndexPath,
+  withoutReplacedFiles,
 } from './archive-file.ts';
 import { ArchiveIndex } from './archive-index.ts';
 import {
@@ -32,6 +39,8 @@ import { ArchiveWriter, type PendingFile, temporaryName } from './archive-writer
 
 /** A new file is started once the current one exceeds this size. */
 const fileMaxBytes = 16 * mebibyte;
+/** A rewrite absorbs a preceding file below this size, so that trims leave few files behind. */
+const smallFileBytes = mebibyte;
 
 /**
  * Stores journal entries compacted out of the log. A manifest records the expected range, so a lost
@@ -52,7 +61,7 @@ export class JournalArchive {
    */
   #throughIndex = 0;
   /** Start positions of active readers. Retention drops nothing at or after them. */
-  readonly #retentionHolds = new Set<{ readonly fromSeq: number }>();
+  readonly #retentionHolds = new ReaderHolds();
   /** Serializes writes, so that only one file is written at a time. */
   #writeQueue: Promise<void> = Promise.resolve();
   readonly #writer: ArchiveWriter;
@@ -85,8 +94,7 @@ export class JournalArchive {
   ): Promise<JournalArchive> {
     fileSystem.remove(join(directory, temporaryName));
     const foundFiles = await listArchiveFiles(fileSystem, directory);
-    // A crash during `rewriteOldestFile` leaves a file next to its shorter replacement.
-    const files = foundFiles.filter(({ lastSeq }, at) => lastSeq !== foundFiles[at + 1]?.lastSeq);
+    const files = withoutReplacedFiles(foundFiles, store.archiveFloor?.firstSeq ?? 1);
     for (const file of foundFiles) if (!files.includes(file)) fileSystem.remove(file.path);
     const indexNames = new Set(files.map(({ path }) => basename(toIndexPath(path))));
     for (const name of fileSystem.list(directory).filter(isIndexName))
@@ -168,14 +176,7 @@ export class JournalArchive {
 
   /** Names of corrupt files, plus a name pattern for each missing range that has no file. */
   get damagedFiles(): readonly string[] {
-    const names = [...this.#corruptFiles.keys()].map(path => basename(path));
-    const hasFile = ({ firstSeq, lastSeq }: SeqRange): boolean =>
-      names.some(name => name.includes(`-${firstSeq}-${lastSeq}-`));
-    const rangesWithoutFile = this.missing.filter(range => !hasFile(range));
-    return [
-      ...names,
-      ...rangesWithoutFile.map(({ firstSeq, lastSeq }) => `entries-*-${firstSeq}-${lastSeq}-*.jrn`),
-    ];
+    return nameDamagedFiles([...this.#corruptFiles.keys()], this.missing);
   }
 
   /**
@@ -256,11 +257,11 @@ export class JournalArchive {
 
   /** Protects entries from `fromSeq` on from retention until the returned function is called. */
   hold(fromSeq: number): () => void {
-    const hold = { fromSeq };
-    this.#retentionHolds.add(hold);
-    return () => {
-      this.#retentionHolds.delete(hold);
-    };
+    return this.#retentionHolds.add(fromSeq);
+  }
+
+  watchHolds(): () => boolean {
+    return this.#retentionHolds.watch();
   }
 
   /** Records lost journal entries as a gap, so that archiving and log compaction can continue. */
@@ -283,7 +284,12 @@ export class JournalArchive {
     const followsGap = newFile.firstSeq > lastSeq + 1;
     const { lastSeq: newLastSeq } = newFile;
     const newFirstSeq = followsGap ? newFile.firstSeq : firstSeq;
-    await this.#saveManifest({ firstSeq: newFirstSeq, lastSeq: newLastSeq, throughIndex });
+    await this.#saveManifest({
+      ...this.#manifest,
+      firstSeq: newFirstSeq,
+      lastSeq: newLastSeq,
+      throughIndex,
+    });
     if (followsGap) await this.#removeBefore(newFirstSeq);
   }
 
@@ -303,7 +309,7 @@ export class JournalArchive {
     return this.#enqueue(async () => {
       if (gap.firstSeq !== this.lastSeq + 1) return;
       const { lastSeq, throughIndex } = gap;
-      this.#addFile(await this.#writeRangeFile(gap, batches, throughIndex));
+      this.#addFile(await this.#writeRangeFile(gap, batches, { throughIndex }));
       await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
     });
   }
@@ -311,7 +317,7 @@ export class JournalArchive {
   async #writeRangeFile(
     gap: SeqRange,
     batches: AsyncIterable<ArchivedBatch>,
-    throughIndex?: number,
+    name: Partial<Pick<ArchiveFile, 'throughIndex' | 'wallMs'>> = {},
   ): Promise<ArchiveFile> {
     const pendingFile = await this.#writer.begin(gap.firstSeq);
     let lastBatch: ArchivedBatch | undefined;
@@ -325,7 +331,8 @@ export class JournalArchive {
         `journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`,
       );
     }
-    return this.#writer.finish(pendingFile, lastBatch, throughIndex ?? lastBatch.index);
+    const { throughIndex = lastBatch.index, wallMs = lastBatch.wallMs } = name;
+    return this.#writer.finish(pendingFile, { ...lastBatch, wallMs }, throughIndex);
   }
 
   async #fillGap(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
@@ -397,19 +404,15 @@ export class JournalArchive {
 
   /**
    * Records that the expired entries are gone, even those that were never archived, and deletes the
-   * files that hold no others. Also deletes the oldest files beyond `maxBytes`, except the newest
-   * file. Entries that a reader holds wait for a later call. Needs no free disk space.
+   * files that hold no others. Also deletes the files beyond `maxBytes` that end before `keptSeq`.
+   * Entries that a reader holds wait for a later call. Needs no free disk space.
    */
-  drop(maxBytes = Number.POSITIVE_INFINITY): Promise<void> {
+  drop(maxBytes?: number, keptSeq = Number.POSITIVE_INFINITY): Promise<void> {
     return this.#serialize(async () => {
-      const lowestHeldSeq = Math.min(...[...this.#retentionHolds].map(({ fromSeq }) => fromSeq));
-      let firstSeq = Math.min(this.#expiredBefore, lowestHeldSeq);
-      let retainedBytes = this.sizeBytes;
-      for (const [index, oldestFile] of this.#files.slice(0, -1).entries()) {
-        if (retainedBytes <= maxBytes || oldestFile.lastSeq >= lowestHeldSeq) break;
-        retainedBytes -= oldestFile.sizeBytes;
-        firstSeq = Math.max(firstSeq, this.#files[index + 1]?.firstSeq ?? 0);
-      }
+      const lowestHeldSeq = this.#retentionHolds.lowest;
+      const limit = Math.min(findSizeLimit(this, maxBytes), keptSeq, lowestHeldSeq);
+      const fileStart = this.#files.findLast(file => file.firstSeq <= limit)?.firstSeq ?? 1;
+      const firstSeq = Math.max(fileStart, Math.min(this.#expiredBefore, lowestHeldSeq));
       if (firstSeq > this.#manifest.firstSeq) await this.#dropBefore(firstSeq);
       await this.#flushManifest();
     });
@@ -433,13 +436,48 @@ export class JournalArchive {
       const [file] = this.#files;
       const { firstSeq } = this.#manifest;
       if (file === undefined || file.firstSeq >= firstSeq) return;
-      const range = { firstSeq, lastSeq: file.lastSeq };
-      const copy = await this.#writeRangeFile(range, this.readFile(file), file.throughIndex);
-      this.#files = this.#files.filter(other => other !== file);
-      this.#addFile(copy);
-      await this.#removeFile(file.path);
-      await this.#fileSystem.inBackground.syncDirectory(this.#directory);
+      await this.#replace([file], { ...file, firstSeq }, this.readFile(file));
     });
+  }
+
+  /** Replaces the file that holds entry `seq` by a copy of its transformed batches. */
+  rewrite(seq: number, transform: BatchTransform): Promise<void> {
+    return this.#enqueue(async () => {
+      if (seq < this.#manifest.firstSeq) return;
+      const file = this.#requireFile(seq);
+      const small = this.#files.find(
+        ({ lastSeq, sizeBytes }) => lastSeq === file.firstSeq - 1 && sizeBytes < smallFileBytes,
+      );
+      const originals = small === undefined ? [file] : [small, file];
+      // Their holes stay apart for now, because a transfer of a snapshot may end between them.
+      const parts = originals.map(original => transform(this.readFile(original)));
+      const copy = { ...file, firstSeq: (small ?? file).firstSeq, wallMs: file.wallMs + 1 };
+      await this.#replace(originals, copy, concatenate(parts));
+    });
+  }
+
+  async #replace(
+    originals: readonly ArchiveFile[],
+    name: ArchiveFile,
+    batches: AsyncIterable<ArchivedBatch>,
+  ): Promise<void> {
+    const copy = await this.#writeRangeFile(name, batches, name);
+    this.#files = this.#files.filter(other => !originals.includes(other));
+    this.#addFile(copy);
+    for (const { path } of originals) await this.#removeFile(path);
+    await this.#fileSystem.inBackground.syncDirectory(this.#directory);
+  }
+
+  get purgedTrim(): number {
+    return this.#manifest.purgedTrim ?? 0;
+  }
+
+  setPurgedTrim(purgedTrim: number): Promise<void> {
+    return this.#serialize(() => this.#saveManifest({ ...this.#manifest, purgedTrim }));
+  }
+
+  get hasCorruptFiles(): boolean {
+    return this.#corruptFiles.size > 0;
   }
 
   /** Removes files oldest first, so that a crash leaves no gap. */
@@ -465,7 +503,6 @@ function assertContiguous({ firstSeq }: ArchivedBatch, lastBatch: ArchivedBatch)
     throw new Error(`expected journal entry ${nextSeq}, but found ${firstSeq}`);
 }
 
-function parseRange(path: string): SeqRange {
-  const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
-  return { firstSeq, lastSeq };
+async function* concatenate<Item>(parts: readonly AsyncIterable<Item>[]): AsyncGenerator<Item> {
+  for (const part of parts) yield* part;
 }

@@ -47,6 +47,8 @@ const archiveManifestSchema = z.object({
   lastSeq: counterSchema,
   /** All journal entries up to this log index have been archived. */
   throughIndex: counterSchema,
+  /** The number of the last trim of streams whose entries have left the files. From level 16 on. */
+  purgedTrim: counterSchema.optional(),
 });
 export type ArchiveManifest = z.infer<typeof archiveManifestSchema>;
 

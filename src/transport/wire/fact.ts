@@ -48,6 +48,8 @@ export function writeFact(fact: Fact): Buffer {
   writer.count(86, fact.neededTimeoutMs ?? 0);
   writer.flag(87, fact.isReplaying === true);
   writer.flag(88, fact.isSavingSnapshot === true);
+  writer.count(89, fact.journalMaxBytes ?? 0);
+  writer.count(90, fact.journalMaxAgeMs ?? 0);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -143,6 +145,8 @@ const createBlankFact = (): PartialFact => ({
   neededTimeoutMs: undefined,
   isReplaying: false,
   isSavingSnapshot: false,
+  journalMaxBytes: undefined,
+  journalMaxAgeMs: undefined,
   diskRoom: undefined,
   isRecovering: false,
   divergedAt: undefined,
@@ -296,6 +300,14 @@ const logReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(88, 'count')]: (reader, fact) => {
     fact.isSavingSnapshot = reader.count() !== 0;
+  },
+  [makeTag(89, 'count')]: (reader, fact) => {
+    fact.journalMaxBytes =
+      requireCount<number>(reader.count(), 'fact.journalMaxBytes') || undefined;
+  },
+  [makeTag(90, 'count')]: (reader, fact) => {
+    fact.journalMaxAgeMs =
+      requireCount<number>(reader.count(), 'fact.journalMaxAgeMs') || undefined;
   },
   [makeTag(65, 'bytes')]: (reader, fact) => {
     const { first, second } = readIntegerPair(reader, 'fact.diskRoom');

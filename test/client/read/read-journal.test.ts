@@ -47,7 +47,8 @@ function createFakeServer({
         groupSize: undefined,
         data: Buffer.from(`{"n":${seq}}`),
       }));
-      const fields = encodeQueryResult('journal.select', {
+      const fields = encodeQueryResult(request.name as 'journal.selectStreams', {
+        isTruncated: false,
         next: from + limit > last ? undefined : from + limit,
         history: '0',
         restored: undefined,

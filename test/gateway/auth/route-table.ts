@@ -117,6 +117,9 @@ export const routeTable: readonly Row[] = [
   [writers, 'DELETE /v1/schedules/:id'],
   [admins, 'POST /v1/kv/compact', { revision: 1 }],
   [admins, 'POST /v1/entries/trim', { olderThanMs: 86_400_000 }],
+  [monitors, 'GET /v1/retention'],
+  [admins, 'PUT /v1/retention', { prefix: 'logs/', maxAgeMs: 86_400_000 }],
+  [admins, 'DELETE /v1/retention?prefix=logs/'],
   [
     admins,
     'POST /v1/deployments',

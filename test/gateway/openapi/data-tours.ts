@@ -29,6 +29,9 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('GET /v1/entries', { query: 'server=n1' });
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
+  await api.call('PUT /v1/retention', { body: { prefix: 'logs/', maxAgeMs: 60_000 } });
+  await api.call('GET /v1/retention');
+  await api.call('DELETE /v1/retention', { query: 'prefix=logs/' });
   await api.call('POST /v1/snapshots', { body: { erase: false } });
   await api.call('GET /v1/backup');
   await api.call('GET /v1/backup', { query: 'from=2' });

@@ -4,9 +4,8 @@ import { type PageRequest, readPage } from '../../../src/host/journal/journal-pa
 import { rejectIfRestored, startSelect } from '../../../src/host/journal/journal-queries.ts';
 import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
 import { JournalWatch } from '../../../src/host/journal/journal-watch.ts';
-import { createStreamSweeper } from '../../../src/host/retention/dropped-entries.ts';
+
 import { beginHistory } from '../../../src/machines/journal/histories.ts';
-import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { formatTransaction } from '../../../src/machines/runtime/encoding/command-text.ts';
 import { parseCommandLine } from '../../../src/machines/runtime/encoding/parse-command-text.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
@@ -21,33 +20,31 @@ import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { JournalFixture } from '../journal/journal-fixture.ts';
 
-const retention = { expire: () => Promise.resolve() };
-
-const put = (stream: string | undefined, fields: object = {}) =>
+export const put = (stream: string | undefined, fields: object = {}) =>
   ({
     op: stream === undefined ? 'journal.append' : 'journal.appendToStream',
     ...{ batchId: 'replayed', count: 1, data: Buffer.from('[{}]'), stream, ...fields },
   }) as Operation;
-const open = (fields = {}) =>
+export const open = (fields = {}) =>
   ({ op: 'journal.openConsumer', name: 'c', next: 0, ...fields }) as Operation;
 const move = (fields: object) =>
   ({ op: 'journal.moveConsumer', name: 'c', ...fields }) as Operation;
 
-async function createServer(...streams: readonly (string | undefined)[]) {
+export async function createServer(...streams: readonly (string | undefined)[]) {
   const server = await JournalFixture.create();
   server.raiseLevel();
   for (const stream of streams) server.run(put(stream));
   return server;
 }
 
-const read = (server: JournalFixture, request: Partial<PageRequest>) =>
+export const read = (server: JournalFixture, request: Partial<PageRequest>) =>
   readPage(server.sources, {
     from: 1,
     limit: 10_000,
     throughSeq: getJournalState(server.state).lastSeq,
     ...request,
   });
-const readSeqs = async (...args: Parameters<typeof read>) =>
+export const readSeqs = async (...args: Parameters<typeof read>) =>
   (await read(...args)).entries.map(({ seq }) => seq);
 const listIndexes = ({ disk }: JournalFixture) =>
   disk.paths().filter(path => path.endsWith('.idx'));
@@ -174,8 +171,7 @@ export const streamCases: readonly Case[] = [
       };
       server.run(open(), put('a'), put('a'));
       const select = async (from: number, history: string, isDescending = false) =>
-        (await startSelect(server.sources, retention, { from, history, isDescending, limit: 9 })())
-          .restored;
+        (await startSelect(server.sources, { from, history, isDescending, limit: 9 })()).restored;
       assert.equal(await select(3, '0'), undefined);
       assert.deepEqual(await select(3, '0', true), { lastShared: 2 });
       assert.deepEqual(await select(4, '0'), { lastShared: 2 });
@@ -193,15 +189,7 @@ export const streamCases: readonly Case[] = [
       const [leader, follower] = [await createServer('a', 'b'), await createServer('a', 'b')];
       leader.archive.expireBefore(2);
       assert.equal(leader.run(put('a', { after: 0 })), 'streamConflict 1');
-      const propose = ([payload = Buffer.of()]) => {
-        const command = decodeCommand(payload);
-        follower.run(...(command.type === 'tick' ? command.operations : []));
-      };
-      const host = { view: () => ({ role: 'leader' }), now: () => 0 };
-      createStreamSweeper(
-        { applyLoop: leader, host, requests: { propose } } as never,
-        leader.archive,
-      )();
+      follower.run({ op: 'journal.forgetStreams', before: 2 });
       assert.deepEqual(getJournalState(follower.state).streams.values(), [
         { name: 'b', first: 2, last: 2 },
       ]);
@@ -209,6 +197,7 @@ export const streamCases: readonly Case[] = [
         entries: [],
         next: undefined,
         firstKept: 2,
+        isTruncated: false,
       });
     },
   },
@@ -239,8 +228,8 @@ export const streamCases: readonly Case[] = [
       server.trim(2);
       const getCost = (before: number) =>
         transactionCost(state.states, singleOperation({ op: 'journal.trim', before }));
-      assert.deepEqual([getCost(2), getCost(3)], [1, 4]);
-      getJournalState(state).streams.entries = () => assert.fail('the streams were visited');
+      assert.deepEqual([getCost(2), getCost(3)], [1, 2]);
+      getJournalState(state).streams.keysBelow = () => assert.fail('the streams were visited');
       server.trim(2);
     },
   },
@@ -275,11 +264,11 @@ export const streamCases: readonly Case[] = [
         const send = (entries: readonly { seq: number }[]) =>
           messages.push(entries.map(({ seq }) => seq));
         const watcher = { isClosed: false, waitingBytes: 0, send, end: () => assert.fail() };
-        const watch = new JournalWatch(
-          watcher,
-          { ...server.sources, retention },
-          { filter, after: 1, onFailure: assert.ifError },
-        );
+        const watch = new JournalWatch(watcher, server.sources, {
+          filter,
+          after: 1,
+          onFailure: assert.ifError,
+        });
         for (const stream of ['busy', undefined, 'busy', 'quiet']) {
           server.run(put(stream));
           watch.advance();

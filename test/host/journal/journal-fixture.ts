@@ -172,7 +172,6 @@ export class JournalFixture {
         ...this.sources,
         log: { firstIndex, read: range => log.read(range), compact, dropThrough: compact },
       },
-      archiveMaxBytes: undefined,
       snapshotIndex: this.#snapshots.at(-1)?.index ?? 0,
       compacted: () => undefined,
     });

@@ -20,7 +20,7 @@ function startWatch(server: JournalFixture, after: number | undefined) {
       watcher.ending = rejection;
     },
   };
-  const sources = { ...server.sources, retention: { expire: () => Promise.resolve() } };
+  const { sources } = server;
   const watch = new JournalWatch(watcher, sources, { after, onFailure: assert.ifError });
   watch.advance();
   return { watch, watcher, received };

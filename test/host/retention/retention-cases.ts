@@ -28,6 +28,11 @@ async function createRetention(
   };
   const retention = new JournalRetention({
     limits: { maxAgeMs: hourMs, maxBytes: undefined },
+    getMajorityLimits: () => ({ maxAgeMs: undefined, maxBytes: undefined }),
+    dates: {
+      get: () => ({ nowMs: time.wallMs, throughSeq: server.posted.length }),
+      onApplied: () => undefined,
+    },
     sources: { ...server.sources, timers: { ...server.sources.timers, after } },
     clock: { wallNow: () => time.wallMs, monotonicNow: () => time.monotonicMs } as Clock,
     purger: {
@@ -91,12 +96,19 @@ export const retentionCases: readonly Case[] = [
     },
   },
   {
-    title: 'a wall clock that jumps ahead expires no entry',
+    title: "a server's own limit drops only what the cluster has let expire, also on a full disk",
     async run() {
-      const { server, time, passAfter } = await createRetention(() => undefined);
-      time.wallMs += 100 * hourMs;
-      await passAfter(1000);
+      let isFull = true;
+      const { server, passAfter } = await createRetention(server => server.raiseLevel(), {
+        isDiskFull: () => isFull,
+      });
+      await passAfter(2 * hourMs);
+      isFull = false;
+      await passAfter(hourMs);
       assert.equal(firstRetainedSeq(server.sources), 1);
+      server.run({ op: 'journal.expire', before: 2 });
+      await passAfter(0);
+      assert.equal(firstRetainedSeq(server.sources), 2);
     },
   },
   {

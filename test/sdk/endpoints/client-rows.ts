@@ -114,6 +114,13 @@ const log: Table<Sdk.Journal> = {
       (await client.log.read({ limit: 10_000 })).entries.some(({ data }) => data['name'] === name);
     return read(find, true);
   },
+  async trim({ client, direct, name }) {
+    await direct.log.append([{}], { stream: name });
+    return write(
+      () => client.log.trim({ stream: name }),
+      async () => (await direct.log.read({ stream: name })).entries.length === 0,
+    );
+  },
   streams: ({ client, name }) =>
     read(() => client.log.streams({ prefix: name }), { streams: [], next: undefined }),
   consumers: ({ client }) => read(async () => Array.isArray(await client.log.consumers()), true),

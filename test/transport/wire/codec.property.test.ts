@@ -104,6 +104,8 @@ const anyFact = fc.record({
   neededTimeoutMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
   isReplaying: fc.boolean(),
   isSavingSnapshot: fc.boolean(),
+  journalMaxBytes: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
+  journalMaxAgeMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
   isRecovering: fc.boolean(),
   divergedAt: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
   olderLeaseMs: fc.double({ min: 0, max: 1e9, noNaN: true }),

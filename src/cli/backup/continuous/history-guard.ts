@@ -1,6 +1,6 @@
 import { asBuffer } from '../../../common/codec/byte-string.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
-import { decodeBatch } from '../../../formats/journal-batch.ts';
+import { decodeBatch, isHole } from '../../../formats/journal-batch.ts';
 import type { LogPage } from '../../../formats/log-page.ts';
 import type { Catalog } from './catalog.ts';
 import { compareStates, type Verdict } from './compare-states.ts';
@@ -95,7 +95,8 @@ export class HistoryGuard {
     for (const object of newer.sort((a, b) => b.last - a.last)) {
       const item = (await this.#inspector.read(object))?.at(-1);
       const seq = object.last;
-      if (item) stored.push({ seq, digest: digestEntry(decodeBatch(asBuffer(item)), seq) });
+      const batch = item && decodeBatch(asBuffer(item));
+      if (batch && !isHole(batch)) stored.push({ seq, digest: digestEntry(batch, seq) });
       if (!this.#inspector.damagedKeys.has(object.key)) break;
     }
     if (stored.length === 0) return undefined;

@@ -7,9 +7,10 @@ import { runToEnd } from '../../../common/steps.ts';
 import type { Position } from '../../../common/types.ts';
 import type { Entry } from '../../../consensus/state/types.ts';
 import type { BackupItem } from '../../../formats/backup-items.ts';
-import { type ArchivedBatch, decodeBatch } from '../../../formats/journal-batch.ts';
+import { type ArchivedBatch, clipHole, decodeBatch } from '../../../formats/journal-batch.ts';
 import { hashScheme, hashState } from '../../../host/integrity/hash-state.ts';
 import { createBatchLookup, getJournalState } from '../../../host/journal/journal-reader.ts';
+import { removeTrimmed } from '../../../host/journal/trimmed-entries.ts';
 import { getAuthState } from '../../../machines/auth/state.ts';
 import type { MachineDefinition } from '../../../machines/contract/definition.ts';
 import { getState } from '../../../machines/contract/draft.ts';
@@ -147,7 +148,7 @@ export class Replay {
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of captureBackup(state))
         yield { type: 'record', bytes, keys: countKeysInRecord(bytes) };
-      for await (const batch of joinBatches(batches, header.firstSeq, lost))
+      for await (const batch of removeTrimmed(journal, joinBatches(batches, header.firstSeq, lost)))
         yield { type: 'batch', batch };
     }
     return { header, items: listItems(), lost };
@@ -165,7 +166,8 @@ export class Replay {
     for await (const items of readObjects(store, objects)) {
       yield* items
         .map(item => decodeBatch(asBuffer(item)))
-        .filter(({ firstSeq }) => firstSeq <= base.lastSeq);
+        .filter(({ firstSeq }) => firstSeq <= base.lastSeq)
+        .map(batch => clipHole(batch, base.lastSeq));
     }
     const positions = appends[Symbol.iterator]();
     let position: AppendPosition | undefined = positions.next().value;

@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
+import { binarySearch } from '../../../common/collections/binary-search.ts';
 import { encodeItem } from '../../../formats/backup-items.ts';
-import type { ArchivedBatch } from '../../../formats/journal-batch.ts';
+import { type ArchivedBatch, clipHole, isHole, toHole } from '../../../formats/journal-batch.ts';
 import { initialClock } from '../../../machines/runtime/apply/log-clock.ts';
 import type { DecodedBackup } from '../../../storage/snapshot/backup-file.ts';
 import type { Catalog } from './catalog.ts';
@@ -90,6 +91,7 @@ class JournalUpload {
   readonly #packer: ItemPacker;
   /** A replacement ends where its object did, so that it gets the same key and overwrites it. */
   readonly #boundaries: ReadonlySet<number>;
+  readonly #sortedBoundaries: readonly number[];
   readonly #seqs = { first: 0, last: 0 };
   #missingSeq = 0;
   #lastBatch: ArchivedBatch | undefined;
@@ -98,12 +100,28 @@ class JournalUpload {
     this.#intact = intact;
     this.#packer = new ItemPacker(batches => writer.write('journal', this.#seqs, batches));
     this.#boundaries = new Set(catalog.journal.flatMap(({ first, last }) => [first - 1, last]));
+    this.#sortedBoundaries = [...this.#boundaries].sort((a, b) => a - b);
   }
 
   async add(batch: ArchivedBatch): Promise<void> {
+    if (!isHole(batch)) {
+      this.#lastBatch = batch;
+      return this.#pack(batch);
+    }
+    // A hole must not reach into a stored object, whose entries the points before the trim need.
+    const endSeq = batch.firstSeq + batch.count;
+    const boundaries = this.#sortedBoundaries;
+    for (let seq = batch.firstSeq; seq < endSeq; ) {
+      const at = binarySearch(0, boundaries.length, at => (boundaries[at] ?? 0) >= seq);
+      const part = clipHole(toHole(batch, seq, endSeq), boundaries[at] ?? endSeq);
+      await this.#pack(part);
+      seq += part.count;
+    }
+  }
+
+  async #pack(batch: ArchivedBatch): Promise<void> {
     const { firstSeq: first, count } = batch;
     const { isEmpty } = this.#packer;
-    this.#lastBatch = batch;
     if (isEmpty && first > this.#missingSeq) this.#missingSeq = this.#intact.findMissingSeq(first);
     if (first + count <= this.#missingSeq) return;
     if (isEmpty) this.#seqs.first = first;

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readStoredBatch } from '../../../common/codec/stored-json.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
-import type { ArchivedBatch } from '../../../formats/journal-batch.ts';
+import { type ArchivedBatch, isHole } from '../../../formats/journal-batch.ts';
 import type { LogClock } from '../../../machines/runtime/apply/log-clock.ts';
 import { StateBuilder } from '../../../machines/runtime/encoding/snapshot-records.ts';
 import type { BackupHeader } from '../../../storage/snapshot/backup-file.ts';
@@ -13,7 +13,7 @@ export type ClusterSummary = {
   readonly header: BackupHeader;
   readonly clock: LogClock;
   /** The digests of the requested journal entries that the cluster still has. */
-  readonly digests: ReadonlyMap<number, number>;
+  readonly digests: ReadonlyMap<number, number | undefined>;
 };
 
 /** Starts to download a base, and stops once it has the clock and the journal entries `seqs`. */
@@ -23,7 +23,7 @@ export async function summarizeCluster(
   seqs: readonly number[] = [],
 ): Promise<ClusterSummary> {
   const pending = seqs.toSorted((a, b) => a - b);
-  const digests = new Map<number, number>();
+  const digests = new Map<number, number | undefined>();
   let summary: ClusterSummary | undefined;
   await source.readBase(pending[0] ?? 1, async ({ header, items }) => {
     requireCluster(header, clusterId);
@@ -32,7 +32,7 @@ export async function summarizeCluster(
       if (item.type === 'record') summary ??= { header, clock: readClock(item.bytes), digests };
       else {
         for (const seq of wanted.filter(seq => holdsEntry(item.batch, seq)))
-          digests.set(seq, digestEntry(item.batch, seq));
+          digests.set(seq, digestUnlessTrimmed(item.batch, seq));
       }
       if (wanted.every(seq => digests.has(seq))) return;
     }
@@ -65,3 +65,6 @@ export const digestEntry = ({ term, wallMs, firstSeq, data }: ArchivedBatch, seq
 
 const holdsEntry = ({ firstSeq, count }: ArchivedBatch, seq: number): boolean =>
   seq >= firstSeq && seq < firstSeq + count;
+
+const digestUnlessTrimmed = (batch: ArchivedBatch, seq: number): number | undefined =>
+  isHole(batch) ? undefined : digestEntry(batch, seq);

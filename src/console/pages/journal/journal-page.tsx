@@ -27,6 +27,9 @@ const EntryTime = ({ time }: Entry) =>
     </time>
   );
 
+const describeTruncation = (stream: string | undefined): string =>
+  `Incomplete: retention or a trim has deleted the first entries of ${stream === undefined ? 'some of these streams' : 'this stream'}.`;
+
 export function JournalPage() {
   const [readablePrefix] = useAccess().prefixes('journal:read');
   const filter = readFilter(useLocation().param, readablePrefix);
@@ -60,26 +63,26 @@ function renderEntry({ data }: FeedEvent) {
 
 function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) {
   const [start, setStart] = useState<number>();
-  const isWhole = (stream ?? prefix) === undefined;
-  // For the whole journal, the bounds suffice, which a page beyond the end reports.
+  const [isTruncated, setTruncated] = useState(false);
   const query = {
     stream,
     prefix,
     from: Number.MAX_SAFE_INTEGER,
     limit: pageSize,
-    order: isWhole ? undefined : 'descend',
+    order: 'descend',
   } as const;
   const latest = useResource(
     start === undefined ? routeRequest('GET /v1/entries', { query }) : undefined,
   );
   if (latest.data !== undefined) {
-    const { entries, first_kept: firstKept, last } = latest.data;
-    setStart(entries.at(-1)?.seq ?? Math.max(1, firstKept, last - pageSize + 1));
+    const { entries, last, truncated = false } = latest.data;
+    setStart(entries.at(-1)?.seq ?? last + 1);
+    setTruncated(truncated);
   }
   return (
     <FeedPanel
       title="Latest entries"
-      note="Entries appear as they commit."
+      note={isTruncated ? describeTruncation(stream) : 'Entries appear as they commit.'}
       request={
         start === undefined
           ? undefined
@@ -126,7 +129,11 @@ function EntryList({ filter }: { readonly filter: EntryFilter }) {
   return (
     <Panel
       title="Entries"
-      note={page.data && `The journal ends at ${page.data.last}.`}
+      note={
+        page.data?.truncated
+          ? describeTruncation(stream)
+          : page.data && `The journal ends at ${page.data.last}.`
+      }
       actions={follow}
     >
       <Loaded resource={page}>

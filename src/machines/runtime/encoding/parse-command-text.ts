@@ -47,6 +47,7 @@ const ignoredCommands = new Set([
   'COMPACT',
   'KEEP',
   'FORGET_STREAMS',
+  'REDATE',
   'ETCD_ENDPOINT',
 ]);
 /**
@@ -194,6 +195,17 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return JSON.parse(firstArgument);
     case 'TRIM':
       return { op: 'journal.trim', before: Number(firstArgument) };
+    case 'TRIM_STREAM':
+    case 'TRIM_PREFIX': {
+      const target = { name: firstArgument, isPrefix: name === 'TRIM_PREFIX' };
+      return { op: 'journal.trimStreams', ...target, before: Number(secondArgument) };
+    }
+    case 'RETENTION':
+      return {
+        op: 'journal.setRule',
+        prefix: firstArgument,
+        maxAgeMs: Number(secondArgument) || undefined,
+      };
     case 'INCR':
       return { op: 'keys.add', key: fromUtf8(firstArgument), by: Number(secondArgument) };
     case 'INCR_RAW':

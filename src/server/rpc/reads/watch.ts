@@ -138,7 +138,7 @@ function streamChanges<Name extends WatchName>(
 }
 
 function createWatch<Name extends WatchName>(
-  { applyLoop: { state }, queries, log, archive, timers, retention }: ServerContext,
+  { applyLoop: { state }, queries, log, archive, timers }: ServerContext,
   watcher: Watcher<WatchChange<Name> | Uint8Array>,
   watch: {
     readonly name: Name;
@@ -153,7 +153,7 @@ function createWatch<Name extends WatchName>(
   return isJournalFeed(name)
     ? new JournalWatch(
         watcher as Watcher<JournalEntry>,
-        { state, log, archive, timers, retention },
+        { state, log, archive, timers },
         { ...watch, filter: watch.filter as JournalFilter },
       )
     : new MachineWatch(

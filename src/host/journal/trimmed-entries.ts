@@ -1,0 +1,56 @@
+import type { StreamFilter } from '../../common/journal-filter.ts';
+import {
+  type ArchivedBatch,
+  isHole,
+  joinHoles,
+  sliceBatch,
+  toHole,
+} from '../../formats/journal-batch.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import { findStreamStart } from '../../machines/journal/trims.ts';
+
+/*
+ * The replicated state decides which entries are trimmed, whatever the files still hold. Every path
+ * that takes batches out of a server or a backup passes them through here.
+ */
+
+/** Returns the number before which the entries of a filter's streams are hidden. */
+export const firstVisibleSeq = (journal: JournalState, filter: StreamFilter): number =>
+  journal.trims.length === 0 || (filter.stream ?? filter.prefix) === undefined
+    ? 1
+    : findStreamStart(journal, filter);
+
+/** Returns what trims have left of a batch, if anything. */
+export function withoutTrimmed(
+  journal: JournalState,
+  batch: ArchivedBatch,
+): ArchivedBatch | undefined {
+  const seq = firstVisibleSeq(journal, batch);
+  return isHole(batch) || seq >= batch.firstSeq + batch.count ? undefined : sliceBatch(batch, seq);
+}
+
+/** Replaces trimmed entries by holes. It leaves the entries alone that are newer than `journal`. */
+export const hideTrimmed = (
+  journal: JournalState,
+  batches: AsyncIterable<ArchivedBatch>,
+): AsyncIterable<ArchivedBatch> =>
+  journal.trims.length === 0 ? batches : replaceByHoles(journal, batches);
+
+/** Like `hideTrimmed`, in the compact form that suits a file. */
+export const removeTrimmed = (
+  journal: JournalState,
+  batches: AsyncIterable<ArchivedBatch>,
+): AsyncIterable<ArchivedBatch> =>
+  journal.trims.length === 0 ? batches : joinHoles(replaceByHoles(journal, batches));
+
+async function* replaceByHoles(
+  journal: JournalState,
+  batches: AsyncIterable<ArchivedBatch>,
+): AsyncGenerator<ArchivedBatch> {
+  for await (const batch of batches) {
+    const rest = withoutTrimmed(journal, batch);
+    if (rest !== batch)
+      yield toHole(batch, batch.firstSeq, rest?.firstSeq ?? batch.firstSeq + batch.count);
+    if (rest !== undefined) yield rest;
+  }
+}

@@ -1,0 +1,101 @@
+import { featureLevels } from '../../common/feature-levels.ts';
+import type { Entry } from '../../consensus/state/facts.ts';
+import type { HostContext } from '../core/host-context.ts';
+import { BusyError } from '../core/rejection.ts';
+import { getJournal, getJournalState } from '../journal/journal-reader.ts';
+import { type AgeBasis, timeToleranceMs } from './journal-limits.ts';
+import { findMajorityTime } from './majority.ts';
+import { proposeTick } from './propose-tick.ts';
+
+const checkIntervalMs = 250;
+/** Servers gossip their clocks from a second after their start. */
+const requireAttemptsMax = 12;
+
+/** Entries, with the extremes of their times minus the monotonic clock. */
+type UncheckedEntries = { first: number; minOffsetMs: number; maxOffsetMs: number };
+
+/**
+ * Compares the times of the entries that this server appended as the leader with the clocks of a
+ * majority, and redates wrong ones. A clock that is behind would otherwise make them expire at once.
+ */
+export class EntryDates {
+  readonly #context: HostContext;
+  #lastSeq: number;
+  #unchecked: UncheckedEntries | undefined;
+  /** The first entry of the proposal in flight. */
+  #redatingSeq: number | undefined;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#lastSeq = getJournalState(context.applyLoop.state).lastSeq;
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+    // This prevents a new timer.
+    this.#cancelTimer = () => undefined;
+  }
+
+  onApplied({ term, wallMs }: Entry): void {
+    const { host, applyLoop } = this.#context;
+    const first = this.#lastSeq + 1;
+    this.#lastSeq = getJournalState(applyLoop.state).lastSeq;
+    if (first > this.#lastSeq || applyLoop.state.level < featureLevels.streamTrims) return;
+    if (host.view().role !== 'leader' || host.view().term !== term) return;
+    const offsetMs = wallMs - host.now();
+    this.#add({ first, minOffsetMs: offsetMs, maxOffsetMs: offsetMs });
+  }
+
+  /** Returns undefined while the clocks of a majority are unknown. */
+  get(): AgeBasis | undefined {
+    const { host, applyLoop } = this.#context;
+    const { state } = applyLoop;
+    this.#check();
+    // Releases up to 0.4.0 do not gossip their clocks.
+    const isOld = state.level < featureLevels.clockSteps;
+    const nowMs = findMajorityTime(host)?.earliestMs ?? (isOld ? host.wallNow() : undefined);
+    const endSeq = this.#redatingSeq ?? this.#unchecked?.first ?? getJournal(state).lastSeq + 1;
+    return nowMs === undefined ? undefined : { nowMs, throughSeq: endSeq - 1 };
+  }
+
+  /** Like `get`, but waits a moment for the clocks. */
+  async require(): Promise<AgeBasis> {
+    for (let attempt = 0; attempt < requireAttemptsMax; attempt += 1) {
+      const basis = this.get();
+      if (basis !== undefined) return basis;
+      await new Promise<void>(resolve => this.#context.timers.after(checkIntervalMs, resolve));
+    }
+    throw new BusyError('the age of entries is unknown until a majority has reported its clocks');
+  }
+
+  #add(entries: UncheckedEntries): void {
+    const known = this.#unchecked ?? entries;
+    known.first = Math.min(known.first, entries.first);
+    known.minOffsetMs = Math.min(known.minOffsetMs, entries.minOffsetMs);
+    known.maxOffsetMs = Math.max(known.maxOffsetMs, entries.maxOffsetMs);
+    this.#unchecked = known;
+    this.#cancelTimer ??= this.#context.timers.after(checkIntervalMs, () => {
+      this.#cancelTimer = undefined;
+      this.#check();
+      if (this.#unchecked !== undefined) this.#add(this.#unchecked);
+    });
+  }
+
+  #check(): void {
+    const { host } = this.#context;
+    if (host.view().role !== 'leader') this.#unchecked = undefined;
+    const [entries, wallMs] = [this.#unchecked, findMajorityTime(host)?.latestMs];
+    if (entries === undefined || wallMs === undefined || this.#redatingSeq !== undefined) return;
+    this.#unchecked = undefined;
+    const { first, minOffsetMs, maxOffsetMs } = entries;
+    const offsetMs = wallMs - host.now();
+    if (Math.max(offsetMs - minOffsetMs, maxOffsetMs - offsetMs) <= timeToleranceMs) return;
+    this.#redatingSeq = first;
+    const operation = { op: 'journal.redate', first, last: this.#lastSeq, wallMs } as const;
+    void proposeTick(this.#context, [operation]).then(isApplied => {
+      this.#redatingSeq = undefined;
+      if (!isApplied) this.#add(entries);
+    });
+  }
+}

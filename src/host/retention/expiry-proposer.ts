@@ -1,0 +1,137 @@
+import { featureLevels } from '../../common/feature-levels.ts';
+import { findSizeLimit, type JournalLimits } from '../../common/journal-filter.ts';
+import { counterMax, type LogIndex, type Term } from '../../common/types.ts';
+import type { RetentionRule } from '../../machines/journal/retention-state.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import { findStreamStart } from '../../machines/journal/trims.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import type { HostContext } from '../core/host-context.ts';
+import {
+  firstRetainedSeq,
+  getJournalState,
+  type JournalSources,
+} from '../journal/journal-reader.ts';
+import type { EntryDates } from './entry-dates.ts';
+import { findAgeLimit } from './journal-limits.ts';
+import { retentionIntervalMs } from './journal-retention.ts';
+import { proposeTick } from './propose-tick.ts';
+import { findQuietRanges } from './trim-plan.ts';
+
+/** A rule trims this often, or ten times per its age if that is shorter. */
+const ruleIntervalMs = 60_000;
+
+type ExpiryOptions = {
+  readonly sources: JournalSources;
+  readonly limits: JournalLimits;
+  readonly dates: EntryDates;
+  readonly getMajorityLimits: () => JournalLimits;
+  readonly onFailure: (error: Error) => void;
+};
+
+/**
+ * On the leader, proposes to drop the entries beyond the retention rules and the majority's limits.
+ * This must pass through the log, because the table of streams decides conditional appends.
+ */
+export class ExpiryProposer {
+  readonly #context: HostContext;
+  readonly #options: ExpiryOptions;
+  readonly #checkedAtMs = new WeakMap<RetentionRule, number>();
+  #lastSweep = { before: 1, atMs: Number.NEGATIVE_INFINITY };
+  #cancelTimer: (() => void) | undefined;
+  #isRunning = false;
+
+  constructor(context: HostContext, options: ExpiryOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  start(): void {
+    const { maxBytes, maxAgeMs } = this.#options.limits;
+    // Peers reject a fact with a larger number.
+    const limits = {
+      maxBytes: maxBytes && Math.min(maxBytes, counterMax),
+      maxAgeMs: maxAgeMs && Math.min(maxAgeMs, counterMax),
+    };
+    this.#context.host.dispatch({ type: 'journalLimits', limits });
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    const { host, timers } = this.#context;
+    this.#cancelTimer = timers.after(retentionIntervalMs, () => {
+      this.#schedule();
+      if (this.#isRunning || host.view().role !== 'leader') return;
+      this.#isRunning = true;
+      this.#run()
+        .catch((error: Error) => this.#cancelTimer && this.#options.onFailure(error))
+        .finally(() => {
+          this.#isRunning = false;
+        });
+    });
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#options.dates.stop();
+  }
+
+  get #journal(): JournalState {
+    return getJournalState(this.#context.applyLoop.state);
+  }
+
+  async #run(): Promise<void> {
+    const {
+      host,
+      applyLoop: { state },
+    } = this.#context;
+    const { term } = host.view();
+    if (state.level < featureLevels.streamTrims) return this.#forgetDroppedStreams(term);
+    // Until then, the state may have a rule that was removed, or lack the dates of entries.
+    if (host.view().positionAt(state.appliedIndex as LogIndex).term !== term) return;
+    await this.#applyLimits(term);
+    for (const rule of this.#journal.rules.values()) await this.#applyRule(rule, term);
+  }
+
+  async #applyLimits(term: Term): Promise<void> {
+    const { sources, dates, getMajorityLimits } = this.#options;
+    const [{ maxAgeMs, maxBytes }, basis] = [getMajorityLimits(), dates.get()];
+    const ageLimit = maxAgeMs && basis ? await findAgeLimit(sources, basis, maxAgeMs) : 1;
+    const before = Math.max(ageLimit, findSizeLimit(sources.archive, maxBytes));
+    if (before <= this.#journal.expiredBefore) return;
+    const ranges = await findQuietRanges(sources, before);
+    const marks = ranges.length === 0 ? [] : [{ op: 'journal.markQuiet', ranges } as const];
+    await this.#propose(term, [...marks, { op: 'journal.expire', before }]);
+  }
+
+  async #applyRule(rule: RetentionRule, term: Term): Promise<void> {
+    const { sources, dates } = this.#options;
+    const [{ prefix, maxAgeMs }, basis] = [rule, dates.get()];
+    if (basis === undefined) return;
+    const elapsedMs = Math.abs(basis.nowMs - (this.#checkedAtMs.get(rule) ?? 0));
+    if (elapsedMs < Math.min(ruleIntervalMs, maxAgeMs / 10)) return;
+    this.#checkedAtMs.set(rule, basis.nowMs);
+    const before = await findAgeLimit(sources, basis, maxAgeMs, { prefix });
+    if (before <= Math.max(this.#journal.firstSeq, findStreamStart(this.#journal, { prefix })))
+      return;
+    if (this.#journal.rules.get(prefix) !== rule) return;
+    await this.#propose(term, [
+      { op: 'journal.trimStreams', name: prefix, isPrefix: true, before },
+    ]);
+  }
+
+  /** Older servers visit every stream for this, so it happens rarely. */
+  async #forgetDroppedStreams(term: Term): Promise<void> {
+    const { streams, firstSeq } = this.#journal;
+    const [before, atMs] = [firstRetainedSeq(this.#options.sources), this.#context.host.now()];
+    if (streams.size === 0 || before <= Math.max(firstSeq, this.#lastSweep.before)) return;
+    if (atMs - this.#lastSweep.atMs < ruleIntervalMs) return;
+    if (await this.#propose(term, [{ op: 'journal.forgetStreams', before }]))
+      this.#lastSweep = { before, atMs };
+  }
+
+  async #propose(term: Term, operations: readonly Operation[]): Promise<boolean> {
+    const isCurrent = this.#cancelTimer !== undefined && this.#context.host.view().term === term;
+    return isCurrent && (await proposeTick(this.#context, operations));
+  }
+}

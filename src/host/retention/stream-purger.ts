@@ -1,0 +1,124 @@
+import { type BatchSelection, narrowToRange } from '../../common/journal-filter.ts';
+import { countTrims, type StreamTrim } from '../../machines/journal/retention-state.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import { listedTrimsMax } from '../../machines/journal/trims.ts';
+import { getJournalState, type JournalSources } from '../journal/journal-reader.ts';
+import { firstVisibleSeq, removeTrimmed } from '../journal/trimmed-entries.ts';
+
+/** Ordinary reads end within these waits. A backup makes the purge fail until it has ended. */
+const readerWaitMs = 100;
+const readerWaitsMax = 20;
+
+type PurgeHooks = {
+  readonly purgeLog: () => Promise<void>;
+  /** Runs before each file and each wait. It can throw to end the purge. */
+  readonly onStep: () => Promise<void>;
+};
+
+/** Deletes trimmed streams from this server's files. It rewrites only those that the index names. */
+export class StreamPurger {
+  readonly #sources: JournalSources;
+  /** The trims that are not purged yet. Unlike the state, it keeps their names through an erasure. */
+  readonly #pending = new Map<number, StreamTrim>();
+  #seenTrims: readonly StreamTrim[] = [];
+
+  constructor(sources: JournalSources) {
+    this.#sources = sources;
+  }
+
+  get hasWork(): boolean {
+    return countTrims(getJournalState(this.#sources.state)) > this.#sources.archive.purgedTrim;
+  }
+
+  collect(): void {
+    const { trims } = getJournalState(this.#sources.state);
+    if (trims === this.#seenTrims) return;
+    this.#seenTrims = trims;
+    // So many trims are found faster by one search of all files.
+    if (this.#pending.size > listedTrimsMax) this.#pending.clear();
+    for (const trim of trims) {
+      if (trim.number > this.#sources.archive.purgedTrim && !this.#pending.has(trim.number))
+        this.#pending.set(trim.number, trim);
+    }
+  }
+
+  /** Resolves once the entries of all earlier trims have left the log and the readable files. */
+  async purge({ purgeLog, onStep }: PurgeHooks): Promise<void> {
+    if (!this.hasWork) return;
+    const { archive, state } = this.#sources;
+    const [journal, haveReadersEnded] = [getJournalState(state), archive.watchHolds()];
+    const selections = this.#listSelections(journal);
+    try {
+      if (await this.#isInLog(Math.max(...selections.map(({ lastSeq }) => lastSeq))))
+        await purgeLog();
+    } finally {
+      // On a full disk, this frees the space for the next attempt's snapshot.
+      await this.#waitFor(haveReadersEnded, onStep);
+      for (const file of [...archive.files]) {
+        const parts = selections
+          .map(selection => narrowToRange(selection, file))
+          .filter(part => part.firstSeq <= part.lastSeq);
+        if (parts.length > 0) await onStep();
+        if (await this.#holdsTrimmed(journal, parts))
+          await archive.rewrite(file.lastSeq, batches => removeTrimmed(journal, batches));
+      }
+    }
+    await archive.setPurgedTrim(countTrims(journal));
+    for (const number of this.#pending.keys())
+      if (number <= archive.purgedTrim) this.#pending.delete(number);
+  }
+
+  #listSelections(journal: JournalState): BatchSelection[] {
+    this.collect();
+    const selections: BatchSelection[] = [];
+    for (
+      let number = this.#sources.archive.purgedTrim + 1;
+      number <= countTrims(journal);
+      number += 1
+    ) {
+      const trim = this.#pending.get(number);
+      if (trim === undefined || trim.prefix === '')
+        return [{ prefix: '', firstSeq: 1, lastSeq: journal.lastSeq }];
+      selections.push({
+        stream: trim.stream,
+        prefix: trim.prefix,
+        firstSeq: trim.first,
+        lastSeq: trim.before - 1,
+      });
+    }
+    return selections;
+  }
+
+  /** Whether the log may still hold entry `seq`. */
+  async #isInLog(seq: number): Promise<boolean> {
+    const { archive, log } = this.#sources;
+    try {
+      for await (const { index } of archive.read(seq)) return index >= log.firstIndex;
+    } catch {
+      // If the file cannot be read, assume the worst.
+    }
+    return true;
+  }
+
+  async #waitFor(haveReadersEnded: () => boolean, onStep: () => Promise<void>): Promise<void> {
+    for (let waitCount = 0; !haveReadersEnded(); waitCount += 1) {
+      if (waitCount === readerWaitsMax)
+        throw new Error(
+          'trimmed streams are still in the archive, because a backup or a peer is reading them',
+        );
+      await onStep();
+      await new Promise<void>(resolve => this.#sources.timers.after(readerWaitMs, resolve));
+    }
+    // This also waits for a repair that began before the trim.
+    await this.#sources.archive.drop();
+  }
+
+  async #holdsTrimmed(journal: JournalState, parts: readonly BatchSelection[]): Promise<boolean> {
+    const { archive } = this.#sources;
+    for (const part of parts.filter(({ lastSeq }) => lastSeq >= (archive.firstSeq ?? 1))) {
+      for await (const batch of archive.select(part))
+        if (batch.firstSeq < firstVisibleSeq(journal, batch)) return true;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,33 @@
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { count, fields, text } from '../../common/codec/codecs.ts';
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { type StreamFilter, streamNameMaxBytes } from '../../common/journal-filter.ts';
+
+/*
+ * A floor hides the start of a stream, or of all streams with a prefix. A stream that is trimmed
+ * whole needs none: it leaves the table of streams, so that neither its name nor its memory remains.
+ */
+
+export const floorCodec = fields({ key: text({ max: streamNameMaxBytes + 1 }), before: count() });
+export type Floor = ValueOf<typeof floorCodec>;
+export const floorRowBytes = 200;
+
+/** No name contains the terminator, so a stream's key is a prefix of no other key. */
+export const toFloorKey = ({ stream, prefix = '' }: StreamFilter): string =>
+  stream === undefined ? prefix : `${stream}\0`;
+
+/** Returns the highest floor that covers all streams of a filter, or 1. */
+export function findFloor(floors: PersistentMap<Floor>, filter: StreamFilter): number {
+  let before = 1;
+  for (let key = floors.size === 0 ? '' : toFloorKey(filter); key !== ''; ) {
+    // Every stored prefix of the key is also a prefix of the nearest row at or before the key.
+    const [nearest] = floors.entriesBefore(`${key}\0`);
+    if (nearest === undefined) break;
+    const [nearestKey, floor] = nearest;
+    if (key.startsWith(nearestKey)) before = Math.max(before, floor.before);
+    let length = 0;
+    while (length < nearestKey.length - 1 && nearestKey[length] === key[length]) length += 1;
+    key = key.slice(0, length);
+  }
+  return before;
+}

@@ -1,0 +1,82 @@
+import type { Codec, ValueOf, ValuesOf } from '../../common/codec/codec.ts';
+import { count, fields, text } from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
+import { persisted, persistedMap } from '../contract/machine.ts';
+import { streamFilterFields, streamNameCodec } from './streams.ts';
+
+/* What the cluster has agreed about trimmed and expired entries. All of it is empty below level 16. */
+
+/** A trim of streams, and the range of entries in which servers must look for its bytes. */
+const trimCodec = fields({
+  number: count(),
+  ...streamFilterFields,
+  first: count(),
+  before: count(),
+});
+export type StreamTrim = ValueOf<typeof trimCodec>;
+
+export const ruleCodec = fields({ prefix: streamNameCodec, maxAgeMs: count({ min: 1 }) });
+export type RetentionRule = ValueOf<typeof ruleCodec>;
+
+/** Entries whose times came from a wrong clock. They were appended no later than `wallMs`. */
+export const redatedFields = { first: count(), last: count(), wallMs: count() };
+export type RedatedRange = ValuesOf<typeof redatedFields>;
+
+/** No entry in `[from, before)` passes the filter, so its readers can do without all of them. */
+export const quietRangeCodec = fields({
+  consumer: text({ max: consumerNameMaxLength }),
+  ...streamFilterFields,
+  from: count(),
+  before: count(),
+});
+export type QuietRange = ValueOf<typeof quietRangeCodec>;
+
+export type RetentionState = {
+  /** The latest trims of streams, numbered from 1. */
+  readonly trims: readonly StreamTrim[];
+  readonly rules: PersistentMap<RetentionRule>;
+  /** The limits of a majority allow a server to drop the entries before this one. */
+  readonly expiredBefore: number;
+  readonly redated: readonly RedatedRange[];
+  readonly quietRanges: PersistentMap<QuietRange>;
+};
+
+export const createRetentionState = (): RetentionState => ({
+  trims: [],
+  rules: PersistentMap.empty(),
+  expiredBefore: 1,
+  redated: [],
+  quietRanges: PersistentMap.empty(),
+});
+
+const persistedList = <Row>(row: Codec<Row>) =>
+  persisted({ row, capture: (rows: readonly Row[]) => rows, restore: rows => rows });
+
+export const retentionSections = {
+  trims: persistedList(trimCodec),
+  rules: persistedMap(ruleCodec, ({ prefix }) => prefix),
+  redated: persistedList(fields(redatedFields)),
+  quietRanges: persistedMap(quietRangeCodec, ({ consumer }) => consumer),
+};
+
+export const countTrims = ({ trims }: RetentionState): number => trims.at(-1)?.number ?? 0;
+
+/** Returns `from` if a reader misses nothing between there and `firstKept`, and else `firstKept`. */
+export function findFirstKeptFor(
+  { quietRanges }: RetentionState,
+  {
+    stream,
+    prefix,
+    from,
+    isDescending,
+  }: StreamFilter & { readonly from: number; readonly isDescending?: boolean },
+  firstKept: number,
+): number {
+  const isQuiet = (range: QuietRange): boolean =>
+    range.from <= from &&
+    firstKept <= range.before &&
+    range.stream === stream &&
+    range.prefix === prefix;
+  return !isDescending && from < firstKept && quietRanges.values().some(isQuiet) ? from : firstKept;
+}

@@ -1,0 +1,138 @@
+import { count, flag, list, optional, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { getState, type States } from '../contract/draft.ts';
+import { query, stepwiseOperation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { needs } from '../contract/permission.ts';
+import { remedy } from '../contract/when-full.ts';
+import { findFloor, toFloorKey } from './floors.ts';
+import { countTrims, quietRangeCodec } from './retention-state.ts';
+import { fileReadRows } from './select.ts';
+import { type JournalState, journalSlot } from './state.ts';
+import { countStreams, streamFilterFields, streamNameCodec, trimTable } from './streams.ts';
+
+/* Trims hide entries at once. Each server then deletes them from its files. */
+
+/** A server that has missed more trims than this searches its whole archive. */
+export const listedTrimsMax = 1000;
+
+export const adminRules = {
+  permission: needs.admin,
+  proposedBy: 'client',
+  isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
+} as const;
+
+/** Each removed stream had an entry of its own in the trimmed range. */
+export function estimateTrim(
+  trim: StreamFilter & { readonly before: number },
+  states: States,
+): number {
+  const journal = getState(states, journalSlot);
+  const first = Math.max(journal.firstSeq, journal.expiredBefore, findFloor(journal.floors, trim));
+  return 1 + Math.min(countStreams(journal, trim), Math.max(0, trim.before - first));
+}
+
+/** Drops the entries before a sequence number. */
+export const trim = stepwiseOperation({
+  ...adminRules,
+  code: 2,
+  since: featureLevels.journalTrim,
+  input: { before: count({ min: 1 }) },
+  output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
+  cost: estimateTrim,
+  *apply(draft, { before }) {
+    const state = draft.get(journalSlot);
+    const { firstSeq, lastSeq } = state;
+    draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
+    // The trim to `firstSeq` has already forgotten every stream that this one could.
+    if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
+    draft.set(journalSlot, { ...state, ...(yield* trimTable(state, before)), firstSeq: before });
+    return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };
+  },
+  text: ({ before }) => `TRIM ${before}`,
+});
+
+/** A name and a flag cannot express a missing or empty filter, which would widen a trim. */
+type TrimTarget = { readonly name: string; readonly isPrefix: boolean };
+const toFilter = ({ name, isPrefix }: TrimTarget) =>
+  isPrefix ? { stream: undefined, prefix: name } : { stream: name, prefix: undefined };
+
+/** Drops the entries before a sequence number from one stream, or from all with a prefix. */
+export const trimStreams = stepwiseOperation({
+  ...adminRules,
+  code: 8,
+  since: featureLevels.streamTrims,
+  input: { name: streamNameCodec, isPrefix: flag, before: count({ min: 1 }) },
+  output: {},
+  cost: (target, states) => estimateTrim({ ...toFilter(target), before: target.before }, states),
+  *apply(draft, { before, ...target }) {
+    const [state, filter] = [draft.get(journalSlot), toFilter(target)];
+    draft.require(before <= state.lastSeq + 1, `futureEntry ${state.lastSeq + 1}`);
+    const first = Math.max(state.firstSeq, findStreamStart(state, filter));
+    if (before <= first) return {};
+    const table = yield* trimTable(state, before, filter);
+    const key = toFloorKey(filter);
+    const floors =
+      countStreams(table, filter) > 0 ? table.floors.with(key, { key, before }) : table.floors;
+    const last = (target.isPrefix ? undefined : state.streams.get(target.name)?.last) ?? before;
+    const listed = {
+      number: countTrims(state) + 1,
+      ...filter,
+      first,
+      before: Math.min(before, last + 1),
+    };
+    const trims = [...state.trims.slice(1 - listedTrimsMax), listed];
+    draft.set(journalSlot, { ...state, ...table, floors, trims });
+    return {};
+  },
+  text: ({ name, isPrefix, before }) =>
+    `${isPrefix ? 'TRIM_PREFIX' : 'TRIM_STREAM'} ${quoteToken(name)} ${before}`,
+});
+
+/** Returns the number before which the streams of a filter have only trimmed entries. */
+export function findStreamStart(journal: JournalState, filter: StreamFilter): number {
+  const { streams, floors, lastSeq } = journal;
+  if (filter.stream === undefined)
+    return countStreams(journal, filter) === 0 ? lastSeq + 1 : findFloor(floors, filter);
+  const record = streams.get(filter.stream);
+  return record === undefined ? lastSeq + 1 : Math.max(record.first, findFloor(floors, filter));
+}
+
+/** Whether a stream's first entry was trimmed, or precedes `firstKept`. */
+export function hasLostStart(
+  { streams, floors }: JournalState,
+  stream: string,
+  firstKept: number,
+): boolean {
+  const record = streams.get(stream);
+  return record !== undefined && record.first < Math.max(firstKept, findFloor(floors, { stream }));
+}
+
+/** Removes the names from the list of trims. A server that needs them searches all its files. */
+export const eraseTrimmedNames = (journal: JournalState): JournalState => ({
+  ...journal,
+  trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
+});
+
+/** Describes what a trim would remove. The server reads its files, so there is no `execute`. */
+export const planTrimQuery = query({
+  input: { ...streamFilterFields, before: optional(count()), olderThanMs: optional(count()) },
+  output: {
+    before: count(),
+    entryCount: count(),
+    /** Whether the count stopped at its limit. */
+    hasMore: flag,
+    /** The consumers that have yet to process one of the entries. */
+    consumers: list(text({ max: consumerNameMaxLength })),
+    /** Must be stored before the trim, or it overtakes consumers that miss nothing. */
+    quietRanges: list(quietRangeCodec),
+    firstSeq: count(),
+    lastSeq: count(),
+  },
+  permission: needs.admin,
+  cost: () => fileReadRows,
+});

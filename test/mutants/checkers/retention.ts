@@ -1,0 +1,12 @@
+import { expiryCases } from '../../host/expiry-cases.ts';
+import { retentionCases } from '../../host/retention/retention-cases.ts';
+import { trimCases } from '../../host/retention/trim-cases.ts';
+import type { Checker } from '../checker.ts';
+
+export const checkers: readonly Checker[] = [
+  {
+    name: 'trims and expiry',
+    focus: 'retention',
+    cases: () => [...trimCases, ...retentionCases, ...expiryCases],
+  },
+];
