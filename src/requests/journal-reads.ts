@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import { serializePage } from '../api/journal/entry-json.ts';
-import type { ConsumerWait, PageQuery, TailQuery } from '../api/journal/fields.ts';
+import type { PageQuery, TailQuery } from '../api/journal/fields.ts';
 import type { consumerList } from '../api/schemas/journal.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import type { ReadOptions } from '../client/read/query.ts';
@@ -13,8 +13,6 @@ import type { QueryFields, WatchFilter } from '../machines/runtime/registry.ts';
 const linearizable = { consistency: 'lease' } as const;
 /** A tail that resumes waits this long for a leader, and then continues without one. */
 const leaderWaitMs = 1000;
-/** A leader that has not ended a wait this long after its time is probably hung. */
-const waitGraceMs = 500;
 
 /** Returns the body of `GET /v1/entries`. */
 export async function readEntryPage(
@@ -140,33 +138,6 @@ export async function listConsumers(
     overtaken: isOvertaken(consumer, firstKept),
   }));
   return { consumers };
-}
-
-/** Returns the body of `POST /v1/consumers/wait`. `timeoutMs` does not include the wait. */
-export async function waitForConsumers(
-  client: ClusterClient,
-  request: ConsumerWait,
-  timeoutMs: number,
-) {
-  const name = 'journal.awaitConsumers';
-  // A search for the leader allows only short attempts, so the first query does not wait.
-  const { answer, view } = await client
-    .query(name, { ...request, waitMs: 0 }, linearizable, timeoutMs)
-    .catch((error: unknown) => {
-      if (!isUnknownQuery(error)) throw error;
-      throw new ClusterError('level', 'the leader cannot wait for consumers; upgrade all servers');
-    });
-  const { waitMs } = request;
-  if (waitMs === 0 || answer.consumers.some(({ ready, changed }) => ready || changed))
-    return answer;
-  const options = { ...linearizable, server: view.server };
-  try {
-    return (await client.query(name, request, options, waitMs + waitGraceMs)).answer;
-  } catch (error) {
-    if (!(error instanceof ClusterError) || isAccessError(error)) throw error;
-    // The caller's next request finds the new leader.
-    return answer;
-  }
 }
 
 function explainOldServer(error: unknown): never {

@@ -12,7 +12,7 @@ import { readCpuTimeUs } from './queue-targets.ts';
 
 const clientCount = Number(process.argv[2] ?? 10);
 const consumerCount = 200;
-const turnMs = 20_000;
+const turnMs = 60_000;
 const appendIntervalMs = 100;
 const scope = new TeardownScope();
 const printRow = (...cells: string[]) => process.stdout.write(`| ${cells.join(' | ')} |\n`);
@@ -48,7 +48,7 @@ try {
         .catch(onError);
   }
   printRow('Turn', 'Without consumers, % of a core', 'With', 'Added');
-  for (const title of ['Warm-up', 'Appends', 'No appends', 'Appends', 'No appends'])
+  for (const title of ['Start', 'Warm-up', 'Appends', 'No appends', 'Appends', 'No appends'])
     await runTurn(title, clusters, title !== 'No appends');
   assert.deepEqual(errors, []);
 } finally {

@@ -1,11 +1,7 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { journalGroup } from '../../api/routes/journal.ts';
-import {
-  listConsumers,
-  listStreams,
-  readEntryPage,
-  waitForConsumers,
-} from '../../requests/journal-reads.ts';
+import { waitForConsumers } from '../../requests/consumer-wait.ts';
+import { listConsumers, listStreams, readEntryPage } from '../../requests/journal-reads.ts';
 import { markLongPoll } from '../http/long-poll.ts';
 import { setRoleHeader } from '../http/role-header.ts';
 import { type Route, route } from '../http/route.ts';

@@ -11,35 +11,35 @@ type Result = QueryResult<'journal.awaitConsumers'>;
 const checkIntervalMs = 25;
 
 /** Serves `journal.awaitConsumers` from the tables in memory. */
-export async function awaitConsumers(
-  { requests, timers }: Pick<HostContext, 'requests' | 'timers'>,
+export function awaitConsumers(
+  { requests, timers, clock }: Pick<HostContext, 'requests' | 'timers' | 'clock'>,
   sources: JournalSources,
   request: Request,
 ): Promise<Result> {
-  let consumers: Result['consumers'] = [];
-  let isOver = request.waitMs === 0;
-  let wake: (() => void) | undefined;
-  const unsubscribe = requests.onAdvance(() => wake?.());
-  const cancelTimer = timers.after(request.waitMs, () => {
-    isOver = true;
-    wake?.();
-  });
-  try {
-    for (;;) {
+  const intervalMs = request.consumers.length > 1 ? checkIntervalMs : 0;
+  return new Promise(resolve => {
+    let consumers: Result['consumers'] = [];
+    let checkedAtMs = 0;
+    let cancelCheck: (() => void) | undefined;
+    const check = (isLast = false): void => {
+      cancelCheck?.();
+      cancelCheck = undefined;
+      checkedAtMs = clock.monotonicNow();
       consumers = request.consumers.map((consumer, index) =>
         checkConsumer(sources, consumer, (consumers[index] ?? consumer).from),
       );
-      if (isOver || consumers.some(({ ready, changed }) => ready || changed)) return { consumers };
-      await new Promise<void>(resolve => {
-        wake = resolve;
-      });
-      if (consumers.length > 1 && !isOver)
-        await new Promise<void>(resolve => timers.after(checkIntervalMs, resolve));
-    }
-  } finally {
-    unsubscribe();
-    cancelTimer();
-  }
+      if (!isLast && !consumers.some(({ ready, changed }) => ready || changed)) return;
+      unsubscribe();
+      cancelEnd();
+      resolve({ consumers });
+    };
+    const unsubscribe = requests.onAdvance(() => {
+      if (clock.monotonicNow() - checkedAtMs >= intervalMs) check();
+      else cancelCheck ??= timers.after(intervalMs, check);
+    });
+    const cancelEnd = timers.after(request.waitMs, () => check(true));
+    check(request.waitMs === 0);
+  });
 }
 
 function checkConsumer(

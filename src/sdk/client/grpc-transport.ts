@@ -47,12 +47,12 @@ import type {
   WatchChange,
 } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { waitForConsumers } from '../../requests/consumer-wait.ts';
 import {
   listConsumers,
   listStreams,
   prepareTail,
   readEntryPage,
-  waitForConsumers,
 } from '../../requests/journal-reads.ts';
 import { runTrim } from '../../requests/journal-trim.ts';
 import { runMachineQuery } from '../../requests/machine-query.ts';

@@ -106,6 +106,7 @@ export const consumerCases: readonly Case[] = [
       const { server, append, move } = await createScene();
       const context = {
         ...server.sources,
+        clock: { monotonicNow: () => 0 } as never,
         requests: { onAdvance: () => () => undefined } as never,
       };
       const check = async (from: number, history = '0') => {

@@ -1,0 +1,48 @@
+import type { ConsumerWait } from '../api/journal/fields.ts';
+import type { ClusterClient } from '../client/cluster-client.ts';
+import { isUnknownQuery } from '../client/read/select-entries.ts';
+import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
+import type { QueryResult } from '../machines/runtime/registry.ts';
+
+const name = 'journal.awaitConsumers';
+const consistency = 'lease';
+/** A leader that has not ended a wait this long after its time is probably hung. */
+const graceMs = 500;
+
+/** A search for the leader allows only short attempts, so a wait goes to the one that it last found. */
+const leaders = new WeakMap<ClusterClient, string>();
+
+/** Returns the body of `POST /v1/consumers/wait`. `timeoutMs` does not include the wait. */
+export async function waitForConsumers(
+  client: ClusterClient,
+  request: ConsumerWait,
+  timeoutMs: number,
+): Promise<QueryResult<typeof name>> {
+  const { waitMs } = request;
+  if (waitMs === 0) return await checkConsumers(client, request, timeoutMs);
+  if (!leaders.has(client)) await checkConsumers(client, request, timeoutMs);
+  const server = leaders.get(client);
+  try {
+    return (await client.query(name, request, { consistency, server }, waitMs + graceMs)).answer;
+  } catch (error) {
+    if (!(error instanceof ClusterError) || isAccessError(error)) throw error;
+    return await checkConsumers(client, request, timeoutMs);
+  }
+}
+
+/** Finds the leader, and queries it without waiting. */
+async function checkConsumers(client: ClusterClient, request: ConsumerWait, timeoutMs: number) {
+  try {
+    const { answer, view } = await client.query(
+      name,
+      { ...request, waitMs: 0 },
+      { consistency },
+      timeoutMs,
+    );
+    leaders.set(client, view.server);
+    return answer;
+  } catch (error) {
+    if (!isUnknownQuery(error)) throw error;
+    throw new ClusterError('level', 'the leader cannot wait for consumers; upgrade all servers');
+  }
+}
