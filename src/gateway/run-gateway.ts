@@ -1,3 +1,4 @@
+import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
@@ -134,6 +135,7 @@ export async function runInternalGateway(
   }: { readonly faults?: FaultInjector; readonly localServer?: LocalServer | undefined },
 ): Promise<RunningGateway> {
   assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
+  keepHeapHeadroom();
   const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
   const host = parseHost(givenHost) ?? givenHost;
   const { limits } = configuration;

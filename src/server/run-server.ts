@@ -3,6 +3,7 @@
  * RPCs, and starts and stops the components. The entry point is `runServer`.
  */
 
+import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import { join } from 'node:path';
 import { formatAddress, type PeerAddress } from '../common/addresses.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
@@ -103,6 +104,7 @@ export async function runServerWithSource(
 ): Promise<RunningServer> {
   assertPosixPlatform('running a server');
   assertServerOptions(serverOptions);
+  keepHeapHeadroom();
   const machines = parseDefinitions(serverOptions.machines ?? [], 'runServer: options.machines');
   const options = {
     ...serverOptions,

@@ -1,3 +1,4 @@
+import { setHeapGrowth } from '../../common/memory/heap-headroom.ts';
 import { cachedDataVersionTag, setFlagsFromString } from 'node:v8';
 
 /*
@@ -26,6 +27,8 @@ export function disablePretenuring(): void {
 
 /** Suspends the effect of `disablePretenuring` while `run` loads or caches bytecode. */
 export function withDefaultFlags<Result>(run: () => Result): Result {
+  // The next full collection sets it again.
+  setHeapGrowth(0);
   // The loader and the bundle each contain this module, so a variable cannot record the flag.
   const tag = cachedDataVersionTag();
   setFlagsFromString(pretenuring.default);
