@@ -1,4 +1,3 @@
-import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
@@ -17,6 +16,7 @@ import {
   stringSchema,
 } from '../common/errors/arguments.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { withAllowListOf } from '../config/restart-settings.ts';

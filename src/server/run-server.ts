@@ -3,11 +3,11 @@
  * RPCs, and starts and stops the components. The entry point is `runServer`.
  */
 
-import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import { join } from 'node:path';
 import { formatAddress, type PeerAddress } from '../common/addresses.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { EventLevel } from '../common/events/messages.ts';
+import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../common/types.ts';
 import { resolveListenAddress } from '../config/bind-address.ts';

@@ -1,5 +1,5 @@
-import { setHeapGrowth } from '../../common/memory/heap-headroom.ts';
 import { cachedDataVersionTag, setFlagsFromString } from 'node:v8';
+import { setHeapGrowth } from '../../common/memory/heap-headroom.ts';
 
 /*
  * V8 rejects bytecode that was cached under other flags. That includes the bytecode of Node's

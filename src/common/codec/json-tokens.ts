@@ -35,7 +35,7 @@ export function skipScalar(bytes: Uint8Array, start: number): number {
   return start + literal.length;
 }
 
-/** The byte at `start` must be a quote. */
+/** Takes the byte at `start` for the opening quote. */
 export function skipString(bytes: Uint8Array, start: number): number {
   let offset = start + 1;
   for (const { length } = bytes; offset < length; ) {
@@ -88,4 +88,44 @@ function skipDigits(bytes: Uint8Array, start: number): number {
   let offset = start;
   while (byteAt(bytes, offset) >= zero && byteAt(bytes, offset) <= nine) offset += 1;
   return offset > start ? offset : ~offset;
+}
+
+/**
+ * Skips members of the form `"name":scalar,` without whitespace, which make up most JSON that a
+ * program writes. Returns the start of the first other member, or of the first after `end`.
+ */
+export function skipPlainMembers(
+  bytes: Uint8Array,
+  words: DataView,
+  start: number,
+  end: number,
+): number {
+  let offset = start;
+  while (offset <= end && byteAt(bytes, offset) === 0x22) {
+    const nameEnd = skipStringByWords(bytes, words, offset);
+    if (nameEnd < 0 || byteAt(bytes, nameEnd) !== 0x3a) break;
+    const valueEnd =
+      byteAt(bytes, nameEnd + 1) === 0x22
+        ? skipStringByWords(bytes, words, nameEnd + 1)
+        : skipScalar(bytes, nameEnd + 1);
+    if (valueEnd < 0 || byteAt(bytes, valueEnd) !== 0x2c) break;
+    offset = valueEnd + 1;
+  }
+  return offset;
+}
+
+/** Like `skipString`, but tests four bytes at a time for as long as they are plain ASCII. */
+function skipStringByWords(bytes: Uint8Array, words: DataView, start: number): number {
+  let offset = start + 1;
+  for (const lastOffset = bytes.length - 4; offset <= lastOffset; offset += 4) {
+    const word = words.getInt32(offset, true);
+    // Sets the top bit of the first byte that is not ASCII, a control character or quote, or a backslash.
+    const found =
+      (word | ((word ^ 0x02020202) - 0x21212121) | ((word ^ 0x5c5c5c5c) - 0x01010101)) & 0x80808080;
+    if (found === 0) continue;
+    offset += (31 - Math.clz32(found & -found)) >> 3;
+    if (bytes[offset] === 0x22) return offset + 1;
+    break;
+  }
+  return skipString(bytes, offset - 1);
 }

@@ -1,5 +1,5 @@
 import { runToEnd, type Steps } from '../steps.ts';
-import { byteAt, skipScalar, skipSpace, skipString } from './json-tokens.ts';
+import { byteAt, skipPlainMembers, skipScalar, skipSpace, skipString } from './json-tokens.ts';
 
 type Elements = {
   readonly isArray: boolean;
@@ -25,6 +25,8 @@ export type JsonContainer = Elements & Readonly<Record<'memberStart' | 'start' |
 type Observer = { readonly depth: number; onContainer(container: JsonContainer): void };
 
 const stepBytes = 128 * 1024;
+/** For less, creating a DataView costs more than it saves. */
+const wordScanMinBytes = 128;
 
 /**
  * Validates UTF-8 JSON (RFC 8259) in one pass without building its values. `JSON.parse` needs up
@@ -69,7 +71,13 @@ class JsonScanner {
   /** Returns undefined if a value starts after `pauseOffset`. Call it again to continue. */
   scanUntil(pauseOffset: number): JsonScan | undefined {
     const bytes = this.#bytes;
+    const words =
+      bytes.length < wordScanMinBytes
+        ? undefined
+        : new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let offset = this.#offset; offset <= pauseOffset; this.#offset = offset) {
+      if (words !== undefined && this.#isInUncountedObject())
+        offset = skipPlainMembers(bytes, words, offset, pauseOffset);
       offset = this.#descendToValue(offset);
       if (offset < 0) return { isValid: false, errorOffset: ~offset };
       if (byteAt(bytes, offset) !== comma) offset = this.#closeContainers(offset);
@@ -77,6 +85,10 @@ class JsonScanner {
       offset += 1;
     }
     return undefined;
+  }
+
+  #isInUncountedObject(): boolean {
+    return this.#depth !== this.#countedDepth && this.#closingBrackets[this.#depth] === closeBrace;
   }
 
   #finish(offset: number): JsonScan {

@@ -39,7 +39,9 @@ export class HeadroomPolicy {
     const isSoon = atMs - this.#previous.atMs < premature.withinMs;
     // With the headroom, collections are rare, and objects have more time to accumulate.
     const isCausedByBuffers =
-      this.#prematureCount >= prematureMin ? growthBytes < this.#headroomBytes / 3 : isSoon && growthBytes < premature.growthBytes;
+      this.#prematureCount >= prematureMin
+        ? growthBytes < this.#headroomBytes / 3
+        : isSoon && growthBytes < premature.growthBytes;
     this.#prematureCount = isCausedByBuffers ? this.#prematureCount + 1 : 0;
     this.#previous = { atMs, oldBytes };
     this.#peakBytes = oldBytes;
@@ -58,7 +60,9 @@ export function keepHeapHeadroom(): void {
   const policy = new HeadroomPolicy(getHeapStatistics().heap_size_limit);
   new PerformanceObserver(list => {
     const oldBytes = measureOldGeneration();
-    const full = list.getEntries().find(entry => Object(entry).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
+    const full = list
+      .getEntries()
+      .find(entry => Object(entry).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
     if (full === undefined) policy.onScavenge(oldBytes);
     else setHeapGrowth(policy.onFullCollection(oldBytes, full.startTime));
   }).observe({ entryTypes: ['gc'] });
