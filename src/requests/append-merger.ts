@@ -60,8 +60,7 @@ export class AppendMerger {
     if (nowMs < this.#mergesFromMs) return undefined;
     return new Promise((resolve, reject) => {
       this.#add(client, { operation, endsAtMs: nowMs + timeoutMs, resolve, reject });
-      if (this.#inFlight.size === 0) this.#flush();
-      else this.#scheduleFlush();
+      this.#scheduleFlush();
     });
   }
 
@@ -84,10 +83,11 @@ export class AppendMerger {
     this.#newestByToken.set(client.token, group);
   }
 
+  /** Waits for the requests that the gateway has started together, but not for another iteration. */
   #scheduleFlush(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    setImmediate(() => {
+    process.nextTick(() => {
       this.#isFlushScheduled = false;
       this.#flush();
     });

@@ -15,7 +15,7 @@ const createAppend = (n: number) =>
     data: Buffer.from(`[{"n":${n}}]`),
   });
 
-/** Sends one append with each token. The first finds the gateway idle, and so travels alone. */
+/** Sends one append with each token. */
 async function send(tokens: string, network?: Network) {
   const [cluster, merger] = [new AppendCluster(network), new AppendMerger()];
   const endsAtMs = performance.now() + timeoutMs;
@@ -41,7 +41,7 @@ export const appendMergerCases: readonly Case[] = [
       assert.deepEqual(outcomes, ['b0 at 1', 'b1 at 2', 'b2 at 4', 'b3 at 3']);
       assert.deepEqual(
         cluster.requests.map(request => formatTransaction(request).split('\n')),
-        [[0], [1, 3], [2]].map(group => group.map(n => formatTransaction(createAppend(n)))),
+        [[0, 1, 3], [2]].map(group => group.map(n => formatTransaction(createAppend(n)))),
       );
     },
   },
@@ -49,7 +49,7 @@ export const appendMergerCases: readonly Case[] = [
     title: 'a gateway repeats the appends of a rejected group alone',
     async run() {
       const { outcomes } = await send('aaa', async (apply, { success }) => {
-        if (Object(success[0]).batchId !== 'b1') return apply();
+        if (success.every(operation => Object(operation).batchId !== 'b1')) return apply();
         throw new ClusterError('permissionDenied', 'denied');
       });
       assert.deepEqual(outcomes, ['b0 at 1', 'permissionDenied', 'b2 at 2']);
