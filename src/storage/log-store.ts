@@ -31,6 +31,8 @@ export type LogStore = {
     readonly fromIndex: LogIndex;
     readonly throughIndex: LogIndex;
     readonly maxBytes: number;
+    /** Memory that the read may use, so the payloads are valid only until the caller reuses it. */
+    readonly buffer?: Buffer | undefined;
   }): Promise<readonly Entry[]>;
   /** Waits for in-flight writes and closes the files. Idempotent. */
   close(): Promise<void>;

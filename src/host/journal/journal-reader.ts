@@ -165,12 +165,17 @@ export class LogCompactedError extends Error {
   override readonly name = 'LogCompactedError';
 }
 
-/** Yields the journal batches up to log index `throughIndex` that are not archived yet. */
+/**
+ * Yields the journal batches up to log index `throughIndex` that are not archived yet. The reads share
+ * one buffer, so a batch's data is valid only until the next batch is requested.
+ */
 export function readUnarchivedBatches(
   sources: JournalSources,
   throughIndex: number,
 ): AsyncGenerator<ArchivedBatch> {
-  return readLogBatches(sources, sources.archive.lastSeq + 1, throughIndex);
+  // A read also fetches the header of the next record.
+  const buffer = Buffer.allocUnsafeSlow(chunkMaxBytes + 1024);
+  return readLogBatches(sources, sources.archive.lastSeq + 1, throughIndex, buffer);
 }
 
 /**
@@ -203,6 +208,7 @@ async function* readLogBatches(
   sources: JournalSources,
   seq: number,
   throughIndex: number,
+  buffer?: Buffer,
 ): AsyncGenerator<ArchivedBatch> {
   const { state, log } = sources;
   const journal = getJournal(state);
@@ -213,7 +219,7 @@ async function* readLogBatches(
   if (location.index < log.firstIndex) {
     throw new UnreadableJournalError(seq, `it precedes the first log index, ${log.firstIndex}`);
   }
-  for await (const entry of readLogEntries(sources, location.index, throughIndex)) {
+  for await (const entry of readLogEntries(sources, location.index, throughIndex, buffer)) {
     if (location?.index !== entry.index) continue;
     const getBatch = createBatchLookup(entry);
     while (location?.index === entry.index) {
@@ -259,6 +265,7 @@ export async function* readLogEntries(
   { log, timers }: Pick<JournalSources, 'log' | 'timers'>,
   fromIndex: number,
   throughIndex: number,
+  buffer?: Buffer,
 ): AsyncGenerator<Entry> {
   let index = fromIndex;
   let emptyReadCount = 0;
@@ -271,6 +278,7 @@ export async function* readLogEntries(
       fromIndex: index as LogIndex,
       throughIndex: throughIndex as LogIndex,
       maxBytes: chunkMaxBytes,
+      buffer,
     });
     yield* entries;
     index += entries.length;

@@ -10,7 +10,7 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
-import { findDivergence, historyCodec, journalSlot } from './state.ts';
+import { findDivergence, historyCodec, type JournalState, journalSlot } from './state.ts';
 import { streamNameCodec, weighStream } from './streams.ts';
 
 export const batchIdMaxBytes = 256;
@@ -75,9 +75,9 @@ export const appendToStream = stepwiseOperation({
       draft.require(after === last, `streamConflict ${last}`);
     }
     const batch = yield* appendBatch(draft, input, name);
-    const streams = before.streams.with(name, { name, first, last: batch.last });
-    const streamBytes = before.streamBytes + (last === 0 ? weighStream({ name }) : 0);
-    draft.set(journalSlot, { ...draft.get(journalSlot), streams, streamBytes });
+    const state = getOwnState(draft);
+    state.streams = state.streams.with(name, { name, first, last: batch.last });
+    if (last === 0) state.streamBytes += weighStream({ name });
     return batch;
   },
   text: ({ stream, data, after }) =>
@@ -115,7 +115,7 @@ function* appendBatch(
   { batchId, count, data }: ValuesOf<typeof batchInput>,
   stream: string | undefined,
 ): Steps<ValuesOf<typeof output>> {
-  const state = draft.get(journalSlot);
+  const state = getOwnState(draft);
   const [first, last] = [state.lastSeq + 1, state.lastSeq + count];
   let { checksum } = state;
   const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
@@ -124,12 +124,22 @@ function* appendBatch(
     if (start > 0) yield;
     checksum = extend(checksum, data, start, start + checksumStepBytes);
   }
-  const validFrom = draft.level < featureLevels.validBatches ? 0 : state.validFrom || first;
-  draft.set(journalSlot, { ...state, lastSeq: last, checksum, validFrom });
+  state.validFrom = draft.level < featureLevels.validBatches ? 0 : state.validFrom || first;
+  state.lastSeq = last;
+  state.checksum = checksum;
   draft.onCommit(() => {
     const { term, index, item, wallMs } = draft.at;
     state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, { wallMs, stream });
     state.byBatchId.set(batchId, { first, last, term, index });
   });
   return { batchId, first, last };
+}
+
+/** Returns the transaction's own copy of the state, so that a group of appends copies it only once. */
+function getOwnState(draft: Draft): {
+  -readonly [Field in keyof JournalState]: JournalState[Field];
+} {
+  const state = draft.get(journalSlot);
+  if (state === draft.before(journalSlot)) draft.set(journalSlot, { ...state });
+  return draft.get(journalSlot);
 }

@@ -20,6 +20,8 @@ const cacheMaxBytes = 32 * mebibyte;
 type IndexedFiles = {
   /** Reads a whole file. If it is damaged, records that and throws. */
   scan(file: ArchiveFile, onBatch: BatchListener): AsyncIterable<unknown>;
+  /** Returns the index that was collected while the file was written, if that is still available. */
+  takeIndex(file: ArchiveFile): IndexBuilder | undefined;
   includes(file: ArchiveFile): boolean;
 };
 
@@ -111,7 +113,7 @@ export class ArchiveIndex {
 
   #load(file: ArchiveFile, { isDamaged }: { readonly isDamaged: boolean }): CachedIndex {
     const build = async (): Promise<FileIndex> => {
-      const task = this.#builds.then(() => this.#build(file));
+      const task = this.#builds.then(() => this.#build(file, isDamaged));
       this.#builds = task.then(ignore, ignore);
       const bytes = await task;
       return this.#open(file).catch(() => {
@@ -148,11 +150,17 @@ export class ArchiveIndex {
     throw new CorruptFileError(`${path} belongs to another file`);
   }
 
-  async #build(file: ArchiveFile): Promise<Buffer> {
+  async #scan(file: ArchiveFile): Promise<IndexBuilder> {
     const builder = new IndexBuilder();
     for await (const _ of this.#files.scan(file, (batch, end) => builder.add(batch, end))) {
       if (this.#isClosed) throw new Error('the archive is closed');
     }
+    return builder;
+  }
+
+  async #build(file: ArchiveFile, isDamaged: boolean): Promise<Buffer> {
+    const collected = isDamaged ? undefined : this.#files.takeIndex(file);
+    const builder = collected ?? (await this.#scan(file));
     const steps = builder.encode();
     let step = steps.next();
     for (; !step.done; step = steps.next()) await yieldToEventLoop();

@@ -80,6 +80,7 @@ export class JournalArchive {
     this.#writer = new ArchiveWriter(fileSystem, directory);
     this.#index = new ArchiveIndex(fileSystem, {
       scan: (file, onBatch) => this.readFile(file, fileSystem, onBatch),
+      takeIndex: file => this.#writer.takeIndex(file),
       includes: file => this.#files.includes(file),
     });
     this.#files = files;

@@ -38,6 +38,11 @@ export class FrameWriter {
     return this.#buffer.length;
   }
 
+  /** The position of the next frame. */
+  get position(): FramePosition {
+    return { offset: this.sizeBytes + this.#buffer.length, crc: this.#crc };
+  }
+
   add(...parts: readonly Uint8Array[]): void {
     let sizeBytes = 0;
     for (const part of parts) {

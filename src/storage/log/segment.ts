@@ -136,12 +136,12 @@ export function addCheckpoint(segment: Segment, index: number, offset: number): 
  */
 export async function readSegment(
   segment: Segment,
-  range: { fromIndex: number; throughIndex: number; maxBytes: number },
+  range: { fromIndex: number; throughIndex: number; maxBytes: number; buffer?: Buffer | undefined },
 ): Promise<{ readonly entries: readonly Entry[]; readonly endOffset: number }> {
   const entries: Entry[] = [];
   // Read one extra header, to learn the size of the record that exceeds the limit.
   const chunkBytes = Math.min(range.maxBytes, readMaxBytes) + recordHeaderBytes;
-  const reader = new RecordReader(segment, chunkBytes);
+  const reader = new RecordReader(segment, chunkBytes, range.buffer);
   let offset = findScanOffset(segment, range.fromIndex);
   let bytes = 0;
   while (offset < segment.endOffset) {
@@ -162,10 +162,17 @@ export async function readSegment(
 export class RecordReader {
   readonly #segment: Pick<Segment, 'file' | 'endOffset'>;
   readonly #chunkBytes: number;
-  #chunk = Buffer.alloc(0);
+  /** Serves only one read, because the records of a chunk stay in use after the next is read. */
+  #spareBuffer: Buffer | undefined;
+  #chunk: Buffer = Buffer.alloc(0);
   #chunkFileOffset = 0;
 
-  constructor(segment: Pick<Segment, 'file' | 'endOffset'>, chunkBytes = defaultReadBytes) {
+  constructor(
+    segment: Pick<Segment, 'file' | 'endOffset'>,
+    chunkBytes = defaultReadBytes,
+    buffer?: Buffer,
+  ) {
+    this.#spareBuffer = buffer;
     this.#segment = segment;
     this.#chunkBytes = chunkBytes;
   }
@@ -193,7 +200,10 @@ export class RecordReader {
 
   async #read(offset: number, sizeBytes: number): Promise<void> {
     const { endOffset, file } = this.#segment;
-    const chunk = Buffer.allocUnsafeSlow(Math.min(sizeBytes, endOffset - offset));
+    const length = Math.min(sizeBytes, endOffset - offset);
+    const spare = this.#spareBuffer?.subarray(0, length);
+    this.#spareBuffer = undefined;
+    const chunk = spare?.length === length ? spare : Buffer.allocUnsafeSlow(length);
     const bytesRead = await file.read(chunk, offset);
     // The rest of the buffer is uninitialized and may contain records from an earlier read.
     this.#chunk = chunk.subarray(0, bytesRead);

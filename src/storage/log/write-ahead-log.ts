@@ -220,11 +220,7 @@ export class WriteAheadLog implements LogStore {
     this.#activeReads = this.#activeReads.then(() => segment.file.close()).catch(() => undefined);
   }
 
-  async read(range: {
-    fromIndex: LogIndex;
-    throughIndex: LogIndex;
-    maxBytes: number;
-  }): Promise<readonly Entry[]> {
+  async read(range: Parameters<LogStore['read']>[0]): Promise<readonly Entry[]> {
     const cachedEntries = this.#tail.read(range);
     if (cachedEntries !== undefined) return cachedEntries;
     // Return nothing after a close or reset, so that a closed file is not mistaken for corruption.

@@ -96,6 +96,21 @@ fuzz(
   },
 );
 
+test('scanJson agrees with JSON.parse for every byte at every position of plain members', t => {
+  const members = '"name":"a value","n":-1.5,"é":"a\\"b","":true,';
+  const original = Buffer.from(`[{"a":0,${members}"z":"${'z'.repeat(128)}"}]`);
+  const mismatches: string[] = [];
+  for (let offset = 8; offset < 10 + members.length; offset += 1) {
+    for (let byte = 0; byte < 256; byte += 1) {
+      const bytes = Buffer.from(original).fill(byte, offset, offset + 1);
+      if (scanJson(bytes).isValid !== (parse(bytes) !== undefined))
+        mismatches.push(`${byte} at ${offset}`);
+    }
+  }
+  t.true(scanJson(original).isValid);
+  t.deepEqual(mismatches, []);
+});
+
 test('scanJsonInSteps pauses in a large text, and agrees with JSON.parse', t => {
   const elements = '{"a":[1,{"b":"c"}], "d":null},'.repeat(20_000);
   for (const end of ['{}]', '7]', ']', '{"a"}]', '{}] x']) {
