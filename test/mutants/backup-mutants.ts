@@ -10,8 +10,8 @@ export const backupMutants: readonly Mutant[] = [
     inFile(reader, 'if (location.index < log.firstIndex) {', 'if (!log) {'),
     inFile(
       reader,
-      'readLogEntries(sources, location.index, throughIndex)',
-      'readLogEntries(sources, Math.max(location.index, log.firstIndex), throughIndex)',
+      'readLogEntries(sources, location.index, throughIndex, buffer)',
+      'readLogEntries(sources, Math.max(location.index, log.firstIndex), throughIndex, buffer)',
     ),
     inFile(
       reader,

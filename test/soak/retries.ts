@@ -6,11 +6,14 @@ import { startCluster } from '../../src/testing/test-cluster.ts';
 /*
  * `npm run soak:retries -- 15`: the SDK increments counters over HTTP at full speed for 15 minutes,
  * on three servers. Fails if a write fails, or if the counters differ from the number of writes.
+ * It also appends in bursts, whose entries must get consecutive numbers in the order of the calls.
  */
 
 const minutes = Number(process.argv[2] ?? 15);
 if (!(minutes > 0)) throw new Error(`expected a duration in minutes, got ${process.argv[2]}`);
 const writerCount = 128;
+/** More than one request holds. */
+const appendsPerBurst = 600;
 const sampleIntervalMs = 2000;
 const reportIntervalMs = 60_000;
 
@@ -57,6 +60,16 @@ try {
     }
     return count;
   };
+  const append = async (): Promise<void> => {
+    const appendAt = async (seq: number): Promise<void> => {
+      const { first } = await client.log.append([{ seq }], { stream: 'ordered' });
+      if (first !== seq) throw new Error(`append ${seq} was stored as entry ${first}`);
+    };
+    for (let next = 1; isRunning(); next += appendsPerBurst)
+      await Promise.all(
+        Array.from({ length: appendsPerBurst }, (_, offset) => appendAt(next + offset)),
+      );
+  };
   const sample = async (): Promise<void> => {
     while (isRunning()) {
       await wait(sampleIntervalMs);
@@ -65,7 +78,7 @@ try {
   };
   setInterval(report, reportIntervalMs).unref();
   const keys = Array.from({ length: writerCount }, (_, index) => `counter-${index}`);
-  const [counts] = await Promise.all([Promise.all(keys.map(write)), sample()]);
+  const [counts] = await Promise.all([Promise.all(keys.map(write)), sample(), append()]);
   report();
   for (const [code, count] of errors) console.log(`${count} writes failed with ${code}`);
   const values = await Promise.all(keys.map(key => client.kv.increment(key, 0)));

@@ -88,7 +88,7 @@ export const permissionTable = {
       name: 'c',
       prefix: 'app/',
     }),
-    row('journal.endGroup', writers, ['journal:write:app/']),
+    row('journal.endGroup', writers),
     row(
       'journal.moveConsumer journal.failConsumer journal.removeConsumer',
       writers,

@@ -189,6 +189,7 @@ export const appendCases: readonly Case[] = [
       const last = cluster.log.append([entry]);
       entry.n = -1;
       await waitTurns(2);
+      assert.equal(cluster.requests.length, 1);
       controller.abort();
       assert.deepEqual(await ended, ['AbortError', 'overloaded']);
       release();

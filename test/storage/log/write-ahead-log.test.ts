@@ -370,3 +370,26 @@ test('the write-ahead log starts the write of an idle log within append, before 
   t.true(disk.operationCount > operationCount);
   await log.close();
 });
+
+test.serial('a read into a reused buffer returns intact entries, whatever the sizes', async t => {
+  const disk = new SimulatedDisk();
+  const entries = entriesFrom(1, 30);
+  const first = await openLog(disk);
+  first.log.append(entries, 0);
+  await first.log.close();
+  const { log } = await openLog(disk);
+  const buffer = Buffer.alloc(600);
+  let reuseCount = 0;
+  for (let maxBytes = 1; maxBytes < 700; maxBytes += 23) {
+    for (const { index: fromIndex } of entries.toReversed()) {
+      const found = await log.read({ fromIndex, throughIndex: log.lastIndex, maxBytes, buffer });
+      t.deepEqual(
+        toComparable(found),
+        toComparable(entries.slice(fromIndex - 1).slice(0, found.length || 1)),
+      );
+      if (found[0]?.payload.buffer === buffer.buffer) reuseCount += 1;
+    }
+  }
+  t.true(reuseCount > 0);
+  await log.close();
+});
