@@ -11,7 +11,7 @@ const checkIntervalMs = 250;
 /** Servers gossip their clocks from a second after their start. */
 const requireAttemptsMax = 12;
 
-/** Entries, with the extremes of their times minus the monotonic clock. */
+/** Doubtful entries, with the extremes of their times minus the monotonic clock. */
 type UncheckedEntries = { first: number; minOffsetMs: number; maxOffsetMs: number };
 
 /**
@@ -21,6 +21,7 @@ type UncheckedEntries = { first: number; minOffsetMs: number; maxOffsetMs: numbe
 export class EntryDates {
   readonly #context: HostContext;
   #lastSeq: number;
+  #sample = { atMs: Number.NEGATIVE_INFINITY, offsetMs: 0 };
   #unchecked: UncheckedEntries | undefined;
   /** The first entry of the proposal in flight. */
   #redatingSeq: number | undefined;
@@ -44,6 +45,7 @@ export class EntryDates {
     if (first > this.#lastSeq || applyLoop.state.level < featureLevels.streamTrims) return;
     if (host.view().role !== 'leader' || host.view().term !== term) return;
     const offsetMs = wallMs - host.now();
+    if (Math.abs(offsetMs - this.#sampleOffsetMs()) <= timeToleranceMs) return;
     this.#add({ first, minOffsetMs: offsetMs, maxOffsetMs: offsetMs });
   }
 
@@ -67,6 +69,18 @@ export class EntryDates {
       await new Promise<void>(resolve => this.#context.timers.after(checkIntervalMs, resolve));
     }
     throw new BusyError('the age of entries is unknown until a majority has reported its clocks');
+  }
+
+  /** Returns a recent value of the majority's time minus the monotonic clock, or else Infinity. */
+  #sampleOffsetMs(): number {
+    const { host } = this.#context;
+    const atMs = host.now();
+    if (atMs - this.#sample.atMs >= checkIntervalMs)
+      this.#sample = {
+        atMs,
+        offsetMs: (findMajorityTime(host)?.latestMs ?? Number.POSITIVE_INFINITY) - atMs,
+      };
+    return this.#sample.offsetMs;
   }
 
   #add(entries: UncheckedEntries): void {

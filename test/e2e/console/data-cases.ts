@@ -197,5 +197,9 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.page.getByLabel('Until').fill('2020-01-01T00:00');
     await tab.button('Browse').click();
     await tab.see('No entries match');
+    const { last } = await api<{ last: number }>('POST /put_all?stream=orders/17', [{}]);
+    await api('POST /v1/entries/trim', { stream: 'orders/17', before: last });
+    await tab.follow('Follow');
+    await tab.see('has deleted the first entries of this stream');
   });
 }

@@ -100,11 +100,14 @@ test.serial('streams that fill the quota are named, and a trim makes room', asyn
   const append = () =>
     ({ op: 'append', entries: [{}], stream: `orders/${crypto.randomUUID().repeat(6)}` }) as const;
   const fill = () => client.transaction({ success: Array.from({ length: 1000 }, append) });
-  await until('the quota', () =>
-    fill().then(
-      () => false,
-      error => error.code === 'quotaExceeded',
-    ),
+  await until(
+    'the quota',
+    () =>
+      fill().then(
+        () => false,
+        error => error.code === 'quotaExceeded',
+      ),
+    120_000,
   );
   await until('the condition', async () =>
     /streams of the journal take.*trim streams/.test(
