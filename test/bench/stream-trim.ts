@@ -1,5 +1,5 @@
 /*
- * `node dist/test/bench/stream-trim.js [STREAMS]` measures how long trims hold up another client's writes on a
+ * `npm run bench:trim [-- STREAMS]` measures how long trims hold up another client's writes on a
  * server with a million streams.
  */
 

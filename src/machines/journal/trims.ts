@@ -1,4 +1,6 @@
 import { count, flag, list, optional, text } from '../../common/codec/codecs.ts';
+import { nodeEntriesMax } from '../../common/collections/btree-node.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
 import { quoteToken } from '../../common/tokenize.ts';
@@ -26,14 +28,19 @@ export const adminRules = {
   resultBytes: noResultBytes,
 } as const;
 
-/** Each removed stream had an entry of its own in the trimmed range. */
+/** Each removed stream had an entry in the trimmed range. The search can visit each leaf once. */
 export function estimateTrim(
   trim: StreamFilter & { readonly before: number },
   states: States,
 ): number {
   const journal = getState(states, journalSlot);
   const first = Math.max(journal.firstSeq, journal.expiredBefore, findFloor(journal.floors, trim));
-  return 1 + Math.min(countStreams(journal, trim), Math.max(0, trim.before - first));
+  const streamCount = trim.before > first ? countStreams(journal, trim) : 0;
+  return (
+    1 +
+    Math.min(streamCount, Math.max(0, trim.before - first)) +
+    Math.floor(streamCount / nodeEntriesMax)
+  );
 }
 
 /** Drops the entries before a sequence number. */
@@ -112,9 +119,10 @@ export function hasLostStart(
   return record !== undefined && record.first < Math.max(firstKept, findFloor(floors, { stream }));
 }
 
-/** Removes the names from the list of trims. A server that needs them searches all its files. */
-export const eraseTrimmedNames = (journal: JournalState): JournalState => ({
+/** Removes the names in the list of trims, and the errors of consumers, which may quote an entry. */
+export const eraseJournalCopies = (journal: JournalState): JournalState => ({
   ...journal,
+  consumerErrors: PersistentMap.empty(),
   trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
 });
 

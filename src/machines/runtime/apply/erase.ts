@@ -5,7 +5,7 @@ import { bullmqSlot } from '../../bullmq/state.ts';
 import type { States } from '../../contract/draft.ts';
 import { getState } from '../../contract/draft.ts';
 import { journalSlot } from '../../journal/state.ts';
-import { eraseTrimmedNames } from '../../journal/trims.ts';
+import { eraseJournalCopies } from '../../journal/trims.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../../kv/state.ts';
 import { transactionResultCodec } from '../result.ts';
 import { type CallRecords, dropCallResults } from '../retries/call-records.ts';
@@ -31,7 +31,7 @@ export function eraseCopies(state: ErasableState): void {
   state.states = {
     ...states,
     [keysSlot.name]: compactToRevision(keys, newestRevision(keys)),
-    [journalSlot.name]: eraseTrimmedNames(getState(states, journalSlot)),
+    [journalSlot.name]: eraseJournalCopies(getState(states, journalSlot)),
     [bullmqSlot.name]: { ...bullmq, stream: emptyStream(bullmq.stream.events.end) },
   };
   // A session's results are objects that a snapshot may normalise, so their content cannot decide.
