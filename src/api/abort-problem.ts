@@ -181,7 +181,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
   answerTooLarge: [
     'tooLarge',
     'the values in the response would exceed 64 KiB in total',
-    'Read large values separately with GET /v1/kv/{key}?revision=.',
+    'Give each range a lower "limit", or read large values separately with GET /v1/kv/{key}?revision=.',
   ],
   rangeTooLarge: [
     'rangeTooLarge',

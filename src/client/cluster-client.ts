@@ -1,3 +1,5 @@
+import { guardMethods } from '../common/errors/surplus-arguments.ts';
+
 /*
  * This module is the gRPC client under the gateway, the CLI, the agent and the SDK. It finds the
  * leader, batches writes and retries them. The entry point is `ClusterClient`.
@@ -330,7 +332,7 @@ export class ClusterClient {
     this.#argumentChecks?.changeMembers(changes, timeoutMs);
     return await changeMembers(
       this.#selectedLink.calls,
-      changes,
+      changes.map(change => ({ ...change })),
       capTimeout(timeoutMs),
       this.#forwardedToken,
     );
@@ -414,6 +416,41 @@ export class ClusterClient {
     this.#links.close();
   }
 }
+guardMethods(
+  ClusterClient.prototype,
+  'ClusterClient',
+  {
+    withToken: 1,
+    authorize: 2,
+    registerGateway: 1,
+    openedDoor: 1,
+    setSeedServers: 1,
+    list: 1,
+    transact: 2,
+    query: 4,
+    readEntries: 2,
+    readEntriesAt: 3,
+    watch: 1,
+    openWork: 1,
+    transferLeadership: 2,
+    changeMembers: 2,
+    currentConfig: 1,
+    hasDataDirectory: 1,
+    stillHolds: 1,
+    member: 2,
+    describe: 3,
+  },
+  [
+    'withToken',
+    'registerGateway',
+    'openedDoor',
+    'setSeedServers',
+    'list',
+    'watch',
+    'openWork',
+    'close',
+  ],
+);
 shareIdentity(ClusterClient, 'ClusterClient');
 
 /**

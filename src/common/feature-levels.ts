@@ -122,6 +122,8 @@ export const featureLevels = {
   streamTrims: 16,
   /** Merged appends, which can require that an earlier batch is stored. */
   appendGroups: 16,
+  /** Comparisons of a key's value with a number. */
+  numberComparisons: 16,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -1,4 +1,5 @@
 import type { ByteString } from '../common/codec/byte-string.ts';
+import { checkSurplus } from '../common/errors/surplus-arguments.ts';
 import type { ConnectOptions } from './connect.ts';
 import type * as Grpc from './grpc.ts';
 import { loadGrpc } from './load-grpc.ts';
@@ -12,6 +13,8 @@ import { loadGrpc } from './load-grpc.ts';
  * have committed.
  */
 export function connect(options: ConnectOptions = {}): ClusterClient {
+  // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+  checkSurplus('connect', 1, arguments);
   return loadGrpc().connect(options);
 }
 

@@ -1,3 +1,5 @@
+import { isPlainObject } from '../common/copy-arguments.ts';
+
 /**
  * Returns the options argument of a method such as `close`, or `{}` if the method was called as an
  * event listener: `process.on('SIGTERM', worker.close.bind(worker))`. Such a call has a signal
@@ -15,7 +17,5 @@ function isEventObject(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   // These are mistaken options, not events.
   if (Array.isArray(value) || value instanceof AbortSignal) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  // Not compared with Object.prototype: a plain object may come from another realm, as under Jest.
-  return prototype !== null && Object.getPrototypeOf(prototype) !== null;
+  return !isPlainObject(value);
 }

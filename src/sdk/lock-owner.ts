@@ -1,4 +1,4 @@
-/* Tells a job's worker about the locks that the handler takes, without loading the worker's code. */
+/* Tells a job's worker about the handler's locks, leaderships and leases, without loading the worker's code. */
 
 export type OwnedLock = {
   /** Aborts when the lock is released or lost. */
@@ -11,6 +11,8 @@ export type LockOwner = {
   adopt<Lock extends { readonly keeper: OwnedLock }>(
     name: string,
     acquisition: Promise<Lock>,
+    /** Names a lease or a leadership in errors. */
+    description?: string,
   ): Promise<Lock>;
   /** Tells the owner that the handler waits for a request about a lock. */
   track<Value>(request: Promise<Value>): Promise<Value>;

@@ -58,7 +58,7 @@ function* listSchema(parent: string, value: unknown): Generator<string> {
   const tag = properties.map(([, field]) => field.const).find(one => typeof one === 'string');
   const path = tag === undefined || !parent.includes(' body') ? parent : `${parent}(${tag})`;
   yield path;
-  if (schema.type !== undefined && path.includes(' body')) yield `${path}: ${schema.type}`;
+  if (path.includes(' body')) yield* listTypes(schema.type).map(type => `${path}: ${type}`);
   for (const choice of schema.enum ?? []) yield `${path} = ${choice}`;
   for (const name of schema.required ?? []) yield `${path} requires ${name}`;
   for (const [name, field] of properties) yield* listSchema(`${path}.${name}`, field);
@@ -66,6 +66,10 @@ function* listSchema(parent: string, value: unknown): Generator<string> {
   const element = schema.items ?? schema.additionalProperties;
   if (typeof element === 'object') yield* listSchema(`${path}[]`, element);
 }
+
+/** A field with several types accepts each of them, so it still matches the pin of a single one. */
+const listTypes = (type: unknown): unknown[] =>
+  type === undefined ? [] : [type, ...(Array.isArray(type) ? type : [])];
 
 function* listErrors(): Generator<string> {
   for (const [code, { status }] of Object.entries(requestProblems)) yield `error ${code} ${status}`;

@@ -63,4 +63,16 @@ export const clientMutants: readonly Mutant[] = [
     'a journal watch skips the entries that retention has dropped',
     inFile('host/journal/journal-watch.ts', 'firstKept > from', 'entries.length === 0'),
   ),
+  clientMutant(
+    'client transactions: numbers are compared as text',
+    inFile(
+      'machines/kv/conditions.ts',
+      'compare(parseStoredNumber(record?.value), is, number)',
+      'record !== undefined && compare<string>(record.value, is, String(number))',
+    ),
+  ),
+  clientMutant(
+    'client transactions: a list is shortened beside a write',
+    inFile('sdk/client/transaction-fallback.ts', ' || !isReadOnly', ''),
+  ),
 ];

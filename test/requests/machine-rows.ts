@@ -365,6 +365,7 @@ export const conditionRows: ConditionRows = {
   'keys.modRevision': load('keys', holdsForAll, likeVersion),
   'keys.lease': load('keys', holdsForAll, likeVersion),
   'keys.value': load('keys', { ...allKeys, is: '!=', value: 'none' }),
+  'keys.number': load('keys', { ...holdsForAll, number: -0.5 }, likeVersion),
   'keys.token': load('locks', heldLock, constant),
   'leases.alive': load('keys', ({ keysLease }) => ({ lease: keysLease }), constant),
   'jobs.holds': load('claimedJobs', firstClaim, constant),

@@ -36,7 +36,8 @@ export const callsGroup = {
         `are known, in any order. Routes: \`${shareableRoutes.join('`, `')}\`.`,
       // A caller without a valid token must not be able to start many calls at once.
       permission: 'authenticated',
-      retryHint: 'Retry each call that has no result, with its idempotency key.',
+      retryHint:
+        'Give each call that writes its own "idempotencyKey". Retry a call that has no result only with that key.',
       body: {
         ...jsonBody(callsSchema, '{"calls":[{"method":"GET","path":"/v1/kv?prefix=a"}]}'),
         getLimit: () => ({

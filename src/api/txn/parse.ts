@@ -184,7 +184,9 @@ function parseCondition(body: ComparisonBody): Condition {
     return { on: 'keys.modRevision', ...comparison, number: body.mod_revision };
   }
   if (body.lease !== undefined) return { on: 'keys.lease', ...comparison, number: body.lease };
-  return { on: 'keys.value', ...comparison, value: parseValue(body) };
+  const { value } = body;
+  if (typeof value === 'number') return { on: 'keys.number', ...comparison, number: value };
+  return { on: 'keys.value', ...comparison, value: parseValue({ ...body, value }) };
 }
 
 function parseValue(body: {

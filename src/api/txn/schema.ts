@@ -62,6 +62,7 @@ const comparisonSchema = z
     create_revision: nonNegativeInt.optional(),
     mod_revision: nonNegativeInt.optional(),
     ...valueFields,
+    value: z.union([value, z.number()], { error: 'expected a string or a number' }).optional(),
     token: nonNegativeInt.optional(),
     lease: nonNegativeInt.optional(),
     alive: z.literal(true, { error: 'expected true; for the opposite use "else"' }).optional(),

@@ -6,6 +6,7 @@ import {
 } from '../../common/codec/byte-string.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { shareIdentity } from '../../common/errors/share-identity.ts';
+import { checkSurplus, guardMethods } from '../../common/errors/surplus-arguments.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import type { KeyRangeQuery } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
@@ -38,6 +39,8 @@ export class TextKeys {
   readonly #timeoutMs: number;
 
   constructor(client: ClusterClient, options: { readonly timeoutMs: number }) {
+    // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+    checkSurplus('new TextKeys', 2, arguments);
     keyArgumentChecks.create(client, options);
     this.#client = client;
     this.#timeoutMs = options.timeoutMs;
@@ -175,6 +178,16 @@ export class TextKeys {
     );
   }
 }
+guardMethods(TextKeys.prototype, 'TextKeys', {
+  get: 2,
+  set: 3,
+  delete: 1,
+  deleteRange: 1,
+  compact: 1,
+  add: 2,
+  list: 1,
+  read: 1,
+});
 shareIdentity(TextKeys, 'TextKeys');
 
 const decodeValue = (value: ByteString | undefined): string | undefined =>

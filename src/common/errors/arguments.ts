@@ -1,6 +1,11 @@
 import { z } from 'zod';
 import { timerMaxMs } from '../types.ts';
-import { describeValue, InvalidArgumentError, suggestName } from './invalid-argument.ts';
+import {
+  describeValue,
+  InvalidArgumentError,
+  rejectPromise,
+  suggestName,
+} from './invalid-argument.ts';
 import { validateValue } from './validation-message.ts';
 
 export { InvalidArgumentError, suggestName };
@@ -15,11 +20,25 @@ export function assertArgument(
   schema: z.ZodType,
   value: unknown,
 ): void {
+  rejectPromises(`${functionName}: ${name}`, schema, value);
   if (schema.safeParse(value).success) return;
   const describePath = (path: string): string => (path === '' ? name : `${name}.${path}`);
   const result = validateValue(schema, value, { describePath, noun: 'option' });
   if (result.type === 'invalid')
     throw new InvalidArgumentError(`${functionName}: ${result.problem}`);
+}
+
+/** Throws if `value` has a promise where `schema` has an object, which zod accepts. */
+export function rejectPromises(path: string, schema: z.core.$ZodType, value: unknown): void {
+  if (typeof value !== 'object' || value === null) return;
+  const { def } = (schema as z.core.$ZodTypes)._zod;
+  if ('innerType' in def) rejectPromises(path, def.innerType, value);
+  if (def.type === 'object') rejectPromise(path, value);
+  else if (def.type !== 'array') return;
+  for (const [name, member] of Object.entries(value)) {
+    const inner = def.type === 'array' ? def.element : def.shape[name];
+    if (typeof member === 'object' && inner?._zod) rejectPromises(`${path}.${name}`, inner, member);
+  }
 }
 
 /**

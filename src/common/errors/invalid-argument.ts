@@ -14,6 +14,12 @@ export class InvalidArgumentError extends TypeError {
 }
 shareIdentity(InvalidArgumentError, 'InvalidArgumentError');
 
+/** A promise has no fields of its own, so it would pass for an object whose fields are optional. */
+export function rejectPromise(path: string, value: unknown): void {
+  if (typeof (value as PromiseLike<unknown> | undefined)?.then === 'function')
+    throw new InvalidArgumentError(`${path} is a promise, expected an object; await it first`);
+}
+
 /**
  * Returns a hint for an unknown name: the closest valid name (`ttlMs` for `ttl`), or the list of
  * valid names if none is close.

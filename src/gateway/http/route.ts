@@ -114,7 +114,7 @@ export function bindHandler<Rules extends RouteRules>(
   const readers = {
     params: createParamsReader(params),
     query: createQueryReader(query),
-    headers: createHeadersReader(headers, { takesIdempotencyKey: isWrite }),
+    headers: createHeadersReader(headers, { takesIdempotencyKey: isWrite, retryHint }),
   };
   const respond: typeof handle = async (ctx, context, request) => {
     const repeatRead = isRead

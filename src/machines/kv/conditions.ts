@@ -1,4 +1,6 @@
-import { byteString, count, enumeration } from '../../common/codec/codecs.ts';
+import { byteString, count, enumeration, float } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { parseStoredNumber } from '../../common/stored-number.ts';
 import type { Draft } from '../contract/draft.ts';
 import { condition } from '../contract/machine.ts';
 import { countScannedKeys } from './change.ts';
@@ -77,4 +79,15 @@ export const value = condition({
     holdsInRange(draft, range, record =>
       record === undefined ? is === '!=' : compare(record.value, is, value),
     ),
+});
+
+/** Compares values as decimal numbers. For an absent key or any other value, only `!=` holds. */
+export const numberCondition = condition({
+  code: 7,
+  since: featureLevels.numberComparisons,
+  input: { ...boundsFields, is, number: float },
+  permission: needsRangeRead,
+  cost: estimateComparison,
+  holds: (draft, { is, number, ...range }) =>
+    holdsInRange(draft, range, record => compare(parseStoredNumber(record?.value), is, number)),
 });

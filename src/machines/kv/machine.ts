@@ -8,6 +8,7 @@ import {
   createRevisionCondition,
   leaseCondition,
   modRevisionCondition,
+  numberCondition,
   value,
   versionCondition,
 } from './conditions.ts';
@@ -75,6 +76,7 @@ export const keys = machine(keysSlot, {
     lease: leaseCondition,
     value,
     token: lockTokenCondition,
+    number: numberCondition,
   },
   queries: { range: readRange, lock, locks, attached },
   timerRule: {

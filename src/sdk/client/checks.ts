@@ -1,14 +1,17 @@
 import {
   describeValue,
   InvalidArgumentError,
+  rejectPromise,
   suggestName,
 } from '../../common/errors/invalid-argument.ts';
+import { warnOnce } from '../../common/errors/warn-once.ts';
 
 /* Argument checks. They do without zod, which takes longer to import than the rest of the client. */
 
 /** Throws an InvalidArgumentError unless `value` is valid. `path` names it, as in `kv.put: key`. */
 export type Check = (value: unknown, path: string) => void;
-export type FieldChecks = Readonly<Record<string, Check>>;
+type FieldCheck = Check & { readonly adviceIfUndefined?: string };
+export type FieldChecks = Readonly<Record<string, FieldCheck>>;
 
 export function reject(path: string, value: unknown, expected: string): never {
   throw new InvalidArgumentError(`${path} is ${describeValue(value)}, expected ${expected}`);
@@ -25,6 +28,10 @@ export const optional =
   (value, path) => {
     if (value !== undefined) check(value, path);
   };
+
+/** An optional field that guards a write. `object` warns if it is present but undefined. */
+export const condition = (check: Check, adviceIfUndefined: string): FieldCheck =>
+  Object.assign(optional(check), { adviceIfUndefined });
 
 export const integer = (min: number, max = Number.MAX_SAFE_INTEGER, noun = 'an integer'): Check =>
   expect(
@@ -82,10 +89,12 @@ export const isRecord = (value: unknown): value is Readonly<Record<string, unkno
 export function object(fields: FieldChecks, advice: Readonly<Record<string, string>> = {}): Check {
   const names = Object.keys(fields);
   const checks = Object.entries(fields);
+  const conditions = checks.filter(([, check]) => check.adviceIfUndefined !== undefined);
   return (value, path) => {
     if (!isRecord(value) || value instanceof AbortSignal) {
       reject(path, value, `an object { ${names.join(', ')} }`);
     }
+    rejectPromise(path, value);
     // Report a misspelled field first, because it usually explains a missing one.
     const unknown = Object.keys(value).find(name => !Object.hasOwn(fields, name));
     if (unknown !== undefined) {
@@ -94,7 +103,22 @@ export function object(fields: FieldChecks, advice: Readonly<Record<string, stri
       throw new InvalidArgumentError(message);
     }
     for (const [name, check] of checks) check(value[name], `${path}.${name}`);
+    warnOfUnsetConditions(conditions, value, path);
   };
+}
+
+function warnOfUnsetConditions(
+  conditions: readonly (readonly [string, FieldCheck])[],
+  value: Readonly<Record<string, unknown>>,
+  path: string,
+): void {
+  for (const [name, { adviceIfUndefined: advice }] of conditions) {
+    if (name in value && value[name] === undefined)
+      warnOnce(
+        name,
+        `${path}.${name} is undefined, so the write does not have that condition; ${advice}, or leave the field out`,
+      );
+  }
 }
 
 export const all =

@@ -1,3 +1,5 @@
+import { copyOptions } from '../../common/copy-arguments.ts';
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { ClusterInfo } from './cluster-status.ts';
 import { Election } from './election.ts';
@@ -10,6 +12,7 @@ import type { TxnOperation } from './operations.ts';
 import { Services } from './services.ts';
 import {
   type FencedWriteOptions,
+  prepareTransaction,
   runTransaction,
   type TxnRequest,
   type TxnResult,
@@ -55,14 +58,18 @@ export class Client {
    *   ],
    * });
    */
-  transaction<
+  async transaction<
     const Success extends readonly TxnOperation[] = [],
     const Failure extends readonly TxnOperation[] = [],
   >(
     request: TxnRequest<Success, Failure>,
     options: FencedWriteOptions = {},
   ): Promise<TxnResult<Success, Failure>> {
-    return runTransaction(this.#session, request, options);
+    return await runTransaction<Success, Failure>(
+      this.#session,
+      prepareTransaction('transaction', request),
+      options,
+    );
   }
 
   /**
@@ -78,7 +85,7 @@ export class Client {
     run: (lock: HeldLock) => Result,
     options: LockOptions = {},
   ): Promise<Awaited<Result>> {
-    return runWithLock(this.#session, name, run, options);
+    return runWithLock(this.#session, name, run, copyOptions(options));
   }
 
   /**
@@ -102,3 +109,7 @@ export class Client {
     return this.#session.close();
   }
 }
+guardMethods(Client.prototype, 'client', { transaction: 2, lock: 3, machine: 1, election: 1 }, [
+  'machine',
+  'election',
+]);

@@ -1,3 +1,4 @@
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import { type CallOptions, checkCallOptions } from './call-options.ts';
 import type { ClientSession, StatusBody } from './transport.ts';
 
@@ -58,6 +59,7 @@ export class ClusterInfo {
     };
   }
 }
+guardMethods(ClusterInfo.prototype, 'cluster', { status: 1 });
 
 const decodeMember = (member: StatusBody['members'][number]): MemberStatus => ({
   id: member.id,

@@ -26,7 +26,10 @@ export type KeyTest<Type = Value> =
 export type TxnComparison =
   | (({ readonly key: string } | KeyRange) &
       KeyTest & {
-        /** How the stored property compares to the given one. Defaults to `=`. */
+        /**
+         * How the stored property compares to the given one. Defaults to `=`. With `<` and `>`, a
+         * `value` that is a number is compared as a number, and any other in byte order.
+         */
         readonly is?: '=' | '!=' | '<' | '>' | undefined;
       })
   | { readonly lock: string; readonly token: number };
@@ -66,7 +69,9 @@ export function encodeKeyTest<Type>(test: KeyTest<Type>, format: ValueFormat<Typ
 
 export function encodeComparison(comparison: TxnComparison): object {
   if ('lock' in comparison) return comparison;
-  const { key } = comparison as { readonly key?: string };
+  const { key, value } = comparison as { readonly key?: string; readonly value?: unknown };
   const keys = key === undefined ? selectRange(comparison as KeyRange) : { key };
-  return { ...keys, ...encodeKeyTest(comparison, automaticFormat), is: comparison.is };
+  const { is } = comparison;
+  if (typeof value === 'number' && (is === '<' || is === '>')) return { ...keys, value, is };
+  return { ...keys, ...encodeKeyTest(comparison, automaticFormat), is };
 }

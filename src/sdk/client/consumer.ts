@@ -1,8 +1,10 @@
 import { inspect } from 'node:util';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { consumerErrorMaxLength } from '../../common/consumer-limits.ts';
+import { copyOptions } from '../../common/copy-arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
+import { checkSurplus } from '../../common/errors/surplus-arguments.ts';
 import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
 import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
@@ -20,8 +22,9 @@ import { type JsonObject, type LogEntry, type LogPage, readPage } from './journa
 import { checkTtl, defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
 import { pageMaxItems, type TxnOperation } from './operations.ts';
+import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
 import {
-  checkTransactionRequest,
+  prepareTransaction,
   runTransaction,
   sendOperation,
   type TxnRequest,
@@ -89,6 +92,7 @@ export const checkConsumeOptions = all(
   hasOneStreamFilter,
 );
 
+const noEffects: PreparedTransaction = { compare: [], success: [], failure: [] };
 const defaultLimit = 100;
 /** A failed consumer should not wait long to store its error. */
 const errorTimeoutMs = 3000;
@@ -142,7 +146,7 @@ export class Consumer<Data> {
     this.#session = session;
     this.#name = name;
     this.#handler = handler;
-    this.#options = options;
+    this.#options = copyOptions(options);
     this.#size = new BatchSize(options.limit ?? defaultLimit);
     this.#scope = new AbortScope(options.signal, session.closing);
   }
@@ -286,7 +290,7 @@ export class Consumer<Data> {
         // At the position "oldest", a trim could remove a failed batch unnoticed.
         if (batch.from === 0) batch = await this.#moveToFirstEntry(batch, lock);
         await this.#runWithDeadline(batch, lock);
-      } else if (batch.end > batch.from) await this.#commit(batch, {}, lock);
+      } else if (batch.end > batch.from) await this.#commit(batch, noEffects, lock);
     } catch (error) {
       await this.#recover(error, batch, lock);
       return false;
@@ -299,7 +303,7 @@ export class Consumer<Data> {
 
   async #moveToFirstEntry(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {
     const from = batch.entries[0]?.seq ?? batch.from;
-    if (from !== batch.from) await this.#commit({ ...batch, end: from }, {}, lock);
+    if (from !== batch.from) await this.#commit({ ...batch, end: from }, noEffects, lock);
     return { ...batch, from };
   }
 
@@ -359,11 +363,13 @@ export class Consumer<Data> {
 
   async #runHandler(batch: Batch<Data>, lock: HeldLock, deadline?: AbortSignal): Promise<void> {
     const commits: Promise<TxnResult<Operations, Operations>>[] = [];
-    const commit = (request: TxnRequest<Operations, Operations> = {}) => {
-      const call = Promise.allSettled(commits).then(earlier => {
+    const commit = (...args: CommitArguments) => {
+      const prepared = prepareCommit(args);
+      prepared.catch(() => undefined);
+      const call = Promise.allSettled(commits).then(async earlier => {
         // A handler that returns because of its signal has not finished its entries.
         deadline?.throwIfAborted();
-        if (!earlier.some(hasSucceeded)) return this.#commit(batch, request, lock);
+        if (!earlier.some(hasSucceeded)) return this.#commit(batch, await prepared, lock);
         const error = new InvalidArgumentError(
           `commit: the entries ${batch.entries[0]?.seq} to ${batch.end - 1} are already committed, so this call had no effect; pass the operations for all entries of a batch to one call`,
         );
@@ -389,16 +395,15 @@ export class Consumer<Data> {
 
   async #commit(
     { from, end, history }: Batch<Data>,
-    request: TxnRequest<Operations, Operations>,
+    request: PreparedTransaction,
     fence: HeldLock,
   ): Promise<TxnResult<Operations, Operations>> {
-    checkTransactionRequest(request, 'commit: request');
     // It comes last, so that the handler's operations keep their positions.
     const move = { op: 'moveConsumer', name: this.#name, from, next: end, history } as const;
-    const success = [...(request.success ?? []), move];
+    const success = [...request.success, prepareOperation(move)];
     const { timeoutMs } = this.#options;
     // That branch does not store the position, so each retry would apply its writes again.
-    const write = request.failure?.find(({ op }) => op !== 'get' && op !== 'list');
+    const write = request.failure.find(({ op }) => op !== 'get' && op !== 'list');
     const result = await runTransaction(
       this.#session,
       { ...request, success, failure: write ? [] : request.failure },
@@ -418,6 +423,16 @@ export class Consumer<Data> {
       process.emitWarning(`the consumer "${this.#name}" failed and will retry: ${String(error)}`);
   }
 }
+
+type CommitArguments = [request?: TxnRequest<Operations, Operations>];
+
+/** Reads the arguments at once. It rejects instead of throwing, so that a mistake fails the batch. */
+const prepareCommit = (args: CommitArguments): Promise<PreparedTransaction> =>
+  new Promise(resolve => {
+    checkSurplus('commit', 1, args);
+    const [request = {}] = args;
+    resolve(prepareTransaction('commit', request));
+  });
 
 const hasSucceeded = (outcome: PromiseSettledResult<{ readonly succeeded: boolean }>): boolean =>
   outcome.status === 'fulfilled' && outcome.value.succeeded;

@@ -2,6 +2,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
+import { checkSurplus } from '../../common/errors/surplus-arguments.ts';
 import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
 import { loadGrpc } from '../load-grpc.ts';
 import { timeoutMaxMs } from '../session/call-options.ts';
@@ -92,6 +93,8 @@ const checkOptions = all(
  * await client.close();
  */
 export function createClient(options: ClientOptions): Client {
+  // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+  checkSurplus('createClient', 1, arguments);
   checkOptions(options, 'createClient: options');
   const { timeoutMs = defaultTimeoutMs, onRetry } = options;
   const connection = resolveConnection('createClient', options);

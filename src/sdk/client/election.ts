@@ -1,3 +1,5 @@
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
+import { getLockOwner } from '../lock-owner.ts';
 import { type StreamOptions, type Subscription, subscribe } from '../session/subscription.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
@@ -44,13 +46,20 @@ export class Election {
     checkHolder(holder, 'election.campaign: holder');
     checkCampaign(options, 'election.campaign: options');
     const { name } = this;
-    const { token, keeper } = await acquireLock(this.#session, { ...options, name, holder });
+    const acquisition = acquireLock(this.#session, { ...options, name, holder });
+    const { token, keeper } = await getLockOwner().adopt(
+      name,
+      acquisition,
+      `the leadership of ${JSON.stringify(name)}`,
+    );
     return {
       name,
       token,
       signal: keeper.signal,
       async resign(...args) {
-        await keeper.revoke(selectCallOptions(args, 'leadership.resign: options'));
+        await getLockOwner().track(
+          keeper.revoke(selectCallOptions(args, 'leadership.resign: options')),
+        );
       },
     };
   }
@@ -73,6 +82,7 @@ export class Election {
     });
   }
 }
+guardMethods(Election.prototype, 'election', { campaign: 2, leader: 1, observe: 1 }, ['observe']);
 
 type Holders = ReturnType<typeof followHolders>;
 

@@ -5,6 +5,7 @@ import {
   streamNameRule,
 } from '../../common/journal-filter.ts';
 import {
+  condition,
   exclusive,
   expect,
   type FieldChecks,
@@ -31,7 +32,7 @@ export const checkTime = optional(
 
 export const appendTargetFields: FieldChecks = {
   stream,
-  after: optional(integer(0)),
+  after: condition(integer(0), 'add "?? 0" to require an empty stream'),
   history: checkHistory,
 };
 export const streamFilterFields: FieldChecks = { stream, prefix: optional(text) };

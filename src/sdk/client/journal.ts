@@ -1,4 +1,6 @@
+import { copyOptions } from '../../common/copy-arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import {
   type StreamCall,
   type StreamOptions,
@@ -123,7 +125,7 @@ export class Journal {
    */
   async read<Data = JsonObject>(options: LogReadOptions = {}): Promise<LogPage<Data>> {
     checkRead(options, 'log.read: options');
-    return await readPage(this.#session, options);
+    return await readPage(this.#session, copyOptions(options));
   }
 
   /**
@@ -137,7 +139,7 @@ export class Journal {
     const { stream, prefix, since } = options;
     let position: TailPosition | undefined;
     const subscription = subscribe(this.#session, options, async call => {
-      const { last, ...start } = await this.#findTailStart(options, call);
+      const { last, ...start } = await this.#findTailStart(copyOptions(options), call);
       position = start;
       const filter = { stream, prefix, since: formatTime(since) };
       const backlog = readBacklog<Data>(
@@ -227,6 +229,12 @@ export class Journal {
     );
   }
 }
+guardMethods(
+  Journal.prototype,
+  'log',
+  { append: 2, read: 1, tail: 1, consume: 3, trim: 1, streams: 1, consumers: 1 },
+  ['tail'],
+);
 
 async function* decodeBatches<Data>(
   backlog: AsyncIterable<readonly LogEntry<Data>[]>,

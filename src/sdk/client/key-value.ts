@@ -1,3 +1,5 @@
+import { copyOptions } from '../../common/copy-arguments.ts';
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import type { Subscription } from '../session/subscription.ts';
 import { all, type Check, integer, nonEmptyText, object, optional } from './checks.ts';
 import { encodeKeyTest, hasOneTest, type KeyTest, keyTestFields } from './comparisons.ts';
@@ -209,7 +211,11 @@ export class KeyValueStore<Type = Value> {
    *
    * @example for await (const { key } of client.kv.scan({ prefix: 'config/' })) console.log(key);
    */
-  async *scan(options: ScanOptions): AsyncGenerator<KeyItem<Type>, void> {
+  scan(options: ScanOptions): AsyncGenerator<KeyItem<Type>, void> {
+    return this.#scan(copyOptions(options));
+  }
+
+  async *#scan(options: ScanOptions): AsyncGenerator<KeyItem<Type>, void> {
     checkScan(options, 'kv.scan: options');
     const parameters = { ...selectRange(options), limit: options.pageSize };
     const first = await readKeyPage(this.#session, parameters, options);
@@ -231,3 +237,20 @@ export class KeyValueStore<Type = Value> {
     return watchKeys(this.#session, options, this.#format);
   }
 }
+guardMethods(
+  KeyValueStore.prototype,
+  'kv',
+  {
+    get: 2,
+    put: 3,
+    compareAndSet: 4,
+    increment: 3,
+    delete: 2,
+    deleteRange: 2,
+    count: 1,
+    list: 1,
+    scan: 1,
+    watch: 1,
+  },
+  ['text', 'json', 'bytes', 'scan', 'watch'],
+);

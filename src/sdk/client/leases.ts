@@ -1,3 +1,5 @@
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
+import { getLockOwner } from '../lock-owner.ts';
 import {
   type CallOptions,
   callFields,
@@ -57,6 +59,19 @@ export class Leases {
   async grant(options: LeaseOptions = {}): Promise<Lease> {
     checkGrant(options, 'leases.grant: options');
     const { ttlMs = defaultTtlMs } = options;
+    const request = this.#request(ttlMs, { ...options });
+    const { keeper } = await getLockOwner().adopt('lease', request, 'a lease');
+    return {
+      id: keeper.id,
+      ttlMs,
+      signal: keeper.signal,
+      async revoke(...args) {
+        await getLockOwner().track(keeper.revoke(selectCallOptions(args, 'lease.revoke: options')));
+      },
+    };
+  }
+
+  async #request(ttlMs: number, options: CallOptions) {
     const { keeper } = await requestLease(
       this.#session,
       { op: 'grant', ttlMs },
@@ -68,14 +83,7 @@ export class Leases {
       keeper.discard();
       throw error;
     }
-    return {
-      id: keeper.id,
-      ttlMs,
-      signal: keeper.signal,
-      async revoke(...args) {
-        await keeper.revoke(selectCallOptions(args, 'lease.revoke: options'));
-      },
-    };
+    return { keeper };
   }
 
   /** Returns the status of any lease, or undefined if it has ended. */
@@ -96,3 +104,4 @@ export class Leases {
     return await sendOperation(this.#session, { op: 'revoke', leases: [id] }, options, hasRevoked);
   }
 }
+guardMethods(Leases.prototype, 'leases', { grant: 1, get: 2, revoke: 2 });

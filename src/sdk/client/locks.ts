@@ -1,4 +1,5 @@
 import { hostname } from 'node:os';
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import { AbortScope } from '../../common/platform/abort.ts';
 import { isError } from '../is-error.ts';
 import { getLockOwner } from '../lock-owner.ts';
@@ -113,3 +114,4 @@ export class Locks {
     return await readHolder(this.#session, name, options);
   }
 }
+guardMethods(Locks.prototype, 'locks', { acquire: 2, get: 2 });

@@ -1,4 +1,5 @@
 import { RequestProblem } from '../../api/core/problem.ts';
+import { guardFunction } from '../../common/errors/surplus-arguments.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { type CallOptions, callFields } from './call-options.ts';
 import { expect, isRecord, json, milliseconds, object, oneOf, optional } from './checks.ts';
@@ -87,10 +88,22 @@ export function createMachineClient<Definition extends MachineDefinition>(
       await session.read(options, (transport, attempt) => transport.queryMachine(request, attempt)),
     );
   };
+  const bindNames = (
+    functions: object,
+    run: (name: string, ...rest: never[]) => unknown,
+    count: number,
+    isSync = false,
+  ): object =>
+    Object.fromEntries(
+      Object.keys(functions).map(name => [
+        name,
+        guardFunction(`${machine}.${name}`, count, run.bind(undefined, name), isSync),
+      ]),
+    );
   return {
-    commands: bindNames(definition.commands, runCommand),
-    queries: bindNames(definition.queries, runQuery),
-    operations: bindNames(definition.commands, toOperation),
+    commands: bindNames(definition.commands, runCommand, 2),
+    queries: bindNames(definition.queries, runQuery, 2),
+    operations: bindNames(definition.commands, toOperation, 1, true),
   } as MachineClient<Definition>;
 }
 
@@ -105,9 +118,6 @@ function findOldestVersion(
 }
 
 const getResult = ({ result }: { readonly result?: unknown }): unknown => result;
-
-const bindNames = (functions: object, run: (name: string, ...rest: never[]) => unknown): object =>
-  Object.fromEntries(Object.keys(functions).map(name => [name, run.bind(undefined, name)]));
 
 /** A single command is sent as a transaction, but its error should be the one that it threw. */
 function dropPosition(error: unknown): never {

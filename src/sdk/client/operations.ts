@@ -4,6 +4,7 @@ import {
   all,
   arrayOf,
   type Check,
+  condition,
   exclusive,
   expect,
   type FieldChecks,
@@ -71,7 +72,7 @@ export type AppendTarget = {
 type OperationTypes = {
   put: { input: { key: string; value: Value } & StoreOptions; result: PutResult };
   get: { input: { key: string }; result: KeyItem | undefined };
-  /** Returns at most `limit` keys, 100 by default. */
+  /** Returns at most `limit` keys, by default all. A transaction's results must fit in 64 KiB. */
   list: { input: KeyRange & { limit?: number | undefined }; result: KeyItem[] };
   /** Returns whether the key existed. */
   delete: { input: { key: string }; result: boolean };
@@ -186,7 +187,8 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
   },
   list: {
     check: all(fields({ ...rangeFields, limit: optional(integer(1, pageMaxItems)) }), hasRange),
-    encode: input => ({ op: 'range', ...selectRange(input), limit: input.limit }),
+    // The results of a transaction cannot hold this many keys, so a longer range aborts it.
+    encode: input => ({ op: 'range', ...selectRange(input), limit: input.limit ?? pageMaxItems }),
     decode: ({ keys }: RangeBody) => keys.map(item => decodeItem(item, automaticFormat)),
   },
   delete: {
@@ -219,7 +221,7 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     check: fields({
       name: checkConsumerName,
       next: integer(0),
-      from: optional(integer(0)),
+      from: condition(integer(0), "pass the consumer's position"),
       history: checkHistory,
     }),
     encode: input => ({ ...input, op: 'move_consumer' }),
@@ -294,5 +296,5 @@ export const checkOperation: Check = (value, path) => {
 export const encodeOperation = (operation: TxnOperation): object =>
   operations[operation.op].encode(operation as never);
 
-export const decodeResult = ({ op }: TxnOperation, body: object | undefined): unknown =>
+export const decodeResult = ({ op }: Pick<TxnOperation, 'op'>, body: object | undefined): unknown =>
   operations[op].decode(body as never);

@@ -1,4 +1,5 @@
 import type { UpdateBody } from '../../api/services/update-body.ts';
+import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import {
   type CallOptions,
   checkCallOptions,
@@ -161,6 +162,15 @@ export class Services {
     );
   }
 }
+guardMethods(Services.prototype, 'services', {
+  deploy: 2,
+  get: 2,
+  list: 1,
+  scale: 4,
+  restart: 2,
+  rollback: 2,
+  remove: 2,
+});
 
 const decodeDeployment = (body: DeploymentBody): Deployment => ({
   name: body.name,

@@ -1,15 +1,29 @@
+import { copyOptions } from '../../common/copy-arguments.ts';
 import type { PatientOptions } from '../session/patience.ts';
 import { type AddTrace, sendTraced, withoutTrace } from '../trace-context.ts';
 import { type WriteOptions, writeFields } from './call-options.ts';
-import { arrayOf, expect, type FieldChecks, isRecord, object, optional } from './checks.ts';
+import {
+  arrayOf,
+  condition,
+  expect,
+  type FieldChecks,
+  isRecord,
+  object,
+  optional,
+} from './checks.ts';
 import { checkComparison, encodeComparison, type TxnComparison } from './comparisons.ts';
 import {
   checkOperation,
   decodeResult,
-  encodeOperation,
   type TxnOperation,
   type TxnOperationResult,
 } from './operations.ts';
+import {
+  type PreparedOperation,
+  type PreparedTransaction,
+  prepareOperation,
+} from './prepared-transaction.ts';
+import { findFallback } from './transaction-fallback.ts';
 import type { ClientSession, TransactionResponseBody } from './transport.ts';
 
 export type FencedWriteOptions = WriteOptions & {
@@ -45,11 +59,11 @@ const isFence = (value: unknown): boolean =>
 
 export const fencedWriteFields: FieldChecks = {
   ...writeFields,
-  fence: optional(expect('a held lock: { name, token }', isFence)),
+  fence: condition(expect('a held lock: { name, token }', isFence), 'pass a held lock'),
 };
 export const checkFencedWriteOptions = object(fencedWriteFields);
 
-export const checkTransactionRequest = object(
+const checkTransactionRequest = object(
   {
     compare: optional(arrayOf(checkComparison)),
     success: optional(arrayOf(checkOperation)),
@@ -62,38 +76,62 @@ export const checkTransactionRequest = object(
   ]),
 );
 
+export function prepareTransaction(
+  call: string,
+  request: TxnRequest<Operations, Operations>,
+): PreparedTransaction {
+  checkTransactionRequest(request, `${call}: request`);
+  const { compare = [], success = [], failure = [] } = request;
+  return {
+    compare: compare.map(comparison => ({ ...encodeComparison(comparison) })),
+    success: success.map(prepareOperation),
+    failure: failure.map(prepareOperation),
+  };
+}
+
 /** Implements `client.transaction`. */
 export async function runTransaction<Success extends Operations, Failure extends Operations>(
   session: ClientSession,
-  request: TxnRequest<Success, Failure>,
+  transaction: PreparedTransaction,
   options: FencedWriteOptions,
   patience?: PatientOptions,
 ): Promise<TxnResult<Success, Failure>> {
-  checkTransactionRequest(request, 'transaction: request');
   checkFencedWriteOptions(options, 'transaction: options');
-  const { compare = [], success = [], failure = [] } = request;
-  const send = (addTrace: AddTrace): Promise<TransactionResponseBody> => {
-    const encode = (operation: TxnOperation): object =>
-      encodeOperation(
-        operation.op === 'addJobs' ? { ...operation, jobs: addTrace(operation.jobs) } : operation,
-      );
-    const branches = { success: success.map(encode), failure: failure.map(encode) };
-    return sendTransaction(
-      session,
-      { compare: compare.map(encodeComparison), ...branches },
-      patience ? { ...options, ...patience, signal: options.signal ?? patience.signal } : options,
-    );
-  };
-  // The caller may repeat its key in another trace, and the request must then be identical.
-  const { succeeded, revision, results } = await (options.idempotencyKey === undefined
-    ? sendTraced(send)
-    : send(withoutTrace));
-  const branch: Operations = succeeded ? success : failure;
+  const { succeeded, revision, results } = await sendPrepared(
+    session,
+    transaction,
+    patience
+      ? { ...options, ...patience, signal: options.signal ?? patience.signal }
+      : copyOptions(options),
+  );
+  const branch = succeeded ? transaction.success : transaction.failure;
   return {
     succeeded,
     revision: revision ?? undefined,
     results: branch.map((operation, index) => decodeResult(operation, results[index])),
   } as TxnResult<Success, Failure>;
+}
+
+async function sendPrepared(
+  session: ClientSession,
+  transaction: PreparedTransaction,
+  options: SendOptions,
+): Promise<TransactionResponseBody> {
+  const { compare, success, failure } = transaction;
+  const send = (addTrace: AddTrace): Promise<TransactionResponseBody> => {
+    const encode = ({ body }: PreparedOperation): object =>
+      'jobs' in body ? { ...body, jobs: addTrace(body.jobs as readonly object[]) } : body;
+    const branches = { success: success.map(encode), failure: failure.map(encode) };
+    return sendTransaction(session, { compare, ...branches }, options);
+  };
+  try {
+    // The caller may repeat its key in another trace, and the request must then be identical.
+    return await (options.idempotencyKey === undefined ? sendTraced(send) : send(withoutTrace));
+  } catch (error) {
+    // Each fallback removes its own cause, so at most two follow.
+    const fallback = await findFallback(session, transaction, options, error);
+    return await sendPrepared(session, fallback, options);
+  }
 }
 
 /** A transaction whose parts have the shape of `POST /v1/txn`. */

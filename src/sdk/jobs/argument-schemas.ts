@@ -14,7 +14,12 @@ import { removableState } from '../../api/jobs/removal.ts';
 import { retryPolicyFields } from '../../api/jobs/retry-policy.ts';
 import { stepNameSchema } from '../../api/jobs/steps.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
-import { assertArgument, optionsSchema, timeoutSchema } from '../../common/errors/arguments.ts';
+import {
+  assertArgument,
+  optionsSchema,
+  rejectPromises,
+  timeoutSchema,
+} from '../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { jobStates, nameMaxBytes } from '../../machines/jobs/job.ts';
 import { convertibleJson } from '../client/checks.ts';
@@ -276,6 +281,7 @@ export function assertRequestFields(
   schema: z.ZodType,
   value: unknown,
 ): void {
+  rejectPromises(`${call}: ${name}`, schema, value);
   validateInput(schema, value, {
     code: 'wrongShape',
     describePath: path => `${call}: ${path === '' ? name : `${name}.${path}`}`,

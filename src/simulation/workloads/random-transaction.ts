@@ -45,7 +45,7 @@ export function randomTransaction(
       }),
     );
   const randomCondition = (): Condition | undefined =>
-    randomModel(random, context, level).condition(random, context);
+    randomModel(random, context, level).condition(random, { ...context, level });
   const conditions = random.chance(0.4) ? [randomCondition(), randomCondition()] : [];
   return {
     compare: conditions.flatMap(item => item ?? []),

@@ -186,7 +186,7 @@ export const permissionTable = {
   ],
   conditions: [
     row('keys.version keys.createRevision keys.modRevision', readers, ['keys:read:app/']),
-    row('keys.lease keys.value', readers, ['keys:read:app/']),
+    row('keys.lease keys.value keys.number', readers, ['keys:read:app/']),
     row('keys.token', readers, ['locks:read:app/']),
     row('leases.alive', readers),
     row('jobs.holds', readers, ['queues:read:app/']),

@@ -193,3 +193,13 @@ test('parseCommandLine returns undefined for lines such as NO-OP, SESSION and RE
     t.throws(() => parseCommandLine(line), { instanceOf: UnreadableLine }, line);
   }
 });
+
+test('a comparison with a number survives the text form', t => {
+  const bounds = { start: encodeUtf8('a'), end: encodeUtf8('b') };
+  const transaction = {
+    compare: [{ on: 'keys.number', ...bounds, is: '>', number: -1.5 } as const],
+    success: [{ op: 'keys.add', key: bounds.start, by: 1 } as const],
+    failure: [],
+  };
+  t.like(parseCommandLine(`${formatTransaction(transaction)} 1`), { transaction });
+});

@@ -67,6 +67,15 @@ export const checkers: readonly Checker[] = [
     ...(await import('../../requests/append-merger-cases.ts')).appendMergerCases,
     ...(await import('../../sdk/client/append-cases.ts')).appendCases,
   ]),
+  fromCases('client transactions', async () => {
+    const { Client } = await import('../../../src/sdk/client/client.ts');
+    const { AppendCluster } = await import('../../sdk/client/append-cluster.ts');
+    const { transactionCases } = await import('../../sdk/client/transaction-cases.ts');
+    return transactionCases.map(({ title, run }) => ({
+      title,
+      run: () => run({ client: new Client(new AppendCluster().session), name: 'keys/' }),
+    }));
+  }),
   fromCases('client safety', async () => [
     ...(await import('../../host/journal/journal-watch-cases.ts')).journalWatchCases,
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,

@@ -7,6 +7,7 @@ import { coordinationCases } from './coordination-cases.ts';
 import { journalCases } from './journal-cases.ts';
 import { keyCases } from './key-cases.ts';
 import { aborted, take } from './streams.ts';
+import { transactionCases } from './transaction-cases.ts';
 
 const scope = new TeardownScope();
 let clusters: Record<'open' | 'secured', TestCluster>;
@@ -20,7 +21,12 @@ test.before(async () => {
 });
 test.after.always(() => scope.end());
 
-for (const conformanceCase of [...keyCases, ...journalCases, ...coordinationCases]) {
+for (const conformanceCase of [
+  ...keyCases,
+  ...transactionCases,
+  ...journalCases,
+  ...coordinationCases,
+]) {
   test.serial(conformanceCase.title, async t => {
     const runs = transports.flatMap(transport =>
       Object.entries(clusters).map(([kind, cluster]) =>

@@ -33,6 +33,26 @@ const readCount = async ({ kv }: Client, key: string) => Number((await kv.get(ke
 
 export const consumerCases: readonly ConformanceCase[] = [
   {
+    title:
+      "a consumer's commit refuses a promise and surplus options, and reads its request at once",
+    async run({ client, name: stream }) {
+      const mistakes = [[Promise.resolve({})], [{}, { fence: { name: 'lost', token: 1 } }]];
+      const handler: ConsumerHandler = (_, { commit }) => {
+        const entry = { n: 1 };
+        const success = [{ op: 'append', entries: [entry], stream: `${stream}/out` }];
+        Reflect.apply(commit, undefined, mistakes.shift() ?? [{ success }]);
+        success.length = 0;
+        entry.n = 2;
+      };
+      await (await start(client, 1, handler, { stream })).reach(1);
+      const { entries } = await client.log.read({ stream: `${stream}/out` });
+      assert.deepEqual(
+        entries.map(({ data }) => data),
+        [{ n: 1 }],
+      );
+    },
+  },
+  {
     title: 'a consumer stops at a bad entry with its error, and skipping it loses no other',
     async run({ client, name: stream }) {
       const handler: ConsumerHandler = (entries, { commit }) => {

@@ -73,6 +73,19 @@ function shareReads(url: string, searches: readonly string[], deadlineMs = 60_00
 
 export const sharedCallCases: readonly Case[] = [
   {
+    title: "the hint for an Idempotency-Key on a shared request names each call's key",
+    run: () =>
+      withGateway(async ({ url }) => {
+        const headers = { 'content-type': 'application/json', 'idempotency-key': 'a' };
+        const body = JSON.stringify({ calls: [{ method: 'GET', path: '/v1/kv' }] });
+        const text = await (
+          await fetch(`${url}/v1/calls`, { method: 'POST', headers, body })
+        ).text();
+        assert.match(text, /idempotencyKey/);
+        assert.doesNotMatch(text, /safe to retry/);
+      }),
+  },
+  {
     title: 'a shared request runs only the first of its large reads, and all of its small ones',
     run: () =>
       withGateway(async ({ client, url, queries }) => {

@@ -124,3 +124,42 @@ testBackends(
     t.regex(errors.join(), /returned without awaiting step\/forgotten$/);
   },
 );
+
+testBackends('a leadership and a lease are held and freed like a lock', async (t, fixture) => {
+  const [{ queue }, client] = [fixture, getClient(fixture)];
+  const leases: number[] = [];
+  fixture.work(async (_, { sleep, receive }) => {
+    const leadership = await client.election(queue.name).campaign('me');
+    await sleep('leading', 300);
+    await leadership.resign();
+    leases.push((await client.leases.grant({ ttlMs: 600_000 })).id);
+    await sleep('leased', 300);
+    await receive('approval');
+  });
+  const { state, attempts } = await queue.finished(await add(queue));
+  t.deepEqual([state, leases.length], ['dead', 1]);
+  t.regex(attempts[0]?.error ?? '', /holds a lease while it waits for receive\/approval/);
+  await until(
+    'the revocation',
+    async () => (await client.leases.get(leases[0] ?? 0)) === undefined,
+  );
+});
+
+testBackends("a handler's functions refuse a promise and surplus options", async (t, fixture) => {
+  const promise = Promise.resolve({}) as never;
+  const surplus = ['a', 1, {}, { fence: { name: 'lock', token: 1 } }];
+  fixture
+    .work(async (_, context) => {
+      for (const run of Object.values(context).filter(value => typeof value === 'function'))
+        await t.throwsAsync(async () => Reflect.apply(run, context, surplus), {
+          message: /further/,
+        });
+      await t.throwsAsync(context.complete(1, promise), { message: /is a promise/ });
+      await context.step('a', async ({ commit }) => {
+        await t.throwsAsync(commit(1, promise), { message: /is a promise/ });
+      });
+    })
+    .removeAllListeners('error')
+    .on('error', () => undefined);
+  t.like(await fixture.queue.finished(await add(fixture.queue)), { state: 'done' });
+});

@@ -155,14 +155,17 @@ const guaranteeHeaders = [
  */
 export function createHeadersReader<Schema extends z.ZodObject>(
   schema: Schema,
-  { takesIdempotencyKey }: { readonly takesIdempotencyKey: boolean },
+  {
+    takesIdempotencyKey,
+    retryHint = '',
+  }: { readonly takesIdempotencyKey: boolean; readonly retryHint?: string | undefined },
 ): RequestReader<Schema> {
   const names = [...listFields(schema), ...(takesIdempotencyKey ? [idempotencyHeader] : [])];
   const unsupportedHeaders = guaranteeHeaders.filter(({ name }) => !names.includes(name));
   const parseHeaders = createHeaderParser(schema);
   return ctx => {
     if (ctx.method !== 'GET' && ctx.method !== 'HEAD') {
-      rejectHeaders(ctx, unsupportedHeaders);
+      rejectHeaders(ctx, unsupportedHeaders, retryHint);
       rejectEmptyHeaders(ctx);
     }
     return parseHeaders(ctx);
@@ -207,12 +210,12 @@ function rejectEmptyHeaders(ctx: Exchange): void {
   );
 }
 
-function rejectHeaders(ctx: Exchange, headers: readonly Header[]): void {
+function rejectHeaders(ctx: Exchange, headers: readonly Header[], retryHint: string): void {
   const name = headers.find(header => hasHeader(ctx, header))?.name;
   if (name === undefined) return;
   const hint =
     name === idempotencyHeader
-      ? 'Omit the header; this request is safe to retry without it.'
+      ? `Omit the header. ${retryHint}`.trimEnd()
       : `Omit the header; ${ctx.path} does not support this condition.`;
   throw new RequestProblem(
     'badParameter',

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import { InvalidArgumentError, rejectPromise } from '../../../common/errors/invalid-argument.ts';
 import { durationMaxMs } from '../../../machines/jobs/job.ts';
 import type { JobOptions } from '../job-options.ts';
 
@@ -67,6 +67,8 @@ export function translateJobOptions(
   isBullMq = false,
 ): JobOptions {
   if (!isObject(options)) return options;
+  rejectPromise(`${call}: options`, options);
+  rejectPromise(`${call}: options.deduplication`, options.deduplication);
   const hasBullMqOption =
     Object.keys(jobOptionNames).some(name => name in options) ||
     isBullMqBackoff(options.backoff) ||

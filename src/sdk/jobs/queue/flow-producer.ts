@@ -4,6 +4,7 @@ import type { JobInput } from '../../../api/jobs/new-jobs.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
+import { checkSurplus, guardMethods, variadic } from '../../../common/errors/surplus-arguments.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import { sendTraced } from '../../trace-context.ts';
 import {
@@ -65,6 +66,8 @@ export class FlowProducer {
   readonly #backend: JobBackend;
 
   constructor(cluster: Cluster, options: FlowOptions = {}) {
+    // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+    checkSurplus('new FlowProducer', 2, arguments);
     assertArgument('new FlowProducer', 'cluster', clusterSchema, cluster);
     assertArgument('new FlowProducer', 'options', flowOptionsSchema, options);
     this.#backend = createBackend('new FlowProducer', cluster, options);
@@ -134,6 +137,7 @@ export class FlowProducer {
     this.#backend.close();
   }
 }
+guardMethods(FlowProducer.prototype, 'FlowProducer', { add: variadic, addBulk: 1 }, ['close']);
 shareIdentity(FlowProducer, 'FlowProducer');
 rejectMembers(FlowProducer.prototype, 'FlowProducer', unsupportedFlowMembers);
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { assertArgument } from '../../../common/errors/arguments.ts';
+import { guardMethods } from '../../../common/errors/surplus-arguments.ts';
 import { isTerminal } from '../../../machines/jobs/job.ts';
 import { describeAssignableField } from '../assignable-field.ts';
 import type { AddedJob, JobBackend } from '../backend/backend.ts';
@@ -96,6 +97,7 @@ export abstract class JobHandle<Result = unknown> {
     await getBackend(this).applyAction(this.id, 'promote');
   }
 }
+guardMethods(JobHandle.prototype, 'Job', { waitUntilFinished: 2 });
 rejectMembers(JobHandle.prototype, 'Job', {
   ...unsupportedJobMembers,
   log: 'only the job that a handler receives can write to its log',

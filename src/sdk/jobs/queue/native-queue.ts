@@ -7,8 +7,10 @@ import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
 import { cleanPageMax } from '../../../api/jobs/removal.ts';
 import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
 import { stepNameSchema } from '../../../api/jobs/steps.ts';
+import { copyJson, copyOptions } from '../../../common/copy-arguments.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import { checkSurplus, guardMethods, variadic } from '../../../common/errors/surplus-arguments.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import { sendTraced } from '../../trace-context.ts';
@@ -113,6 +115,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   readonly #defaults: JobOptions | undefined;
 
   constructor(cluster: Cluster, name: string, options: QueueOptions = {}) {
+    // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+    checkSurplus('new Queue', 3, arguments);
     assertArgument('new Queue', 'cluster', clusterSchema, cluster);
     assertArgument('new Queue', 'name', queueNameSchema, name);
     assertArgument('new Queue', 'options', queueOptionsSchema, options);
@@ -221,7 +225,11 @@ export class NativeQueue<Data, Result, Type extends string> {
   }
 
   /** Iterates over all pages of `list`. A job that changes state meanwhile may be missed. */
-  async *jobs(filter: JobFilter<Type> = {}): AsyncGenerator<JobSummary, void> {
+  jobs(filter: JobFilter<Type> = {}): AsyncGenerator<JobSummary, void> {
+    return this.#iterate(copyOptions(filter));
+  }
+
+  async *#iterate(filter: JobFilter<Type>): AsyncGenerator<JobSummary, void> {
     assertArgument('Queue.jobs', 'filter', jobFilterSchema, filter);
     for (let cursor: string | null | undefined; cursor !== null; ) {
       const page: JobPage = await this.list({ ...filter, limit: pageSizeMax, cursor });
@@ -254,7 +262,7 @@ export class NativeQueue<Data, Result, Type extends string> {
     }
     assertArgument('Queue.send', 'name', stepNameSchema, name);
     assertRequestFields('Queue.send', 'data', jsonValueSchema, data);
-    await this.#backend.admin.send(id, { name, data, queue: this.name });
+    await this.#backend.admin.send(id, { name, data: copyJson(data), queue: this.name });
   }
 
   /**
@@ -334,6 +342,7 @@ export class NativeQueue<Data, Result, Type extends string> {
     type: BullMqJobType = 'completed',
   ): Promise<string[]> {
     if (typeof first !== 'number') {
+      checkSurplus('Queue.clean', 1, [first, limit, type]);
       assertArgument('Queue.clean', 'options', cleanOptionsSchema, first);
       return await this.#clean([first.state], first.olderThanMs, first.limit);
     }
@@ -376,6 +385,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   async schedule(id: string, options: ScheduleOptions<Data, Type>): Promise<void> {
     assertArgument('Queue.schedule', 'id', scheduleIdSchema, id);
     assertRequestFields('Queue.schedule', 'options', scheduleOptionsSchema, options);
+    const { delayMs: _, ...defaults } = this.#defaults ?? {};
+    const { data = null, ...fields } = copyJson(withDefaults(options, defaults));
     const { admin } = this.#backend;
     const { queue = this.name } =
       (await unlessMissing('scheduleNotFound', admin.getSchedule(id))) ?? {};
@@ -387,8 +398,6 @@ export class NativeQueue<Data, Result, Type extends string> {
         'Schedule IDs are cluster-wide. Choose another ID.',
       );
     }
-    const { delayMs: _, ...defaults } = this.#defaults ?? {};
-    const { data = null, ...fields } = withDefaults(options, defaults);
     await admin.putSchedule(id, { ...fields, queue, payload: data });
   }
 
@@ -436,7 +445,7 @@ export class NativeQueue<Data, Result, Type extends string> {
   /** Updates the queue's cluster-wide settings. See docs/guides/jobs.md. */
   async configure(settings: QueueSettingsInput): Promise<void> {
     assertQueueSettings(settings);
-    await this.#backend.configure(this.name, settings);
+    await this.#backend.configure(this.name, copyJson(settings));
   }
 
   /** Returns the queue's settings and the number of jobs in each state. */
@@ -448,6 +457,35 @@ export class NativeQueue<Data, Result, Type extends string> {
     this.#backend.close();
   }
 }
+guardMethods(
+  NativeQueue.prototype,
+  'Queue',
+  {
+    add: 3,
+    addBulk: 1,
+    get: 1,
+    getJob: 1,
+    finished: 2,
+    dependencies: 1,
+    logs: 1,
+    list: 1,
+    jobs: 1,
+    cancel: 1,
+    send: variadic,
+    retry: 2,
+    retryAll: 1,
+    promote: 2,
+    promoteAll: 1,
+    remove: variadic,
+    clean: 3,
+    removeDeduplicationKey: 1,
+    schedule: 2,
+    getSchedule: 1,
+    removeSchedule: 1,
+    configure: 1,
+  },
+  ['jobs', 'close'],
+);
 
 /** A method that is passed to `map` gets an index in place of its options. */
 const unlessIndex = (given: unknown): { readonly from?: string; readonly step?: string } =>

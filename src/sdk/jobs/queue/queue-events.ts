@@ -3,6 +3,7 @@ import { queueNameSchema } from '../../../api/jobs/job-fields.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { isAccessError } from '../../../common/errors/cluster-error.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
+import { checkSurplus, guardMethods } from '../../../common/errors/surplus-arguments.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import { clusterSchema, queueEventsOptionsSchema } from '../argument-schemas.ts';
@@ -60,6 +61,8 @@ export class QueueEvents<Result = unknown> extends EventEmitter<Events<Result>> 
 
   constructor(cluster: Cluster, queue: string, options: AccessOptions = {}) {
     super();
+    // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+    checkSurplus('new QueueEvents', 3, arguments);
     assertArgument('new QueueEvents', 'cluster', clusterSchema, cluster);
     assertArgument('new QueueEvents', 'queue', queueNameSchema, queue);
     assertArgument('new QueueEvents', 'options', queueEventsOptionsSchema, options);
@@ -149,6 +152,9 @@ export class QueueEvents<Result = unknown> extends EventEmitter<Events<Result>> 
     );
   }
 }
+guardMethods<Omit<QueueEvents, keyof EventEmitter>>(QueueEvents.prototype, 'QueueEvents', {}, [
+  'close',
+]);
 shareIdentity(QueueEvents, 'QueueEvents');
 
 /** An older gateway rejects the `details` parameter, and an older server the feed's name. */

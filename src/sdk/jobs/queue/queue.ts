@@ -4,6 +4,7 @@ import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
 import { assertArgument, optionsSchema } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
+import { guardMethods, variadic } from '../../../common/errors/surplus-arguments.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
 import { sliceRange } from '../../bullmq/pages.ts';
 import { scheduleAdvice, unsupportedQueueMembers } from '../bullmq/advice.ts';
@@ -203,10 +204,10 @@ export class Queue<
     options: { readonly force?: boolean; readonly count?: number } = {},
   ): Promise<void> {
     assertArgument('Queue.obliterate', 'options', obliterateSchema, options);
+    const { force } = options;
     await this.pause();
     for await (const { id } of this.jobs({ state: 'claimed' })) {
-      if (!options.force)
-        throw new Error('Queue.obliterate: jobs are running; pass { force: true }');
+      if (!force) throw new Error('Queue.obliterate: jobs are running; pass { force: true }');
       await this.cancel(id).catch(error => {
         if (!['wrongState', 'jobNotFound'].includes(error.code)) throw error;
       });
@@ -312,6 +313,29 @@ export class Queue<
     await this.describe();
   }
 }
+guardMethods<Omit<Queue, keyof NativeQueue<unknown, unknown, string>>>(Queue.prototype, 'Queue', {
+  getJobCounts: variadic,
+  getJobCountByTypes: variadic,
+  getWaiting: 2,
+  getWaitingChildren: 2,
+  getActive: 2,
+  getDelayed: 2,
+  getCompleted: 2,
+  getFailed: 2,
+  getJobState: 1,
+  getJobs: 4,
+  getJobLogs: 4,
+  drain: 1,
+  obliterate: 1,
+  retryJobs: 1,
+  promoteJobs: 1,
+  setGlobalConcurrency: 1,
+  setGlobalRateLimit: 2,
+  upsertJobScheduler: 3,
+  getJobScheduler: 1,
+  getJobSchedulers: 3,
+  removeJobScheduler: 1,
+});
 shareIdentity(Queue, 'Queue');
 rejectMembers(Queue.prototype, 'Queue', unsupportedQueueMembers);
 

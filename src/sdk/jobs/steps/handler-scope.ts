@@ -29,7 +29,7 @@ export class HandlerScope implements LockOwner {
     return scope === this ? step : undefined;
   }
 
-  /** The name of a lock that the handler holds. */
+  /** Describes a lock, leadership or lease that the handler holds. */
   get heldLock(): string | undefined {
     return this.#locks.values().next().value;
   }
@@ -45,6 +45,7 @@ export class HandlerScope implements LockOwner {
   async adopt<Lock extends { readonly keeper: OwnedLock }>(
     name: string,
     acquisition: Promise<Lock>,
+    description = `the lock ${JSON.stringify(name)}`,
   ): Promise<Lock> {
     // A timer or a connection that the handler has created keeps its context after the run.
     if (this.#isAbandoned) return await acquisition;
@@ -54,7 +55,7 @@ export class HandlerScope implements LockOwner {
       keeper.discard();
       return await new Promise(() => undefined);
     }
-    this.#locks.set(keeper, name);
+    this.#locks.set(keeper, description);
     keeper.signal.addEventListener('abort', () => this.#locks.delete(keeper));
     return lock;
   }

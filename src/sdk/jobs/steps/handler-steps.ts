@@ -144,7 +144,7 @@ export class HandlerSteps {
     const { outcomeCount } = this.#link.turns;
     await scheduler.finish();
     if (scheduler.isSuspended && heldLock !== undefined && 'keys' in outcome) {
-      const message = `the handler holds the lock ${JSON.stringify(heldLock)} while it waits for ${describeKey(outcome.keys.at(-1) ?? '')}, which can take over ${lockedWaitMaxMs} ms; a suspended job holds no lock, so take it inside a step`;
+      const message = `the handler holds ${heldLock} while it waits for ${describeKey(outcome.keys.at(-1) ?? '')}, which can take over ${lockedWaitMaxMs} ms; a suspended job cannot hold it, so take it inside a step`;
       return outcomeFromThrow(markAsFinal(new Error(message)));
     }
     if (scheduler.isSuspended)

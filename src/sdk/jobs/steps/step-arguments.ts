@@ -3,9 +3,11 @@ import { z } from 'zod';
 import { millisecondsSchema } from '../../../api/jobs/job-fields.ts';
 import { retryPolicyFields, toRetryPolicy } from '../../../api/jobs/retry-policy.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
+import { checkSurplus } from '../../../common/errors/surplus-arguments.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import { defaultRetryRules } from '../../../machines/jobs/job.ts';
 import { receiveOptionsSchema, stepOptionNamesSchema } from '../argument-schemas.ts';
+import { markAsFinal } from '../worker/handler-outcome.ts';
 import type { StepRules } from './step-errors.ts';
 
 const functionSchema = z.custom(value => typeof value === 'function', {
@@ -51,4 +53,19 @@ export function parseReceiveTimeoutMs(options: {
   return timeoutMs === undefined
     ? undefined
     : parseDelay('receive', 'options.timeoutMs', timeoutMs);
+}
+
+/** Returns the arguments of `step`, `sleep` or `receive`, unless they have surplus options. */
+export function checkStepCall<Args extends unknown[]>(
+  call: string,
+  count: number,
+  args: Args,
+): Args {
+  try {
+    checkSurplus(call, count, args);
+    return args;
+  } catch (error) {
+    // Another attempt would make the same mistake.
+    throw markAsFinal(error as Error);
+  }
 }

@@ -1,3 +1,4 @@
+import { guardMethods } from '../../../common/errors/surplus-arguments.ts';
 import { describeAssignableField } from '../assignable-field.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
 import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
@@ -114,6 +115,12 @@ export class ActiveJob<Data = unknown, Result = unknown, Type extends string = s
     return outcome !== undefined && 'error' in outcome ? outcome.error.message : undefined;
   }
 }
+guardMethods<Omit<ActiveJob, keyof JobHandle>>(
+  ActiveJob.prototype,
+  'Job',
+  { updateProgress: 1, log: 1 },
+  ['updateProgress', 'log'],
+);
 
 // A handler may store its own values on a job, also under the names of these getters.
 for (const [name, { get }] of Object.entries(

@@ -3,8 +3,10 @@ import { RequestProblem } from '../../../api/core/problem.ts';
 import { isUnsupported } from '../../../api/jobs/job-notes.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import type { StepBody } from '../../../api/jobs/steps.ts';
+import { copyJson } from '../../../common/copy-arguments.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
+import { guardFunction } from '../../../common/errors/surplus-arguments.ts';
 import { sleep } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { isError } from '../../is-error.ts';
@@ -25,6 +27,7 @@ import type { LeaseLoss } from '../renewal/lease-renewer.ts';
 import { readCompletion } from '../renewal/read-completion.ts';
 import { HandlerScope } from '../steps/handler-scope.ts';
 import { HandlerSteps, type Suspension } from '../steps/handler-steps.ts';
+import { checkStepCall } from '../steps/step-arguments.ts';
 import { StepChannel } from '../steps/step-channel.ts';
 import { TurnQueue } from '../steps/turn-queue.ts';
 import { ActiveJob, type AttemptLink } from './active-job.ts';
@@ -294,13 +297,16 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       get signal() {
         return useSignal();
       },
-      progress,
-      log,
-      dependencies,
+      progress: guardFunction('progress', 1, progress, true),
+      log: guardFunction('log', 1, log, true),
+      dependencies: guardFunction('dependencies', 0, dependencies),
       complete,
-      step: (...args: Parameters<HandlerSteps['step']>) => this.#getSteps().step(...args),
-      sleep: (...args: Parameters<HandlerSteps['sleep']>) => this.#getSteps().sleep(...args),
-      receive: (...args: Parameters<HandlerSteps['receive']>) => this.#getSteps().receive(...args),
+      step: (...args: Parameters<HandlerSteps['step']>) =>
+        this.#getSteps().step(...checkStepCall('step', 3, args)),
+      sleep: (...args: Parameters<HandlerSteps['sleep']>) =>
+        this.#getSteps().sleep(...checkStepCall('sleep', 2, args)),
+      receive: (...args: Parameters<HandlerSteps['receive']>) =>
+        this.#getSteps().receive(...checkStepCall('receive', 2, args)),
     };
     const args = passesSignal ? [job, context, context.signal] : [job, context];
     try {
@@ -323,12 +329,13 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     const count = this.#progressCount;
     // A repeated report must not replace a newer one.
     const isOutdated = (): boolean => count < this.#progressCount || !this.isHandling;
+    const report = { action: 'heartbeat', id, token, progress: copyJson(progress) } as const;
     let isRepeated = false;
     try {
       const result = await this.#persist(async () => {
         if (isRepeated && isOutdated()) return undefined;
         isRepeated = true;
-        return await batcher.submit({ action: 'heartbeat', id, token, progress });
+        return await batcher.submit(report);
       });
       if (result?.accepted) reporter.notify(() => worker.emit('progress', job, progress));
     } catch (error) {

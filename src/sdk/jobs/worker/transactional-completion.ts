@@ -1,9 +1,12 @@
+import { copyOptions } from '../../../common/copy-arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
-import type { TxnOperation } from '../../client/operations.ts';
+import { checkSurplus } from '../../../common/errors/surplus-arguments.ts';
+import { checkOperation, type TxnOperation } from '../../client/operations.ts';
+import { prepareOperation } from '../../client/prepared-transaction.ts';
 import {
   checkFencedWriteOptions,
-  checkTransactionRequest,
   type FencedWriteOptions,
+  prepareTransaction,
   runTransaction,
   type TxnRequest,
   type TxnResult,
@@ -60,8 +63,8 @@ export class TransactionalCompletion {
 
   /** A failure also goes to `onError`, so an unawaited call causes no unhandled rejection. */
   createFunction(onError: (error: unknown) => void): CompleteJob {
-    return (result, request, options = {}) => {
-      const call = this.#complete(result, request, options);
+    return (...args) => {
+      const call = this.#complete(args);
       this.#pendingCalls.add(call);
       const forget = (): boolean => this.#pendingCalls.delete(call);
 
@@ -73,28 +76,27 @@ export class TransactionalCompletion {
     };
   }
 
-  async #complete(
-    result: unknown,
-    given: TxnRequest<readonly TxnOperation[], readonly TxnOperation[]> | undefined,
-    options: FencedWriteOptions,
-  ): Promise<unknown> {
+  async #complete(args: Parameters<CompleteJob>): Promise<unknown> {
+    const [result, given, givenOptions = {}] = args;
+    const options = copyOptions(givenOptions);
     const { id, token, step: name } = this.#target;
     const call = name === undefined ? 'complete' : 'commit';
+    checkSurplus(call, 3, args);
     if (given === undefined && resemblesTransaction(result)) {
       const message =
         `${call}: the first argument is the result, but it looks like a transaction; ` +
         `call ${call}(result, request), with {} as the request if this is the result`;
       throw new InvalidArgumentError(message);
     }
-    const request = given === undefined ? {} : given;
-    checkTransactionRequest(request, `${call}: request`);
+    const request = prepareTransaction(call, given === undefined ? {} : given);
     const fields = { id, token, result: toStoredResult(result) };
     const completion: TxnOperation =
       name === undefined
         ? { op: 'completeJob', ...fields }
         : { op: 'completeStep', ...fields, name };
+    checkOperation(completion, `${call}: arguments`);
     // It comes last, so that the handler's operations keep their positions.
-    const success = [...(request.success ?? []), completion];
+    const success = [...request.success, prepareOperation(completion)];
     const run = (patience?: PatientOptions) =>
       runTransaction(this.#backend.session, { ...request, success }, options, patience);
     checkFencedWriteOptions(options, 'transaction: options');

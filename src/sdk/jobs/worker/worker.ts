@@ -2,6 +2,7 @@ import { EventEmitter, once, setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
 import { assertArgument, functionSchema } from '../../../common/errors/arguments.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
+import { checkSurplus, guardMethods } from '../../../common/errors/surplus-arguments.ts';
 import { selectOptions } from '../../listener-arguments.ts';
 import type { Untyped } from '../../untyped.ts';
 import {
@@ -64,6 +65,8 @@ export class Worker<
     options: WorkerOptions = {},
   ) {
     super();
+    // biome-ignore lint/complexity/noArguments: a rest parameter would change the public type.
+    checkSurplus('new Worker', 4, arguments);
     assertArgument('new Worker', 'cluster', clusterSchema, cluster);
     assertArgument('new Worker', 'handler', functionSchema, handler);
     assertArgument('new Worker', 'options', workerOptionsSchema, options);
@@ -74,7 +77,7 @@ export class Worker<
     const { leaseMs, token, ca } = renamed;
     validateWorkerOptions({ queues, concurrency, prefetch, name, leaseMs });
     this.name = name;
-    this.#queues = typeof queues === 'string' ? [queues] : queues;
+    this.#queues = typeof queues === 'string' ? [queues] : [...queues];
     const { signal: closed } = this.#closedController;
     setMaxListeners(0, closed, this.#changes);
     warnAboutEvents(this as EventEmitter, 'Worker', unsupportedWorkerEvents);
@@ -210,6 +213,11 @@ export class Worker<
     this.#reporter.warn(`the event loop was blocked for ${(ms / 1000).toFixed(1)} s`);
   }
 }
+guardMethods<Omit<Worker, keyof EventEmitter>>(Worker.prototype, 'Worker', { pause: 1, close: 1 }, [
+  'resume',
+  'isPaused',
+  'isRunning',
+]);
 shareIdentity(Worker, 'Worker');
 rejectMembers(Worker.prototype, 'Worker', unsupportedWorkerMembers);
 rejectMembers(Worker, 'Worker', { RateLimitError: 'throw a PostponeError or RetryError' });

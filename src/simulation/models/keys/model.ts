@@ -1,4 +1,5 @@
 import { encodeUtf8 } from '../../../common/codec/byte-string.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import type { Condition, Operation } from '../../../machines/runtime/registry.ts';
 import type { Random } from '../../core/random.ts';
 import type { GeneratorContext, MachineModel, NamedQuery } from '../model.ts';
@@ -147,6 +148,12 @@ export const keysModel: MachineModel<'keys'> = {
       holdsForAll(draft, bounds, record =>
         record === undefined ? operator === '!=' : compare<string>(record.value, operator, value),
       ),
+    'keys.number': (draft, { is: operator, number, ...bounds }) =>
+      holdsForAll(draft, bounds, record =>
+        record !== undefined && /^-?\d+(\.\d+)?$/.test(record.value)
+          ? compare(Number.parseFloat(record.value), operator, number)
+          : operator === '!=',
+      ),
     'keys.token': (draft, { lock, token }) => isHeldWithToken(draft, lock, token),
   },
   queries: {
@@ -281,7 +288,7 @@ function randomCondition(random: Random, context: GeneratorContext): Condition {
   const bounds = randomBounds(random);
   const { revision } = getKeysData(context.draft);
   const lock = random.pick(lockNames);
-  return random.pick<Condition>([
+  const condition = random.pick<Condition>([
     { on: 'keys.version', ...bounds, is: operator, number: random.below(4) },
     { on: 'keys.createRevision', ...bounds, is: operator, number: random.below(revision + 1) },
     { on: 'keys.modRevision', ...bounds, is: operator, number: random.below(revision + 1) },
@@ -289,6 +296,17 @@ function randomCondition(random: Random, context: GeneratorContext): Condition {
     { on: 'keys.value', ...bounds, is: operator, value: encodeUtf8(context.value) },
     { on: 'keys.token', lock, token: randomToken(random, context, lock) },
   ]);
+  const hasNumbers = (context.level ?? 0) >= featureLevels.numberComparisons;
+  if (condition.on !== 'keys.value' || !hasNumbers || revision % 2 === 0) return condition;
+  // Only x9 is a counter.
+  const start = bounds.end === 'y' ? bounds.start : encodeUtf8('x9');
+  return {
+    on: 'keys.number',
+    start,
+    end: encodeUtf8('y'),
+    is: operator,
+    number: (revision % 7) - 3,
+  };
 }
 
 function randomQuery(random: Random): NamedQuery {
