@@ -213,11 +213,7 @@ export class SimulatedClient {
     return {
       transaction: options.hasLottery ? addLotteryCalls(this.#extraRandom, base, value) : base,
       idempotency: this.#pickIdempotencyKey('mixture'),
-      done: result => {
-        this.#env.coverage.increment(`transaction across machines ${result.type}`);
-        if (result.type === 'aborted' && result.reason.startsWith('batchMissing'))
-          this.#env.coverage.increment('append group out of order');
-      },
+      done: ({ type }) => this.#env.coverage.increment(`transaction across machines ${type}`),
     };
   }
 

@@ -1,3 +1,4 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Acknowledgement, AckSubscriber } from '../../host/core/pending-requests.ts';
 import { encodeCommand, encodeRequest, encodeTransact } from '../../machines/runtime/command.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
@@ -67,6 +68,8 @@ export class SimulatedPipeline implements AckSubscriber {
     );
     this.#pendingRequests.delete(sequence);
     this.#env.coverage.increment('pipelined request acknowledged');
+    if (result.type === 'aborted' && result.reason.startsWith('batchMissing'))
+      this.#env.coverage.increment('append group out of order');
     const answers = result.type === 'done' ? result.answers : [];
     for (const answer of answers) {
       if (answer.op !== 'journal.append') continue;
@@ -129,7 +132,14 @@ export class SimulatedPipeline implements AckSubscriber {
     }
     const data = new TextEncoder().encode('[{}]');
     const append = { op: 'journal.append', batchId: name, count: 1, data } as const;
-    return singleOperation(append);
+    if (getWorkloadLevel(options) < featureLevels.appendGroups || this.#sequence % 2 === 1)
+      return singleOperation(append);
+    // The previous request may be lost or overtaken, or may not be an append.
+    const end = {
+      op: 'journal.endGroup',
+      follows: `p${this.#index}-${this.#sequence - 1}`,
+    } as const;
+    return { compare: [], success: [append, { ...append, batchId: `${name}+` }, end], failure: [] };
   }
 
   #openSession(): void {
