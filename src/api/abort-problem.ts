@@ -270,7 +270,7 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
   ],
   ruleConflict: prefix => [
     'badParameter',
-    `this rule conflicts with the one for "${prefix}": the shorter prefix would trim entries that the longer one keeps`,
+    `this rule conflicts with the one for "${prefix}": the shorter prefix would trim entries that the longer one keeps, so those need a separate prefix`,
     'Give the streams that must be kept for longer a separate prefix.',
   ],
   nowhereToGo: reasons => [

@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { asBuffer } from '../common/codec/byte-string.ts';
 import { mebibyte } from '../common/types.ts';
 import { countKeysInRecord } from '../machines/runtime/encoding/snapshot-records.ts';
-import { type ArchivedBatch, decodeBatch, encodeBatchHeader } from './journal-batch.ts';
+import { type ArchivedBatch, decodeBatch, encodeBatchHeader, isHole } from './journal-batch.ts';
 
 /*
  * Backup items, as streamed over the network and stored in a backup file. An item is a state record
@@ -190,3 +190,7 @@ export function assertBackupComplete(
     `expected journal entries ${expectedRange}, but found ${actualRange}`,
   );
 }
+
+/** Returns the number of journal entries in an item. Those of a hole do not count. */
+export const countEntries = (item: BackupItem): number =>
+  item.type === 'batch' && !isHole(item.batch) ? item.batch.count : 0;

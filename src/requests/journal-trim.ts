@@ -63,6 +63,7 @@ export async function runTrim(
 
 const describePlan = (plan: TrimPlan, hasFilter: boolean): TrimBody => ({
   trimmed: plan.entryCount,
+  ...(hasFilter && { streams: plan.streamCount }),
   ...(plan.hasMore && { more: true }),
   ...(plan.consumers.length > 0 && { consumers: plan.consumers }),
   first_kept: hasFilter ? plan.firstSeq : Math.max(plan.firstSeq, plan.before),

@@ -18,6 +18,7 @@ export type TrimRequest = z.output<typeof trimSchema>;
 
 export type TrimBody = {
   readonly trimmed: number;
+  readonly streams?: number | undefined;
   readonly more?: boolean | undefined;
   readonly consumers?: readonly string[] | undefined;
   readonly first_kept: number;

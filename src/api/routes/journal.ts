@@ -149,6 +149,9 @@ export const journalGroup = {
       responses: () => ({
         200: z.object({
           trimmed: integer.describe('The number of entries that no earlier trim had covered.'),
+          streams: integer
+            .optional()
+            .describe('With `stream` or `prefix`, the number of their streams.'),
           more: z
             .boolean()
             .optional()

@@ -5,7 +5,7 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.ts';
+import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import {
@@ -53,15 +53,17 @@ export async function saveBackup(
   const stopCleaningUp = cleanUpOnSignal(isPiped ? undefined : partialBackupPath(path));
   const save: Save = async (source, resultFields) => {
     const { header } = source;
-    const items = withProgress(source);
+    let entries = 0;
+    const items = withProgress(source, item => {
+      entries += countEntries(item);
+    });
     const sizeBytes = await (isPiped
       ? encodeBackup({ write: writeToStdout }, header, items)
       : writeBackup(nodeFileSystem, path, header, items));
     stopCleaningUp();
     if ('record' in source) await recordCompletion(source, options.maxAge);
-    const { position, keys, firstSeq, lastSeq } = header;
+    const { position, keys } = header;
     const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
-    const entries = Math.max(0, lastSeq - firstSeq + 1);
     const report = isPiped ? printNotice : print;
     report(
       options.json === true
@@ -127,7 +129,10 @@ function cleanUpOnSignal(partialPath: string | undefined): () => void {
 }
 
 /** Shows a progress bar on stderr, if that is a terminal. */
-async function* withProgress({ header, items }: DecodedBackup): AsyncGenerator<BackupItem> {
+async function* withProgress(
+  { header, items }: DecodedBackup,
+  onItem: (item: BackupItem) => void,
+): AsyncGenerator<BackupItem> {
   const progressBar = new SingleBar(
     { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
     Presets.shades_classic,
@@ -135,6 +140,7 @@ async function* withProgress({ header, items }: DecodedBackup): AsyncGenerator<B
   progressBar.start(header.keys + header.lastSeq - header.firstSeq + 1, 0);
   try {
     for await (const item of items) {
+      onItem(item);
       progressBar.increment(item.type === 'record' ? item.keys : item.batch.count);
       yield item;
     }

@@ -4,7 +4,7 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import { BackupCounter } from '../../formats/backup-items.ts';
+import { BackupCounter, countEntries } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
@@ -52,7 +52,7 @@ export async function restoreBackup(
   const backupSizeBytes = await input.file.sizeBytes();
   progressBar.start(backupSizeBytes * (1 + names.length), 0, { name: basename(input.name) });
   try {
-    const { header, content } = await loadBackup(input);
+    const { header, content, journalEntryCount } = await loadBackup(input);
     const { states } = content.state;
     const warnings = checkRestoredSecurity(states, configuration);
     progressBar.increment(backupSizeBytes);
@@ -62,7 +62,6 @@ export async function restoreBackup(
       progressBar.increment(backupSizeBytes);
     }
     progressBar.stop();
-    const journalEntryCount = Math.max(0, header.lastSeq - header.firstSeq + 1);
     const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}, as of log entry ${header.position.index}`;
     const startAdvice =
       dataRoot === configuration.dataRoot
@@ -101,7 +100,11 @@ function selectServers(
   return requestedNames.length === 0 ? configuredNames : [...requestedNames];
 }
 
-type LoadedBackup = { readonly header: BackupHeader; readonly content: DirectoryContent };
+type LoadedBackup = {
+  readonly header: BackupHeader;
+  readonly content: DirectoryContent;
+  readonly journalEntryCount: number;
+};
 
 /** Verifies the entire backup file and loads its state. */
 async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
@@ -109,9 +112,11 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
   const stateBuilder = new StateBuilder();
   try {
     const { header, items } = await decodeBackup(file, path);
+    let journalEntryCount = 0;
     const itemCounter = new BackupCounter();
     for await (const part of items) {
       itemCounter.add(part);
+      journalEntryCount += countEntries(part);
       if (part.type === 'record') stateBuilder.add(part.bytes);
     }
     const { position } = header;
@@ -123,7 +128,11 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
     if (state.appliedIndex !== position.index) {
       throw new StartupError(`the state in ${path} does not match its header; nothing was changed`);
     }
-    return { header, content: { position, state, origin, batches: () => readBatches(input) } };
+    return {
+      header,
+      journalEntryCount,
+      content: { position, state, origin, batches: () => readBatches(input) },
+    };
   } catch (error) {
     if (error instanceof MalformedBytes) {
       requireSupportedLevel(path, stateBuilder.level);

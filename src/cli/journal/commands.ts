@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
@@ -58,15 +58,23 @@ export function addJournalCommands(program: Command): void {
   addAdminCommands(program);
 }
 
+function parseTrimTarget(text: string, previous: string | undefined): string {
+  if (previous !== undefined)
+    throw new InvalidArgumentError('Pass it once, and run one trim per name.');
+  if (text.startsWith('--'))
+    throw new InvalidArgumentError('That is an option; the name is missing.');
+  return text;
+}
+
 function addTrimCommands(program: Command): void {
   program
     .command('trim')
     .description('delete streams or the oldest journal entries on every server')
-    .option('--stream <name>', 'delete only from this stream')
+    .option('--stream <name>', 'delete only from this stream', parseTrimTarget)
     .addOption(
-      new Option('--prefix <text>', 'delete only from the streams that start with this').conflicts(
-        'stream',
-      ),
+      new Option('--prefix <text>', 'delete only from the streams that start with this')
+        .argParser(parseTrimTarget)
+        .conflicts('stream'),
     )
     .option('--dry-run', 'show what would be deleted, and which consumers still need it')
     .option('--before <seq>', 'delete the entries before this sequence number', integerParser(1))
@@ -88,6 +96,7 @@ function addTrimCommands(program: Command): void {
     .description('delete the entries of a prefix when they reach an age')
     .argument('<prefix>', 'the start of the names, such as logs/')
     .argument('<age>', 'a duration, such as 7d', parseAgeMs)
+    .option('--yes', 'accept that existing entries of that age are deleted at once')
     .addOption(configOption())
     .action(async (prefix: string, ageMs: number, options) =>
       (await import('./retention.ts')).setRule(prefix, ageMs, options),

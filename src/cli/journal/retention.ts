@@ -2,19 +2,20 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { withJournal } from './journal.ts';
+import { describeTrim, warnOfPattern } from './trim.ts';
 
 /* `gossip-raft retention`: the rules by which the leader trims prefixes. */
 
 const units = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
+  ['day', 86_400_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
 ] as const;
 
-/** Formats an age exactly, as `retention set` takes it. */
+/** Spells out the unit, because "m" could be taken for months. */
 function formatAge(ageMs: number): string {
-  const [unit, unitMs] = units.find(([, unitMs]) => ageMs % unitMs === 0) ?? ['s', 1000];
-  return `${ageMs / unitMs}${unit}`;
+  const [unit, unitMs] = units.find(([, unitMs]) => ageMs % unitMs === 0) ?? ['second', 1000];
+  return `${ageMs / unitMs} ${unit}${ageMs === unitMs ? '' : 's'}`;
 }
 
 export const listRules = (options: ClientOptions): Promise<void> =>
@@ -25,8 +26,22 @@ export const listRules = (options: ClientOptions): Promise<void> =>
     if (rules.length === 0) printNotice('the journal has no retention rules');
   });
 
-export const setRule = (prefix: string, maxAgeMs: number, options: ClientOptions): Promise<void> =>
+export const setRule = (
+  prefix: string,
+  maxAgeMs: number,
+  options: ClientOptions & { readonly yes?: boolean },
+): Promise<void> =>
   withJournal(options, async api => {
+    const preview = { prefix, olderThanMs: maxAgeMs, dryRun: true };
+    const due = await api.call('POST /v1/entries/trim', { body: preview, expects: 'trimmed' });
+    const { rules } = await api.call('GET /v1/retention', { expects: 'rules' });
+    const isStricter = !rules.some(rule => rule.prefix === prefix && rule.max_age_ms <= maxAgeMs);
+    if (due.trimmed > 0 && isStricter && options.yes !== true) {
+      throw new StartupError(
+        `an age of ${formatAge(maxAgeMs)} ${describeTrim({ ...options, ...preview }, due)} at once; nothing was changed. To accept that, pass --yes`,
+      );
+    }
+    warnOfPattern({ prefix });
     await api.call('PUT /v1/retention', { body: { prefix, maxAgeMs }, expects: 'existed' });
     const text = `the streams that start with "${prefix}" now keep their entries for ${formatAge(maxAgeMs)}`;
     printResult(options, { prefix, max_age_ms: maxAgeMs }, text);

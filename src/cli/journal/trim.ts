@@ -1,6 +1,6 @@
 import type { TrimBody, TrimRequest } from '../../api/journal/trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { isFiltered } from '../../common/journal-filter.ts';
+import { isFiltered, type StreamFilter } from '../../common/journal-filter.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { printNotice, printResult } from '../support/print.ts';
@@ -23,6 +23,7 @@ export function trimJournal(options: TrimOptions): Promise<void> {
       expects: 'trimmed',
     });
     printResult(options, result, describeTrim(options, result));
+    if (result.trimmed === 0) warnOfPattern(options);
     if (dryRun || isFiltered(options)) {
       for (const name of result.consumers ?? [])
         printNotice(`warning: the consumer "${name}" has not processed all of these entries`);
@@ -30,14 +31,15 @@ export function trimJournal(options: TrimOptions): Promise<void> {
   });
 }
 
-function describeTrim(
+export function describeTrim(
   { stream, prefix, dryRun }: TrimOptions,
-  { trimmed, more, first_kept: firstKept, last }: TrimBody,
+  { trimmed, streams, more, first_kept: firstKept, last }: TrimBody,
 ): string {
   const amount = `${more ? 'more than ' : ''}${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}`;
   const action = `${dryRun ? 'would trim' : 'trimmed'} ${amount}`;
   if (stream !== undefined) return `${action} of the stream "${stream}"`;
-  if (prefix !== undefined) return `${action} of the streams that start with "${prefix}"`;
+  if (prefix !== undefined)
+    return `${action} of ${streams} ${streams === 1 ? 'stream' : 'streams'} with the prefix "${prefix}"`;
   if (dryRun) return `${action} of the whole journal, up to entry ${firstKept - 1}`;
   return firstKept > last
     ? `${action}; the journal is empty, and the next entry will be ${firstKept}`
@@ -52,4 +54,12 @@ async function warnOfOvertakenConsumers(api: Api): Promise<void> {
       `warning: the consumer "${name}" needs entry ${next}, which is deleted; to continue without it, run "gossip-raft consumer move ${name} oldest"`,
     );
   }
+}
+
+/** Explains the usual reasons why a filter matches nothing. */
+export function warnOfPattern({ stream, prefix }: StreamFilter): void {
+  if ((stream ?? prefix)?.includes('*'))
+    printNotice('warning: * is not a wildcard; a prefix such as logs/ needs none');
+  else if (stream?.endsWith('/'))
+    printNotice(`for all streams that start with "${stream}", pass --prefix`);
 }

@@ -47,23 +47,31 @@ export async function planTrim(
   if (isFiltered(filter))
     return { ...plan, ...(await countEntries(sources, selection)), quietRanges: [] };
   const quietRanges = await findQuietRanges(sources, before);
-  return { ...plan, entryCount: Math.max(0, before - firstSeq), hasMore: false, quietRanges };
+  return {
+    ...plan,
+    entryCount: Math.max(0, before - firstSeq),
+    streamCount: undefined,
+    hasMore: false,
+    quietRanges,
+  };
 }
 
 async function countEntries(sources: JournalSources, selection: BatchSelection) {
   let [entryCount, batchCount, sizeBytes] = [0, 0, 0];
+  const streams = new Set<string | undefined>();
   try {
-    for await (const { firstSeq, count, data } of selectBatches(sources, selection)) {
+    for await (const { firstSeq, count, data, stream } of selectBatches(sources, selection)) {
       if (batchCount >= countMaxBatches || sizeBytes >= countMaxBytes)
-        return { entryCount, hasMore: true };
+        return { entryCount, streamCount: streams.size, hasMore: true };
       entryCount +=
         Math.min(firstSeq + count, selection.lastSeq + 1) - Math.max(firstSeq, selection.firstSeq);
+      streams.add(stream);
       batchCount += 1;
       sizeBytes += data.length;
     }
-    return { entryCount, hasMore: false };
+    return { entryCount, streamCount: streams.size, hasMore: false };
   } catch (error) {
-    return ifUnreadable({ entryCount, hasMore: true })(error);
+    return ifUnreadable({ entryCount, streamCount: streams.size, hasMore: true })(error);
   }
 }
 

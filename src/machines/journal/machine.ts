@@ -167,10 +167,12 @@ export const journal = machine(journalSlot, {
   counters: {
     entry: { last: ({ lastSeq }: JournalState) => lastSeq, jump: beginHistory<JournalState> },
   },
-  countData: ({ firstSeq, lastSeq, streams, consumers }: JournalState) => ({
-    'journal entries': lastSeq - firstSeq + 1,
+  countData: ({ firstSeq, lastSeq, streams, consumers, trims, rules }: JournalState) => ({
+    [trims.length > 0 ? 'journal entries including trimmed ones' : 'journal entries']:
+      lastSeq - firstSeq + 1,
     streams: streams.size,
     consumers: consumers.size,
+    ...(rules.size > 0 && { 'retention rules': rules.size }),
   }),
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.

@@ -132,6 +132,8 @@ export const planTrimQuery = query({
   output: {
     before: count(),
     entryCount: count(),
+    /** The streams that the counted entries belong to, if the trim has a filter. */
+    streamCount: optional(count()),
     /** Whether the count stopped at its limit. */
     hasMore: flag,
     /** The consumers that have yet to process one of the entries. */

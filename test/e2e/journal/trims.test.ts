@@ -70,6 +70,12 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
     /warning: .* first entries of the stream/,
   );
   t.is((await cli.run('log', '--tail', '2')).text, '4\t{}\n8\t{}\n');
+  t.regex((await cli.run('backup', join(cluster.folder, 'one.backup'))).text, / and 3 entries/);
+  await until(
+    'entries of a second',
+    async () => (await log.trim({ prefix: 'a/', olderThanMs: 1000, dryRun: true })).trimmed === 3,
+  );
+  t.regex((await cli.run('retention', 'set', 'a/', '1s')).text, /3 entries of 2 streams.*--yes/);
 });
 
 test.serial('logs that push out old entries mark a stream, and spare its consumer', async t => {

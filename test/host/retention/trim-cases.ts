@@ -108,6 +108,10 @@ class TrimScenario {
 
   async #purge() {
     await purge(this.#server);
+    assert.ok(
+      this.#trimmed.every(({ seq }) => seq <= this.#server.archive.lastSeq),
+      'the log was purged',
+    );
     const files = readDisk(this.#server);
     assert.deepEqual(
       this.#trimmed.filter(({ text }) => files.includes(text)),

@@ -1,12 +1,12 @@
-import { expiryCases } from '../../host/expiry-cases.ts';
 import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { trimCases } from '../../host/retention/trim-cases.ts';
+import { expiryCases } from '../../simulation/retention/expiry-cases.ts';
 import type { Checker } from '../checker.ts';
 
 export const checkers: readonly Checker[] = [
   {
     name: 'trims and expiry',
     focus: 'retention',
-    cases: () => [...trimCases, ...retentionCases, ...expiryCases],
+    cases: () => [...expiryCases, ...trimCases, ...retentionCases],
   },
 ];
