@@ -107,6 +107,8 @@ export type View = {
   readonly ownSequence: number;
   /** Returns the wall-clock time in each member's latest gossip, and the age of that gossip. */
   memberClocks(now: MonotonicMs): readonly { id: NodeId; wallMs: number; ageMs: number }[];
+  /** The chain of sync sources from this server to the leader. Empty if it does not end there. */
+  readonly pathToLeader: readonly NodeId[];
   /** The latest fact of a server, however old it is. */
   factOf(id: NodeId): Fact | undefined;
   /** Returns the latest gossiped state of each member that has been heard from. */
@@ -312,6 +314,21 @@ class ReplicaView implements View {
         ? []
         : [{ id, wallMs: fact.wallMs, ageMs: now - writtenAt }];
     });
+  }
+
+  get pathToLeader(): readonly NodeId[] {
+    const { pulling, leader, facts } = this.#replica;
+    // The path in the last batch is out of date if a source has since changed its own.
+    const path: NodeId[] = [];
+    for (
+      let id = pulling.stream?.source;
+      id !== undefined && !path.includes(id);
+      id = facts.get(id)?.fact.source
+    ) {
+      path.push(id);
+      if (id === leader) return path;
+    }
+    return [];
   }
 
   factOf(id: NodeId): Fact | undefined {

@@ -35,6 +35,7 @@ import { optimizationMutants } from './optimization-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
 import { regressionMutants } from './regression-mutants.ts';
+import { relayMutants } from './relay-mutants.ts';
 import { repairMutants } from './repair-mutants.ts';
 import { restoreMutants } from './restore-mutants.ts';
 import { retentionMutants } from './retention-mutants.ts';
@@ -102,6 +103,7 @@ export const mutants: readonly Mutant[] = [
   ...treeMutants,
   ...slownessMutants,
   ...retentionMutants,
+  ...relayMutants,
   ...optimizationMutants,
   ...storageMutants,
   ...streamMutants,

@@ -9,6 +9,8 @@ export type PartitionMetrics = {
   readonly gaps: readonly Gap[];
   /** Pairs of a second and its acknowledged writes, from shortly before the partition until after it. */
   readonly writesBySecond: readonly (readonly [number, number])[];
+  /** For each server's client, from the first leader's on: its longest gap, and the fate of its lock. */
+  readonly clients: readonly { readonly gapMs: number; readonly hasLostLock: boolean }[];
   readonly newLeaders: readonly LeaderChange[];
   readonly terms: number;
   /** Time from healing until all servers follow a stable leader, or undefined on timeout. */

@@ -10,12 +10,13 @@ export type StatusSample = { readonly atMs: number; readonly statuses: readonly 
 /** Continuously writes to a system and samples the status of its servers. */
 export class Observation {
   readonly acknowledgedAtMs: number[] = [];
+  readonly acknowledgedByClient: number[][];
   readonly samples: StatusSample[] = [];
   readonly system: System;
 
   constructor(system: System) {
     this.system = system;
-    // Start one client per server, so that every etcd server initially has a client.
+    this.acknowledgedByClient = system.ids.map(() => []);
     for (const client of system.ids.keys()) void this.#write(client);
     void this.#sample();
   }
@@ -24,7 +25,10 @@ export class Observation {
   async #write(client: number): Promise<never> {
     for (;;) {
       const signal = AbortSignal.timeout(writeDeadlineMs);
-      if (await this.system.put(client, signal)) this.acknowledgedAtMs.push(performance.now());
+      if (await this.system.put(client, signal)) {
+        this.acknowledgedAtMs.push(performance.now());
+        this.acknowledgedByClient[client]?.push(performance.now());
+      }
       await wait(writePauseMs);
     }
   }

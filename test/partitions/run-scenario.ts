@@ -44,32 +44,42 @@ export async function runScenario(
     },
     startMaxMs,
   );
+  const locks = await Promise.all(
+    systems.map(({ ids, holdLock }) =>
+      Promise.all(ids.map(async (_, client) => await holdLock?.(client))),
+    ),
+  );
   return Promise.all(
-    clusters.map(({ observation, leader }) => measure(observation, leader, scenario, lengthMs)),
+    clusters.map(({ observation, leader }, at) =>
+      measure(observation, { leader, locks: locks[at] ?? [] }, scenario, lengthMs),
+    ),
   );
 }
 
 /** Returns the leader once startup delays can no longer be mistaken for the effect of a partition. */
-function findSteadyLeader({ system, samples, acknowledgedAtMs }: Observation): string | undefined {
+function findSteadyLeader({
+  system,
+  samples,
+  acknowledgedAtMs,
+  acknowledgedByClient,
+}: Observation): string | undefined {
   const now = performance.now();
   const recent = { partitionedAtMs: now - stableMs, healedAtMs: now };
   const isSteady =
-    acknowledgedAtMs.length >= warmUpWrites && findWriteGaps(acknowledgedAtMs, recent).length === 0;
+    acknowledgedAtMs.length >= warmUpWrites &&
+    acknowledgedByClient.every(times => findWriteGaps(times, recent).length === 0);
   return isSteady ? agreedLeader(samples.at(-1)?.statuses ?? [], system.ids.length) : undefined;
 }
 
 async function measure(
-  { system, samples, acknowledgedAtMs }: Observation,
-  leader: string,
+  { system, samples, acknowledgedAtMs, acknowledgedByClient }: Observation,
+  { leader, locks }: { leader: string; locks: readonly (AbortSignal | undefined)[] },
   scenario: Scenario,
   lengthMs: number,
 ): Promise<PartitionMetrics> {
   const count = system.ids.length;
-  const times = await applyPartition(
-    [leader, ...system.ids.filter(id => id !== leader)],
-    scenario,
-    lengthMs,
-  );
+  const servers = [leader, ...system.ids.filter(id => id !== leader)];
+  const times = await applyPartition(servers, scenario, lengthMs);
   const hasRecovered = (): boolean => {
     const sinceMs = recoveredSince(samples, count, times.healedAtMs);
     return sinceMs !== undefined && performance.now() > sinceMs + stableMs;
@@ -78,6 +88,14 @@ async function measure(
   const sinceMs = recoveredSince(samples, count, times.healedAtMs);
   return {
     gaps: findWriteGaps(acknowledgedAtMs, times),
+    clients: servers.map(id => {
+      const client = system.ids.indexOf(id);
+      const gaps = findWriteGaps(acknowledgedByClient[client] ?? [], times);
+      return {
+        gapMs: Math.max(0, ...gaps.map(gap => gap.lengthMs)),
+        hasLostLock: locks[client]?.aborted === true,
+      };
+    }),
     writesBySecond: countWritesBySecond(acknowledgedAtMs, times),
     ...findLeaderChanges(samples, times),
     recoveryMs: sinceMs === undefined ? undefined : sinceMs - times.healedAtMs,

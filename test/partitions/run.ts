@@ -47,7 +47,7 @@ const plans = [3, 5]
       .filter(scenario => scenario.clusterSizes.includes(count))
       .map(scenario => ({ cut: scenario, count })),
   )
-  .filter(({ cut: scenario }) => scenario.name.includes(only));
+  .filter(({ cut: scenario }) => only.split('|').some(text => scenario.name.includes(text)));
 
 async function measureAll(): Promise<readonly Result[]> {
   const results: (Result | undefined)[] = [];

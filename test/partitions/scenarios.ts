@@ -111,3 +111,19 @@ export const scenarios: readonly Scenario[] = [
     packets,
   },
 ];
+
+/** Returns the positions of the servers that have a path of intact links to a majority in every phase. */
+export function listConnected({ blocked }: Scenario, count: number): number[] {
+  const servers = [...letters.slice(0, count)];
+  const hasMajority = (server: string, phase: string): boolean => {
+    const cut = parseLinks(phase, servers);
+    const reached = new Set([server]);
+    for (const from of reached)
+      for (const to of servers)
+        if (!cut.includes(`${from} ${to}`) && !cut.includes(`${to} ${from}`)) reached.add(to);
+    return reached.size > count / 2;
+  };
+  return servers.flatMap((server, at) =>
+    blocked.every(phase => hasMajority(server, phase)) ? at : [],
+  );
+}

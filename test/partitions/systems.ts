@@ -3,6 +3,7 @@ import { mkdtempSync, openSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeFlags } from '../../src/launcher/node-command.ts';
+import { createClient } from '../../src/sdk/client.ts';
 import { etcdFlags, etcdStatus } from '../fixtures/etcd.ts';
 import type { ClusterBody } from '../fixtures/test-cluster.ts';
 import { inNamespace, serverAddress } from './network.ts';
@@ -23,9 +24,11 @@ export type System = {
   /** Returns the status of each server that responds. */
   statuses(): Promise<readonly ServerStatus[]>;
   /**
-   * Sends one write for a client, and returns whether it was acknowledged before `signal` aborted.
+   * Sends one write to a client's own server, and returns whether it was acknowledged in time.
    */
   put(client: number, signal: AbortSignal): Promise<boolean>;
+  /** Takes a lock for a client, and resolves to a signal that aborts when the lock is lost. */
+  holdLock?(client: number): Promise<AbortSignal>;
 };
 
 /** The port on which servers listen for their peers. */
@@ -35,7 +38,7 @@ export const serverPort = 5000;
 const value = 'x'.repeat(2000);
 const clientUrl = 'http://127.0.0.1:8000';
 
-/** Starts a Gossip-Raft cluster. Its gateway can always reach all servers. */
+/** Starts a Gossip-Raft cluster. Each server has a gateway, and a standalone one observes them all. */
 export function startGossipRaft(
   ids: readonly string[],
   firstIndex: number,
@@ -51,10 +54,11 @@ export function startGossipRaft(
   writeFileSync(file, JSON.stringify(configuration));
   const args = [...nodeFlags, 'dist/main.js'];
   for (const id of ids) {
-    const server = [process.execPath, ...args, 'server', id, '--config', file];
+    const server = [process.execPath, ...args, 'server', id, '--config', file, '--http', '8000'];
     start(inNamespace(id, server), join(logs, id));
   }
   start([process.execPath, [...args, 'client', '--config', file]], join(logs, 'client'));
+  const getUrl = (client: number) => `http://${serverAddress(firstIndex + client)}:8000`;
   const request = {
     ...{ method: 'POST', body: JSON.stringify([{ value }]) },
     headers: { 'x-gossip-raft': '1', 'content-type': 'application/json' },
@@ -71,11 +75,18 @@ export function startGossipRaft(
           appliedIndex: appliedIndex ?? 0,
         }));
     },
-    put: (_, signal) => tryFetch(`${clientUrl}/put_all`, { ...request, signal }),
+    put: (client, signal) => tryFetch(`${getUrl(client)}/put_all`, { ...request, signal }),
+    holdLock: client =>
+      new Promise((resolve, reject) => {
+        const hold = ({ signal }: { signal: AbortSignal }) => new Promise(() => resolve(signal));
+        createClient({ endpoints: [getUrl(client)] })
+          .lock(`client-${client}`, hold)
+          .catch(reject);
+      }),
   };
 }
 
-/** Starts an etcd cluster. A client moves to the next server after a failed write. */
+/** Starts an etcd cluster. */
 export function startEtcd(ids: readonly string[], firstIndex: number, logs: string): System {
   const folder = mkdtempSync(join(tmpdir(), 'cuts-'));
   const servers = ids.map((_, index) => {
@@ -86,7 +97,6 @@ export function startEtcd(ids: readonly string[], firstIndex: number, logs: stri
     const flags = etcdFlags(index, servers, join(folder, id));
     start(inNamespace(id, ['etcd', ...flags]), join(logs, id));
   }
-  const serverByClient = new Map<number, number>();
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
   const request = {
     method: 'POST',
@@ -105,13 +115,8 @@ export function startEtcd(ids: readonly string[], firstIndex: number, logs: stri
         };
       });
     },
-    put: async (client, signal) => {
-      const index = serverByClient.get(client) ?? client;
-      const url = servers[index % servers.length]?.clientUrl;
-      const isAcknowledged = await tryFetch(`${url}/v3/kv/put`, { ...request, signal });
-      serverByClient.set(client, isAcknowledged ? index : index + 1);
-      return isAcknowledged;
-    },
+    put: (client, signal) =>
+      tryFetch(`${servers[client]?.clientUrl}/v3/kv/put`, { ...request, signal }),
   };
 }
 

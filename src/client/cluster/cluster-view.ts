@@ -7,6 +7,7 @@ import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
 import { unreachableError } from '../connection/server-calls.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
 import { assessHealth, degradeHealth, type HealthReport } from './health.ts';
+import { listBrokenLinks } from './link-conditions.ts';
 import { compareMachineCode } from './machine-code.ts';
 import { buildMemberView, type MemberView } from './member-view.ts';
 import { addLowQuota } from './memory-status.ts';
@@ -153,6 +154,7 @@ export function mergeViews(
   const reporters = freshestServer === undefined ? [] : [freshestServer, ...descriptions];
   const reported = reporters.flatMap(({ conditions = [] }) => conditions);
   return addConditions(view, [
+    ...listBrokenLinks(members, leader?.server),
     ...addLowQuota(reported, members),
     ...compareMachineCode(descriptions, Date.now()),
   ]);

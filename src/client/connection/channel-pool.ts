@@ -8,25 +8,17 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js';
-import type { Endpoint } from '../../common/addresses.ts';
 import { nameResolver } from '../../common/dns/lookup.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
-import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
-import {
-  type DialCredentials,
-  describeTlsFailure,
-  isDialingTls,
-  onDialChange,
-  prepareChannel,
-} from '../../transport/grpc/dialer.ts';
+import { describeTlsFailure, isDialingTls, onDialChange } from '../../transport/grpc/dialer.ts';
 import { isHandshaking } from '../../transport/grpc/handshakes.ts';
-import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { LocalClientCall } from '../../transport/local/local-call.ts';
 import type { LocalMethod, LocalServer } from '../../transport/local/local-server.ts';
+import { type ChannelAccess, openChannel, type Relays, type ServerEndpoint } from './tunnel.ts';
 
-type ServerEndpoint = Endpoint & { readonly id: string };
 type Call = CallProperties<unknown, unknown>['call'];
-type Channel = {
+export type Channel = {
+  readonly relays: Relays;
   readonly client: ClientToServerClient;
   readonly credentials: ChannelCredentials;
   streamCount: number;
@@ -40,13 +32,22 @@ const longLivedStreamsMax = 500;
 /** How long a channel to a DNS name may fail to connect before it is replaced. */
 const connectTimeoutMs = 5000;
 
+/** Callers repeat all other calls, or resume them, when a channel is replaced. */
+const unrepeatableMethods =
+  /\/(Backup|ChangeMembers|PrepareSnapshot|TakeSnapshot|TransferLeadership)$/;
+
 /**
- * The channels to one server. They are replaced when the security mode or a certificate changes.
+ * The channels to one server. They are replaced when the path, the security mode or a certificate
+ * changes.
  */
 export class ChannelPool {
+  /** Counts the replacements of the channels. */
+  generation = 0;
+  /** Counts the calls that have succeeded on the current path. */
+  responseCount = 0;
   readonly #target: ServerEndpoint;
-  readonly #dialOptions: DialCredentials | undefined;
-  readonly #activeCalls = new Set<Call>();
+  readonly #access: ChannelAccess;
+  readonly #activeCalls = new Map<Call, string>();
   readonly #localServer: LocalServer | undefined;
   readonly #localCalls = new Set<LocalClientCall>();
   readonly #unsubscribe: (() => void) | undefined;
@@ -60,16 +61,20 @@ export class ChannelPool {
   /** When a call first failed because the main channel was not connected. */
   #disconnectedSinceMs: number | undefined;
 
-  constructor(
-    target: ServerEndpoint,
-    dial: DialCredentials | undefined,
-    localServer?: LocalServer,
-  ) {
+  constructor(target: ServerEndpoint, access: ChannelAccess, localServer?: LocalServer) {
     this.#target = target;
     this.#localServer = localServer?.id === target.id ? localServer : undefined;
-    this.#dialOptions = dial;
-    this.#channels = [this.#connect()];
-    this.#unsubscribe = onDialChange(dial, () => this.#replaceChannels());
+    this.#access = access;
+    this.#channels = [this.connect([])];
+    this.#unsubscribe = onDialChange(access.dial, () => this.replaceChannels(this.connect()));
+  }
+
+  get relays(): Relays {
+    return this.#channels[0].relays;
+  }
+
+  get hasUnrepeatableCall(): boolean {
+    return [...this.#activeCalls.values()].some(method => unrepeatableMethods.test(method));
   }
 
   get main(): ClientToServerClient {
@@ -90,8 +95,8 @@ export class ChannelPool {
    */
   openLocal<Stream>(method: LocalMethod, metadata: Metadata, request?: object): Stream | undefined {
     if (this.#localServer === undefined) return undefined;
-    const isTls = isDialingTls(this.#dialOptions);
-    const peer = isTls ? this.#dialOptions?.store.current.tls?.own : undefined;
+    const isTls = isDialingTls(this.#access.dial);
+    const peer = isTls ? this.#access.dial?.store.current.tls?.own : undefined;
     if (isTls && peer === undefined) return undefined;
     const security = { isTls, peer, certificateError: undefined };
     const call = this.#localServer.call(method, { metadata, security }, request);
@@ -114,7 +119,7 @@ export class ChannelPool {
     channels: Channel[] = this.#channels,
   ): Stream {
     const availableChannel = channels.find(({ streamCount }) => streamCount < longLivedStreamsMax);
-    const channel = availableChannel ?? this.#connect();
+    const channel = availableChannel ?? this.connect();
     if (availableChannel === undefined) channels.push(channel);
     const stream = open(channel.client);
     channel.streamCount += 1;
@@ -134,39 +139,41 @@ export class ChannelPool {
     for (const call of this.#localCalls) call.finish(closedStatus);
   }
 
-  #replaceChannels(): void {
-    const calls = [...this.#activeCalls];
+  replaceChannels(main: Channel): void {
+    // Closing a channel does not end its streams. Cancel them, so that none waits on a cut path, and
+    // no token is sent over an old plaintext stream.
+    for (const { call } of [...this.#activeCalls.keys()])
+      call?.cancelWithStatus(status.UNAVAILABLE, 'the channel was replaced');
     this.#closeChannels();
-    this.#channels = [this.#connect()];
+    this.#channels = [main];
     this.#watchChannels = [];
     this.#tlsFailure = undefined;
-    // Closing a channel does not end its streams. Cancel them, so that no token is sent over an old
-    // plaintext stream.
-    for (const { call } of calls) call?.cancelWithStatus(status.UNAVAILABLE, 'credentials changed');
+    this.generation += 1;
   }
 
-  #connect(): Channel {
-    const [credentials, options] = prepareChannel(this.#target.id, this.#dialOptions);
-    const client = new ClientToServer(toChannelTarget(this.#target), credentials, {
-      ...options,
+  /** Returns a new channel, which is not part of the pool yet. */
+  connect(relays = this.relays): Channel {
+    const channel = openChannel(this.#target, relays, this.#access, {
       callInvocationTransformer: (properties: CallProperties<unknown, unknown>) => {
-        this.#trackCall(properties.call);
+        if (relays === this.relays)
+          this.#trackCall(properties.call, properties.methodDefinition.path);
         return properties;
       },
     });
-    return { client, credentials, streamCount: 0 };
+    return { ...channel, relays, streamCount: 0 };
   }
 
-  #trackCall(call: Call): void {
-    this.#activeCalls.add(call);
+  #trackCall(call: Call, method: string): void {
+    this.#activeCalls.set(call, method);
     call.once('status', (result: StatusObject) => {
       this.#activeCalls.delete(call);
       const clearsTlsFailure = result.code === status.OK || result.details.includes('ECONNREFUSED');
       this.#tlsFailure = clearsTlsFailure
         ? undefined
         : (describeTlsFailure(result) ?? this.#tlsFailure);
-      if (result.code === status.OK) this.#disconnectedSinceMs = undefined;
-      else this.#replaceStalledChannel();
+      if (result.code !== status.OK) return this.#replaceStalledChannel();
+      this.#disconnectedSinceMs = undefined;
+      this.responseCount += 1;
     });
   }
 
@@ -187,7 +194,7 @@ export class ChannelPool {
     if (performance.now() - this.#disconnectedSinceMs < connectTimeoutMs) return;
     if (isHandshaking(this.#channels[0].credentials)) return;
     this.#disconnectedSinceMs = undefined;
-    this.#channels[0] = this.#connect();
+    this.#channels[0] = this.connect();
     stalledClient.close();
   }
 }

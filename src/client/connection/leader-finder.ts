@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { computeBackoffMs } from '../../common/platform/backoff.ts';
+import { chooseRelayPaths, type PathReport } from '../../common/relay-paths.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import { readFact } from '../../transport/wire/fact.ts';
 import { LeaderProbe } from './leader-probe.ts';
@@ -32,7 +33,7 @@ const searchBackoff = { firstMs: 50, growth: 1.25, maxMs: 1000 };
 /** The backoff resets after this long without a search. */
 const backoffResetMs = 5000;
 
-type ProbeResult = {
+type ProbeResult = PathReport & {
   readonly connection: ServerConnection;
   /** The term in which the server claims to be leader; undefined if it is not the leader. */
   readonly leadsTerm: number | undefined;
@@ -43,6 +44,7 @@ type ProbeResult = {
 /**
  * Leader discovery, shared by all requests of a client. It trusts only a server's claim about
  * itself, because followers keep naming a frozen or partitioned leader until the next election.
+ * If the leader that they name is silent, it is also asked through them.
  */
 export class LeaderFinder {
   readonly #directory: ServerDirectory;
@@ -85,7 +87,11 @@ export class LeaderFinder {
 
   async #searchForLeader(): Promise<ServerConnection | undefined> {
     const connections = this.#directory.voterConnections;
-    const results = await probeAll(connections, this.#nextBackoffMs(), this.#probe.bind(this));
+    // A non-voter cannot lead, but it may be the only way to the leader.
+    const probed =
+      this.#lastSearch?.responded.length === 0 ? this.#directory.connections : connections;
+    const reports = await probeAll(probed, this.#nextBackoffMs(), this.#probe.bind(this));
+    const results = reports.filter(({ connection }) => connections.includes(connection));
     const [leader] = results
       .filter(({ leadsTerm: leaderTerm }) => leaderTerm !== undefined)
       .sort((a, b) => (b.leadsTerm ?? 0) - (a.leadsTerm ?? 0));
@@ -104,10 +110,26 @@ export class LeaderFinder {
       this.#searchCount = 0;
       return leader.connection;
     }
+    this.#tryOtherPaths(reports);
     const liveConnections = results.map(({ connection }) => connection);
     const candidates = liveConnections.length > 0 ? liveConnections : connections;
     this.#fallbackIndex += 1;
     return candidates[this.#fallbackIndex % candidates.length];
+  }
+
+  #tryOtherPaths(reports: readonly ProbeResult[]): void {
+    const { addresses, connections } = this.#directory;
+    const direct = reports.filter(({ connection }) => connection.path.relays.length === 0);
+    for (const path of chooseRelayPaths(direct, this.#fallbackIndex)) {
+      const relays = path
+        .slice(0, -1)
+        .flatMap(id => addresses.find(address => address.id === id) ?? []);
+      void this.#directory.get(path.at(-1))?.path.tryPath(relays);
+    }
+    // The relays may have failed while the direct link has healed.
+    for (const { id, path } of connections)
+      if (path.relays.length > 0 && !reports.some(report => report.id === id))
+        void path.tryPath([]);
   }
 
   #probe(connection: ServerConnection, longPollMs: number): Promise<DescribeReply> {
@@ -116,7 +138,13 @@ export class LeaderFinder {
       !this.#pendingSearch && this.leader === undefined && getLeaderTerm(reply) !== undefined;
     const probe = this.#probes.get(connection) ?? new LeaderProbe(connection, shouldKeep);
     this.#probes.set(connection, probe);
-    return probe.ask(longPollMs);
+    const { relays } = connection.path;
+    // A change of path cancels the request.
+    return probe
+      .ask(longPollMs)
+      .catch((error: unknown) =>
+        connection.path.relays === relays ? Promise.reject(error) : probe.ask(longPollMs),
+      );
   }
 
   /** Advances the backoff and returns the minimum duration of this search; 0 for the first. */
@@ -149,7 +177,14 @@ function probeAll(
       const reply = await probe(connection, longPollMs);
       const leaderTerm = getLeaderTerm(reply);
       const isBootstrapped = Boolean(reply.description?.config);
-      results.push({ connection, leadsTerm: leaderTerm, isBootstrapped });
+      const pathToLeader = reply.description?.pathToLeader ?? [];
+      results.push({
+        id: connection.id,
+        pathToLeader,
+        connection,
+        leadsTerm: leaderTerm,
+        isBootstrapped,
+      });
       if (leaderTerm !== undefined) timers.push(setTimeout(finish, successorWaitMs));
     });
     Promise.allSettled([...probes, wait(minDurationMs)])

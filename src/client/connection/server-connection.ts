@@ -38,6 +38,7 @@ import { writeMemberChange } from '../../transport/wire/members.ts';
 import { ChannelPool } from './channel-pool.ts';
 import type { ClientCredentials } from './client-credentials.ts';
 import type { NamedCluster } from './cluster-identity.ts';
+import { PathSelector } from './path-selector.ts';
 import { type Query, QueryStream } from './query-stream.ts';
 import { receiveChangesInTurns } from './receive-in-turns.ts';
 
@@ -63,6 +64,7 @@ const streamedQueryMaxBytes = 64 * 1024;
 /** The channel to one server, with its calls as promises. A failed call rejects. */
 export class ServerConnection {
   readonly id: string;
+  readonly path: PathSelector;
   readonly #pool: ChannelPool;
   readonly #credentials: ClientCredentials | undefined;
   readonly #getCluster: () => NamedCluster;
@@ -79,7 +81,13 @@ export class ServerConnection {
     this.#credentials = credentials;
     this.id = address.id;
     this.#getCluster = cluster;
-    this.#pool = new ChannelPool(address, credentials, localServer);
+    const access = {
+      dial: credentials,
+      getCluster: cluster,
+      createMetadata: () => this.#createMetadata(),
+    };
+    this.#pool = new ChannelPool(address, access, localServer);
+    this.path = new PathSelector(this.#pool, access);
     this.#queryStream = new QueryStream(() => {
       const metadata = this.#createMetadata();
       return this.#pool.openLocal('Queries', metadata) ?? this.#client.queries(metadata);
@@ -280,6 +288,7 @@ export class ServerConnection {
 
   close(): void {
     this.#queryStream.close();
+    this.path.close();
     this.#pool.close();
   }
 

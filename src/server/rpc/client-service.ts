@@ -32,6 +32,7 @@ import {
   notLeaderRefusal,
   refuseIfWrongCluster,
 } from './rejections.ts';
+import { createRelayHandler } from './relay.ts';
 import { prepareSnapshot, takeSnapshot } from './take-snapshot.ts';
 import { createWorkHandler } from './work/work.ts';
 import { getWorkStreams } from './work/work-streams.ts';
@@ -87,6 +88,7 @@ export function createClientHandlers(
     TakeSnapshot: wrapUnary(guard, takeSnapshot(context)),
     Authorize: wrapUnary(guard, confirmPermission),
     RecordTokenUse: wrapUnary(guard, recordTokenUse(context)),
+    Relay: wrapBidiStream(guard, createRelayHandler(context)),
     DescribeServer: wrapUnary(guard, describeServer(context)),
   };
 }

@@ -80,9 +80,10 @@ function describeTelemetry({ host, telemetry }: ServerContext, tracedIndex: numb
 }
 
 function describeBriefly({ host, nodeId }: ServerContext): Description {
-  const { role, term, config } = host.view();
+  const { role, term, config, pathToLeader } = host.view();
   return {
     server: nodeId,
+    pathToLeader: [...pathToLeader],
     ...(role === 'leader' ? { leadsTerm: term } : {}),
     ...(config === undefined ? {} : { config: writeConfig(config) }),
   };

@@ -1,6 +1,8 @@
+import { relayCases } from '../../simulation/scale/relay-cases.ts';
 import { treeScenarios } from '../../simulation/scale/tree-scenarios.ts';
 import { type Checker, scenarioCases } from '../checker.ts';
 
 export const checkers: readonly Checker[] = [
+  { name: 'relay paths', focus: 'tree', cases: () => relayCases },
   { name: 'replication tree', focus: 'tree', cases: () => scenarioCases(treeScenarios) },
 ];

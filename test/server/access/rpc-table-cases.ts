@@ -91,6 +91,7 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['Authorize', [...readers, 'server'], { permission: 'services.read' }],
   ['Authorize', ['admin'], { permission: 'services.deploy' }],
   ['Authorize', ['admin'], { permission: 'services.exec' }],
+  ['Relay', authenticatedCallers, { to: 'n9' }],
   ['RecordTokenUse', ['server'], {}],
   ['ServeClient', readers, { Request: 'GET table' }],
   ['ServeClient', writers, { Request: 'SET table v' }],

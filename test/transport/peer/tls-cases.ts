@@ -71,7 +71,7 @@ export const peerTlsCases: readonly Case[] = [
         transport.setPeers([address]);
         assert.match(await until('the first link event', () => events[0]), cause);
         const dial = { ...peers.createStore('n0', mode), hasToken: false };
-        const pool = new ChannelPool(address, dial);
+        const pool = new ChannelPool(address, { dial } as never);
         peers.teardown(() => pool.close());
         await new Promise(done => pool.main.describeServer({}, done));
         assert.match(pool.connectFailure ?? '', cause);

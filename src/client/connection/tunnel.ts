@@ -1,0 +1,131 @@
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import type {
+  ChannelCredentials,
+  ClientDuplexStream,
+  ClientOptions,
+  Metadata,
+} from '@grpc/grpc-js';
+import type { Endpoint } from '../../common/addresses.ts';
+import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
+import type { RelayReply__Output as RelayReply } from '../../transport/generated/gossipraft/RelayReply.ts';
+import type { RelayRequest } from '../../transport/generated/gossipraft/RelayRequest.ts';
+import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
+import { type DialCredentials, prepareChannel } from '../../transport/grpc/dialer.ts';
+import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+import type { NamedCluster } from './cluster-identity.ts';
+
+/*
+ * A channel can run inside a Relay call to another member. It is still one connection from the client
+ * to its server, with its own TLS, so every call keeps its caller, its deadline and its retry rules.
+ */
+
+export type ServerEndpoint = Endpoint & { readonly id: string };
+
+/** The members that relay a connection, from the client on. Empty for a direct one. */
+export type Relays = readonly ServerEndpoint[];
+
+export type ChannelAccess = {
+  readonly dial: DialCredentials | undefined;
+  readonly getCluster: () => NamedCluster;
+  readonly createMetadata: () => Metadata;
+};
+
+const chunkMaxBytes = 64 * 1024;
+
+/** Opens a channel to a server, through the relays if there are any. */
+export function openChannel(
+  target: ServerEndpoint,
+  relays: Relays,
+  access: ChannelAccess,
+  extraOptions?: ClientOptions,
+): { readonly client: ClientToServerClient; readonly credentials: ChannelCredentials } {
+  const [credentials, options] = prepareChannel(target.id, access.dial);
+  const lastRelay = relays.at(-1);
+  if (lastRelay !== undefined)
+    replaceSockets(
+      credentials,
+      () =>
+        new Tunnel(openChannel(lastRelay, relays.slice(0, -1), access).client, target.id, access),
+    );
+  const client = new ClientToServer(toChannelTarget(relays[0] ?? target), credentials, {
+    ...options,
+    ...extraOptions,
+  });
+  return { client, credentials };
+}
+
+/** grpc-js always opens a socket itself. It goes to the first relay, and is discarded here. */
+function replaceSockets(credentials: ChannelCredentials, open: () => Tunnel): void {
+  const createConnector = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...settings) => {
+    const connector = createConnector(...settings);
+    let tunnel: Tunnel | undefined;
+    let isDestroyed = false;
+    return {
+      waitForReady: () => connector.waitForReady(),
+      getCallCredentials: () => connector.getCallCredentials(),
+      connect(socket) {
+        socket.destroy();
+        if (isDestroyed) return Promise.reject(new Error('the channel was closed'));
+        tunnel?.destroy();
+        tunnel = open();
+        return connector.connect(tunnel as Duplex as Socket);
+      },
+      destroy() {
+        isDestroyed = true;
+        connector.destroy();
+        // A graceful close would wait for ever if the path is cut, and keep the process alive.
+        tunnel?.destroy();
+      },
+    };
+  };
+}
+
+/** One Relay call, as a socket. It owns the channel to its relay. */
+class Tunnel extends Duplex {
+  readonly #relay: ClientToServerClient;
+  readonly #call: ClientDuplexStream<RelayRequest, RelayReply>;
+  readonly #address: RelayRequest;
+
+  constructor(relay: ClientToServerClient, to: string, access: ChannelAccess) {
+    super();
+    this.#relay = relay;
+    this.#address = { ...access.getCluster(), to };
+    this.#call = relay.relay(access.createMetadata());
+    this.#call.on('data', ({ data }: RelayReply) => this.push(data) || this.#call.pause());
+    for (const event of ['error', 'end']) this.#call.on(event, () => this.destroy());
+    this.on('error', () => undefined);
+  }
+
+  unref(): this {
+    return this;
+  }
+
+  override _read(): void {
+    this.#call.resume();
+  }
+
+  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+    const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
+    let hasRoom = true;
+    for (let offset = 0; offset < bytes.length; offset += chunkMaxBytes)
+      hasRoom = this.#call.write({
+        ...this.#address,
+        data: bytes.subarray(offset, offset + chunkMaxBytes),
+      });
+    if (hasRoom) done();
+    else this.#call.once('drain', done);
+  }
+
+  override _final(done: () => void): void {
+    this.#call.end();
+    done();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#call.cancel();
+    this.#relay.close();
+    done(error);
+  }
+}
