@@ -36,6 +36,7 @@ export const serverPort = 5000;
 
 /** Larger than one packet, so that writes are affected when only large packets are dropped. */
 const value = 'x'.repeat(2000);
+const httpFlags = ['--http', '8000', '--host', '0.0.0.0'];
 const clientUrl = 'http://127.0.0.1:8000';
 
 /** Starts a Gossip-Raft cluster. Each server has a gateway, and a standalone one observes them all. */
@@ -54,7 +55,7 @@ export function startGossipRaft(
   writeFileSync(file, JSON.stringify(configuration));
   const args = [...nodeFlags, 'dist/main.js'];
   for (const id of ids) {
-    const server = [process.execPath, ...args, 'server', id, '--config', file, '--http', '8000'];
+    const server = [process.execPath, ...args, 'server', id, '--config', file, ...httpFlags];
     start(inNamespace(id, server), join(logs, id));
   }
   start([process.execPath, [...args, 'client', '--config', file]], join(logs, 'client'));

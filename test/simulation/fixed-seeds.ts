@@ -80,6 +80,8 @@ export const requiredCoverage = [
   'late SDK write refused',
   'journal entries read',
   'append group out of order',
+  'trimmed stream skipped',
+  'numbers compared',
   'historical read',
   'historical read rejected: forgotten',
   'stalled during a read',

@@ -210,6 +210,8 @@ export class SimulatedClient {
     const { ttlMs } = options.workload;
     const context = { holder: `${this.#index}`, value, ttlMs, draft: checker.stateChecker.latest };
     const base = randomTransaction(this.#extraRandom, context, getWorkloadLevel(options));
+    if (base.compare.some(({ on }) => on === 'keys.number'))
+      this.#env.coverage.increment('numbers compared');
     return {
       transaction: options.hasLottery ? addLotteryCalls(this.#extraRandom, base, value) : base,
       idempotency: this.#pickIdempotencyKey('mixture'),

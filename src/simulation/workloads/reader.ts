@@ -1,3 +1,4 @@
+import { isHole } from '../../formats/journal-batch.ts';
 import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { KeyReadResult } from '../cluster/replies.ts';
@@ -43,6 +44,7 @@ export class SimulatedReader {
       coverage.increment('journal entries read', page.entries.length);
       if (page.firstKept > firstSeq) coverage.increment('trimmed journal entries skipped');
       if (page.entries[0]?.stream !== undefined) coverage.increment('stream read');
+      if (page.entries.some(isHole)) coverage.increment('trimmed stream skipped');
       checker.stateChecker.checkJournalPage(request, page, index);
     });
   }

@@ -12,6 +12,7 @@ function createFinder(ids: readonly string[]): {
   const probes = new Map<string, Probe>();
   const connections = ids.map(id => ({
     id,
+    path: { relays: [] },
     describe: (_: number, { leadsWithinMs = 0 }) =>
       new Promise<ProbeReply>(resolve => {
         const reply = (leadsTerm?: number): void =>
@@ -20,7 +21,11 @@ function createFinder(ids: readonly string[]): {
       }),
   }));
   return {
-    finder: new LeaderFinder({ get: () => undefined, voterConnections: connections } as never),
+    finder: new LeaderFinder({
+      get: () => undefined,
+      connections,
+      voterConnections: connections,
+    } as never),
     probes,
   };
 }

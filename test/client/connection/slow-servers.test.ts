@@ -18,6 +18,7 @@ async function respond<Reply>(reply: Reply, limitMs: number): Promise<Reply> {
 
 const leader = {
   id: 'n0',
+  path: { relays: [] },
   describe: (limitMs: number) => respond({ description: { facts: [], leadsTerm: 1 } }, limitMs),
 };
 const directory = {

@@ -220,7 +220,7 @@ export const permissionTable = {
       name: 'c',
     }),
     row('journal.batch', readers),
-    row('journal.rules', `${admins} monitor server`, ['cluster:monitor']),
+    row('journal.rules', `${admins} monitor server`),
     row('journal.firstWithin journal.planTrim', admins, ['cluster:admin']),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
     row('schedules.get', readers, ['queues:read:app/']),
