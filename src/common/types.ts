@@ -68,6 +68,9 @@ export type MemberChange =
   /** Promotes a non-voter once it has caught up, or demotes a member to a permanent non-voter. */
   | { readonly type: 'setVoter'; readonly id: NodeId; readonly isVoter: boolean };
 
+/** The `priority` of a server whose configuration sets none. */
+export const defaultPriority = 1;
+
 /** Every voter takes part in each election and heartbeat round, so more would slow the cluster. */
 export const votersMax = 31;
 /** The limit on voters and non-voters together. Every server holds the gossip of every member. */

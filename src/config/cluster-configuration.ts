@@ -16,6 +16,9 @@ const positiveInteger = (unit: string) =>
     .int({ error: `expected an integer number of ${unit}` })
     .positive({ error: `expected more than 0 ${unit}` });
 
+const priorityMax = 1000;
+const priorityError = { error: `expected an integer from 0 to ${priorityMax}` };
+
 const nodeSchema = z.strictObject(
   {
     host: hostSchema,
@@ -27,6 +30,11 @@ const nodeSchema = z.strictObject(
      * demotes a running member. Defaults to true.
      */
     voter: z.boolean({ error: 'expected true or false' }).optional(),
+    /**
+     * Of the healthy voters, the one with the highest priority leads. Each server reads its own
+     * value, and applies an edit while it runs. From 0 to 1000; defaults to 1.
+     */
+    priority: z.int(priorityError).min(0, priorityError).max(priorityMax, priorityError).optional(),
   },
   { error: formatObjectError },
 );

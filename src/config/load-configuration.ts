@@ -171,6 +171,10 @@ function collectWarnings(
     const noun = serverCount === 2 ? 'servers' : 'voters';
     warn('nodes', `a cluster of 2 ${noun} needs both for a quorum and tolerates no failure; use 3`);
   }
+  for (const [id, { voter, priority = 0 }] of Object.entries(nodes)) {
+    if (voter === false && priority > 0)
+      warn('nodes', `the priority of ${id} has no effect, because a non-voter never leads`);
+  }
   return warnings;
 }
 

@@ -1,3 +1,5 @@
+import { defaultPriority } from '../common/types.ts';
+import { initDelayState } from './gossip/delay.ts';
 import { createLog, hasPosition, type Log } from './state/log.ts';
 import { comparePositions, noPosition } from './state/position.ts';
 import { isMember } from './state/quorum.ts';
@@ -28,6 +30,8 @@ export type ReplicaOptions = {
   readonly persistent: PersistentState;
   readonly timings: Timings;
   readonly limits: Limits;
+  /** This server's priority at startup. A `fitness` event changes it. */
+  readonly priority?: number | undefined;
   /** Seeds the randomized election timeouts. Must differ between servers to avoid split votes. */
   readonly seed: number;
   readonly now: MonotonicMs;
@@ -101,6 +105,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     pulling: initPullState(now),
     disk: initDiskState(),
     health: { overloadMs: 0, majorityTimeoutMs: electionTimeoutMs },
+    ...initRanking(options),
     replay: { isReplaying: true, target: undefined },
     recovery: restoreRecovery(persistent, log, now),
   };
@@ -115,6 +120,15 @@ const initContactState = (term: Term, now: MonotonicMs): ContactState => ({
   leaderKeepaliveAt: distantPast,
   probedAt: distantPast,
   leaderChange: { term, leader: undefined, since: now },
+});
+
+const initRanking = ({
+  now,
+  priority = defaultPriority,
+}: ReplicaOptions): Pick<Replica, 'delay' | 'fitness' | 'succession'> => ({
+  delay: initDelayState(now),
+  fitness: { priority, isDrained: false, usesLittleCpu: false },
+  succession: {},
 });
 
 const initDiskState = (): DiskState => ({

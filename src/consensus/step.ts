@@ -99,6 +99,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'machines':
       onGossipEvent(replica, event);
       break;
+    case 'fitness':
+      replica.fitness = { ...replica.fitness, ...event.change };
+      break;
     case 'probe':
       if (replica.peers.has(event.peer)) sendHeartbeat(context, event.peer);
       break;

@@ -1,9 +1,11 @@
 import { requestVotes, startPreVote } from './election/election.ts';
+import { considerHandOver } from './election/hand-over.ts';
 import { abandonExpiredTransfer } from './election/leadership-transfer.ts';
 import { expirePreVote } from './election/pre-vote.ts';
 import { checkQuorum, startRound } from './election/rounds.ts';
 import { stepDownIfStalled } from './election/stalled-leader.ts';
 import { adaptElectionTimeout } from './gossip/adaptive-timeout.ts';
+import { sampleDelay } from './gossip/delay.ts';
 import { checkDisk, excusePause } from './gossip/disk-health.ts';
 import { expireJoinerFacts, publishOwnFact } from './gossip/gossip.ts';
 import { probeContacts } from './gossip/heartbeat.ts';
@@ -58,6 +60,7 @@ function accountForPause(replica: Replica, step: StepContext): void {
 /** Sends heartbeats and does the other work that is due once per heartbeat interval. */
 function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   accountForPause(replica, step);
+  sampleDelay(replica, step.now);
   replica.heartbeatDeadline = addMs(step.now, replica.timings.heartbeatIntervalMs);
   checkDisk(replica, step);
   tryBootstrap(replica, step);
@@ -72,6 +75,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   if (replica.role === 'leader') checkQuorum(replica, step);
   if (replica.role === 'leader') stepDownIfStalled(replica, step);
   if (replica.role === 'leader') abandonExpiredTransfer(replica, step);
+  considerHandOver(replica, step);
   if (replica.leadership !== undefined) replica.leadership.catchUpIndex = replica.commit.index;
   if (replica.role === 'leader' && startRound(replica, step)) emit(step, { type: 'roundStarted' });
   expirePreVote(replica, step.now);

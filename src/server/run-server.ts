@@ -42,6 +42,7 @@ import {
   createObserver,
   createTransportListener,
 } from './lifecycle/event-handlers.ts';
+import { monitorFitness } from './lifecycle/fitness-monitor.ts';
 import { toHostLimits } from './lifecycle/host-limits.ts';
 import { reportServerLimits } from './lifecycle/limit-conditions.ts';
 import { ListenAddresses } from './lifecycle/listen-addresses.ts';
@@ -186,9 +187,11 @@ async function start(
     stop(components, grpc, storage, eventLog),
   );
   await closeOnFailure(() => database.open(context), stopAll);
+  const stopFitnessMonitor = monitorFitness(context);
   return withServerContext(context, {
     ...createHandle(context, endpoint, eventLog),
     stop: once(async () => {
+      stopFitnessMonitor();
       await handOverLeadership(context);
       await database.close();
       await stopAll();

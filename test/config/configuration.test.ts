@@ -51,6 +51,30 @@ const invalidCases: readonly (readonly [string, unknown, string, RegExp])[] = [
     'nodes.n0.voter',
     /true or false/,
   ],
+  [
+    'a negative priority',
+    { nodes: { n0: { ...node, priority: -1 } } },
+    'nodes.n0.priority',
+    /0 to 1000/,
+  ],
+  [
+    'a fractional priority',
+    { nodes: { n0: { ...node, priority: 0.5 } } },
+    'nodes.n0.priority',
+    /0 to 1000/,
+  ],
+  [
+    'a quoted priority',
+    { nodes: { n0: { ...node, priority: '2' } } },
+    'nodes.n0.priority',
+    /0 to 1000/,
+  ],
+  [
+    'a huge priority',
+    { nodes: { n0: { ...node, priority: 1001 } } },
+    'nodes.n0.priority',
+    /0 to 1000/,
+  ],
   ['a non-numeric port', { nodes: { n0: { ...node, port: 'x' } } }, 'nodes.n0.port', /port number/],
   [
     'a port above 65535',

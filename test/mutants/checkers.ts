@@ -49,6 +49,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   restore: 'restore',
   retention: 'retention',
   slowness: 'slowness',
+  handOver: 'slowness',
   tls: 'tls',
   tree: 'tree',
   textFiles: 'gateway',

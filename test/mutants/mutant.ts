@@ -35,6 +35,7 @@ export type Mutant = {
     | 'restore'
     | 'retention'
     | 'slowness'
+    | 'handOver'
     | 'tls'
     | 'tree'
     | 'gateway';

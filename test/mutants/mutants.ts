@@ -16,6 +16,7 @@ import { eraseMutants } from './erase-mutants.ts';
 import { etcdAuthMutants } from './etcd-auth-mutants.ts';
 import { etcdMutants } from './etcd-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
+import { handOverMutants } from './hand-over-mutants.ts';
 import { hashMutants } from './hash-mutants.ts';
 import { historyMutants } from './history-mutants.ts';
 import { hostMutants } from './host-mutants.ts';
@@ -102,6 +103,7 @@ export const mutants: readonly Mutant[] = [
   ...livenessMutants,
   ...treeMutants,
   ...slownessMutants,
+  ...handOverMutants,
   ...retentionMutants,
   ...relayMutants,
   ...optimizationMutants,

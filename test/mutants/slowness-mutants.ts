@@ -85,9 +85,9 @@ export const slownessMutants: readonly Mutant[] = [
   ),
   slownessMutant(
     'a replaying server keeps its rank in elections',
-    'consensus/election/pre-vote.ts',
-    'return !a.isReplaying',
-    'void 0',
+    'consensus/election/leader-ranking.ts',
+    'compareFlags(a.isReplaying, b.isReplaying) || ',
+    '',
   ),
   slownessMutant(
     'leadership is transferred to a replaying server',

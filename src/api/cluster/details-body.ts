@@ -29,6 +29,7 @@ function mergeLeaders(members: readonly MemberView[]) {
       term,
       leader,
       since: new Date(sinceWallMs).toISOString(),
+      transfer: reports.find(report => report.term === term && report.transfer)?.transfer ?? null,
     }));
 }
 

@@ -127,7 +127,16 @@ export const clusterStatus = named(
     heartbeat_interval_ms: detail(z.number(), "The leader's heartbeat interval."),
     gossip_timeout_ms: detail(z.number(), 'Older gossip means that its server is probably down.'),
     leaders: detail(
-      z.array(z.object({ term: integer, leader: text, since: time })),
+      z.array(
+        z.object({
+          term: integer,
+          leader: text,
+          since: time,
+          transfer: text
+            .nullable()
+            .describe('Why the previous leader handed over; null after an election.'),
+        }),
+      ),
       'Recent leaders, oldest first.',
     ),
   }),

@@ -70,6 +70,8 @@ export type ReloadableServer = {
   showOpenChanges(messages: readonly string[]): void;
   /** Applies the file's `workloads.allow`. Returns whether it changed. */
   updateAllowList?(configuration: LoadedConfiguration): boolean;
+  /** Applies this server's `priority` in the file. */
+  updatePriority?(configuration: LoadedConfiguration): void;
 };
 
 /**
@@ -141,6 +143,7 @@ export class ConfigReloader {
     this.#logOnce('warnings', 'warn', newConfiguration.warnings.join('; '));
     if (this.#server.updateAllowList?.(newConfiguration))
       this.#server.say('info', 'applied workloads.allow from the configuration file');
+    this.#server.updatePriority?.(newConfiguration);
     this.#desiredServers = withOwnHost(newConfiguration.nodes, this.#ownHost);
     this.#retryDelayController.abort();
     this.#startProposing();

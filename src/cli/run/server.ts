@@ -2,12 +2,18 @@ import { resolve } from 'node:path';
 import { type Endpoint, isWildcard } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
-import { readServerSettings, type ServerSettings, withOwnHost } from '../../config/environment.ts';
+import {
+  type HostOverride,
+  readServerSettings,
+  type ServerSettings,
+  withOwnHost,
+} from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { notifyParent, onClusterShutdown, trackCutPeers } from '../../launcher/parent-ipc.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { getServerContext } from '../../server/core/server-context.ts';
 import type { ServerOptions } from '../../server/core/server-options.ts';
+import { applyPriority } from '../../server/lifecycle/fitness-monitor.ts';
 import { createLocalServer } from '../../server/rpc/local-server.ts';
 import { type RunningServer, runServerWithSource } from '../../server/run-server.ts';
 import { openMachineFiles } from '../machines/machine-files.ts';
@@ -15,7 +21,7 @@ import { disablePretenuring } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
-import { ConfigReloader } from './config-reloader.ts';
+import { ConfigReloader, type ReloadableServer } from './config-reloader.ts';
 import { describeFaults, readFaultOptions, withLinkCuts } from './fault-options.ts';
 import type { HttpFlags } from './start-gateway.ts';
 
@@ -121,9 +127,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
       throw error;
     },
   );
-  const updateAllowList = (edited: LoadedConfiguration) => agent?.updateAllowList(edited) === true;
-  const reloader = new ConfigReloader(configuration, { ...server, updateAllowList }, ownHost);
-  getServerContext(server).conditions.addSource(() => reloader.listConditions());
+  const reloader = startReloader(configuration, server, agent, ownHost);
   onClusterShutdown(() => {
     isFinalStop = true;
     server.silence();
@@ -134,6 +138,23 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     return stop();
   });
   notifyParent('listening');
+}
+
+function startReloader(
+  configuration: LoadedConfiguration,
+  server: RunningServer,
+  agent: AgentProcess | undefined,
+  ownHost: HostOverride,
+): ConfigReloader {
+  const context = getServerContext(server);
+  const reloadable: ReloadableServer = {
+    ...server,
+    updateAllowList: edited => agent?.updateAllowList(edited) === true,
+    updatePriority: edited => applyPriority(context, edited),
+  };
+  const reloader = new ConfigReloader(configuration, reloadable, ownHost);
+  context.conditions.addSource(() => reloader.listConditions());
+  return reloader;
 }
 
 /** Returns undefined if the server runs no services. */

@@ -141,7 +141,12 @@ function deriveConfiguration(
     ...JSON.parse(readConfigurationText(configuration)),
     num_nodes: undefined,
     dataDirectory: undefined,
-    nodes: Object.fromEntries(servers.map(({ id, ...node }) => [id, node])),
+    nodes: Object.fromEntries(
+      servers.map(({ id, ...node }) => [
+        id,
+        { ...node, priority: configuration.nodes[id]?.priority },
+      ]),
+    ),
     ...buildAllowedHosts(hosts),
     security: { mode, tls: './tls', adminTokenHash },
   });

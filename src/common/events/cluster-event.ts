@@ -7,6 +7,7 @@ import type {
   Term,
   Timing,
 } from '../types.ts';
+import type { TransferReason } from './transfer-reason.ts';
 
 export type ElectionLostReason =
   | 'anotherLeader'
@@ -89,7 +90,14 @@ export type ClusterEvent =
   | { readonly type: 'oldLeaseOver' }
   /** A leader has sent a heartbeat round, which renews its lease once a majority has seen it. */
   | { readonly type: 'roundStarted' }
-  | { readonly type: 'transferStarted'; readonly to: NodeId }
+  | { readonly type: 'transferStarted'; readonly to: NodeId; readonly reason: TransferReason }
+  | {
+      readonly type: 'transferCompleted';
+      readonly term: Term;
+      readonly from: NodeId;
+      readonly to: NodeId;
+      readonly reason: TransferReason;
+    }
   | { readonly type: 'transferAbandoned'; readonly to: NodeId }
   | { readonly type: 'electionLost'; readonly term: Term; readonly reason: ElectionLostReason }
   | { readonly type: 'leaderKnown'; readonly leader: NodeId; readonly term: Term }

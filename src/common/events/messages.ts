@@ -1,5 +1,6 @@
 import type { MemberChange, Position, Timing } from '../types.ts';
 import type { ClusterEvent, SourceReason } from './cluster-event.ts';
+import { describeTransferReason } from './transfer-reason.ts';
 
 export type EventLevel = 'info' | 'warn' | 'error';
 export type EventMessage = { readonly level: EventLevel; readonly text: string };
@@ -108,7 +109,10 @@ const eventFormatters: EventFormatters = {
   oldLeaseOver: () => info("the previous leader's lease has expired; commits can proceed"),
   roundStarted: () =>
     info('heartbeat sent; the leader lease is renewed once a majority acknowledges the heartbeat'),
-  transferStarted: ({ to }) => info(`transferring the leadership to ${to}`),
+  transferStarted: ({ to, reason }) =>
+    info(`transferring the leadership to ${to}: ${describeTransferReason(reason)}`),
+  transferCompleted: ({ from, to, reason }) =>
+    info(`${from} handed over to ${to}: ${describeTransferReason(reason)}`),
   transferAbandoned: ({ to }) =>
     warn(`leadership transfer to ${to} timed out; this server remains the leader`),
   sourceChosen: ({ source, reason }) =>

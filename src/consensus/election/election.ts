@@ -19,6 +19,7 @@ import { emit, type StepContext, send } from '../state/step-context.ts';
 import { addMs, expediteHeartbeat, restartElectionTimer } from '../state/time.ts';
 import { baseFanOut, getRank } from '../state/topology.ts';
 import type { Fact, KnownFact, MonotonicMs, NodeId, WallMs } from '../state/types.ts';
+import { initHandOver } from './hand-over.ts';
 import {
   considerPreVote,
   isEligibleCandidate,
@@ -26,6 +27,7 @@ import {
   preVoteForSelf,
 } from './pre-vote.ts';
 import { startRound } from './rounds.ts';
+import { findCompletedTransfer, recordSuccession } from './succession.ts';
 
 /*
  * Leader election. Candidacies (role, term, last position) and votes are part of the state that
@@ -255,9 +257,11 @@ function becomeLeader(replica: Replica, step: StepContext): void {
     forcedJoiners: new Set(),
     progressAt: step.now,
     nextTransferAt: step.now,
+    handOver: initHandOver(replica, findCompletedTransfer(replica)),
   };
   step.effects.push({ type: 'elected' });
   emit(step, { type: 'electionWon', term: replica.term });
+  recordSuccession(replica, step, replica.identity.id);
   const waitMs = (replica.leases.deferCommitUntil ?? step.now) - step.now;
   if (waitMs > 0) emit(step, { type: 'waitingForOldLease', waitMs });
   // Append a no-op: entries of older terms commit only through one of our term (Raft §5.4.2, §8).

@@ -3,11 +3,13 @@ import { lastPosition } from '../state/log.ts';
 import { comparePositions, isSamePosition } from '../state/position.ts';
 import { getVoters, isDesiredVoter } from '../state/quorum.ts';
 import { getPeerTimeoutMs, isLinkUp, type Replica } from '../state/replica.ts';
-import type { LeaderState } from '../state/replica-state.ts';
+import type { LeaderState, TransferPlan } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Event, Fact, MonotonicMs, NodeId } from '../state/types.ts';
+import { compareLeaders } from './leader-ranking.ts';
 import { startRound } from './rounds.ts';
+import { recordFailure } from './succession.ts';
 
 /**
  * The delay between automatic leadership transfer attempts, in election timeouts. Attempts are
@@ -26,24 +28,25 @@ type TransferLeadershipEvent = Extract<Event, { type: 'transferLeadership' }>;
 export function onTransferLeadership(
   replica: Replica,
   step: StepContext,
-  { id, to }: TransferLeadershipEvent,
+  { id, to, reason = 'requested' }: TransferLeadershipEvent,
 ): void {
   const transferee = to ?? chooseTransferee(replica, step.now);
   const problem = findTransferProblem(replica, step.now, transferee);
   if (problem !== undefined) respond(step, id, { type: 'refused', reason: 'noTransfer', problem });
   else if (transferee !== undefined && replica.leadership !== undefined) {
-    startTransfer(replica.leadership, step, transferee, id);
+    const relievedLeader = reason === 'requested' ? replica.identity.id : undefined;
+    startTransfer(replica.leadership, step, { to: transferee, reason, relievedLeader }, id);
   }
 }
 
-function startTransfer(
+export function startTransfer(
   leadership: LeaderState,
   step: StepContext,
-  to: NodeId,
-  requestId: number | undefined,
+  plan: TransferPlan,
+  requestId?: number,
 ): void {
-  leadership.transfer = { id: requestId, to, startedAt: step.now, isAnnounced: false };
-  emit(step, { type: 'transferStarted', to });
+  leadership.transfer = { ...plan, id: requestId, startedAt: step.now, isAnnounced: false };
+  emit(step, { type: 'transferStarted', to: plan.to, reason: plan.reason });
 }
 
 /** Transfers leadership because this leader is being removed or demoted. Rate-limited. */
@@ -57,7 +60,7 @@ export function transferBeforeRemoval(replica: Replica, step: StepContext): void
     step.now,
     transferRetryElectionTimeouts * timings.electionTimeoutMs,
   );
-  startTransfer(leadership, step, transferee, undefined);
+  startTransfer(leadership, step, { to: transferee, reason: 'removal' });
 }
 
 function findTransferProblem(
@@ -82,26 +85,28 @@ function findTransferProblem(
   return `${transferee} is still replaying its log; try again when it is ready`;
 }
 
+const chooseTransferee = (replica: Replica, now: MonotonicMs): NodeId | undefined =>
+  rankTransferees(replica, now)[0]?.owner;
+
 /**
- * Picks the reachable voter with the most up-to-date log, among the ready ones if there are any.
- * The lowest round-trip time breaks ties.
+ * Returns the reachable voters that could lead, best first. The most up-to-date log breaks ties, and
+ * then the lowest round-trip time.
  */
-function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
+export function rankTransferees(replica: Replica, now: MonotonicMs): Fact[] {
   const getRoundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
-  const [bestVoter] = getVoters(replica.config)
+  const voters = getVoters(replica.config)
     .filter(voter => voter.id !== replica.identity.id && isDesiredVoter(voter))
     .filter(({ id }) => isLinkUp(replica, id, now))
     .flatMap(({ id }) => replica.facts.get(id)?.fact ?? [])
     // A recovering server does not campaign, so writes would block until the transfer times out.
     .filter(({ isRecovering }) => !isRecovering)
-    .filter(({ divergedAt }) => divergedAt === undefined)
-    .sort(
-      (a, b) =>
-        Number(a.isReplaying === true) - Number(b.isReplaying === true) ||
-        comparePositions(b.durable, a.durable) ||
-        getRoundTripMs(a.owner) - getRoundTripMs(b.owner),
-    );
-  return bestVoter?.owner;
+    .filter(({ divergedAt }) => divergedAt === undefined);
+  return voters.sort(
+    (a, b) =>
+      compareLeaders(replica, a, b) ||
+      comparePositions(b.durable, a.durable) ||
+      getRoundTripMs(a.owner) - getRoundTripMs(b.owner),
+  );
 }
 
 /** Asks the transferee to campaign once the entire log is committed and durable on it. */
@@ -120,6 +125,7 @@ export function advanceTransfer(replica: Replica, step: StepContext): void {
   // even after we abandon the transfer.
   leadership.isLeaseReleased = true;
   transfer.isAnnounced = true;
+  replica.succession.announced = { ...transfer, term: replica.term, from: replica.identity.id };
   startRound(replica, step);
   broadcastHeartbeat(replica, step);
 }
@@ -134,6 +140,7 @@ export function abandonExpiredTransfer(replica: Replica, step: StepContext): voi
   leadership.transfer = undefined;
   const { id, to } = transfer;
   emit(step, { type: 'transferAbandoned', to });
+  recordFailure(replica, to, step.now);
   if (id === undefined) return;
   const problem = `${to} did not take over within ${timeoutMs} ms`;
   respond(step, id, { type: 'refused', reason: 'noTransfer', problem });

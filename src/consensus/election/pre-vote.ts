@@ -5,6 +5,7 @@ import { findMember, isQuorum } from '../state/quorum.ts';
 import { distantPast, mayCampaign, type Replica } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import type { Fact, MonotonicMs } from '../state/types.ts';
+import { compareLeaders, type LeaderRank } from './leader-ranking.ts';
 import { hasRecentLeaderContact } from './rounds.ts';
 
 /*
@@ -47,12 +48,15 @@ const isAboutToOutrank = (replica: Replica, { isReplaying }: Fact): boolean =>
   !replica.replay.isReplaying &&
   mayCampaign(replica);
 
-type Candidate = Pick<Fact, 'owner' | 'last' | 'isReplaying'>;
+type Candidate = Pick<Fact, 'owner' | 'last'> & LeaderRank;
 
-const getOwnCandidacy = ({ identity, log, replay }: Replica): Candidate => ({
+const getOwnCandidacy = ({ identity, log, replay, delay, fitness }: Replica): Candidate => ({
   owner: identity.id,
   last: lastPosition(log),
   isReplaying: replay.isReplaying,
+  isDrained: fitness.isDrained,
+  isSlow: delay.isSlow,
+  priority: fitness.priority,
 });
 
 /** Pre-votes for this server, unless we have already pre-voted for a higher-ranked candidate. */
@@ -86,16 +90,16 @@ function getPreVoteHolder(replica: Replica, now: MonotonicMs): Candidate | undef
 
 /**
  * Whether pre-candidate `a` is preferred over `b`. Servers whose pre-vote has not timed out since
- * the last known leader come first, then the one that timed out longest ago. Ties go to a server
- * that is not replaying, then to the most up-to-date log, then to the lowest server ID.
+ * the last known leader come first, then the one that timed out longest ago. Ties go to the better
+ * leader, and then to the lowest server ID.
  */
-function ranksBefore({ election }: Replica, a: Candidate, b: Candidate): boolean {
+function ranksBefore(replica: Replica, a: Candidate, b: Candidate): boolean {
+  const { election } = replica;
   const aFailedAt = election.preVoteFailedAt.get(a.owner) ?? distantPast;
   const bFailedAt = election.preVoteFailedAt.get(b.owner) ?? distantPast;
   if (aFailedAt !== bFailedAt) return aFailedAt < bFailedAt;
-  if (Boolean(a.isReplaying) !== Boolean(b.isReplaying)) return !a.isReplaying;
-  const logOrder = comparePositions(a.last, b.last);
-  return logOrder === 0 ? a.owner < b.owner : logOrder > 0;
+  const order = compareLeaders(replica, a, b, comparePositions(b.last, a.last));
+  return order === 0 ? a.owner < b.owner : order < 0;
 }
 
 /**

@@ -10,6 +10,7 @@ import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Fact, KnownFact, Member, MonotonicMs } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
+import { recordSuccession } from './succession.ts';
 
 /**
  * Starts the leader's next heartbeat round. Returns false without starting one if only this
@@ -58,6 +59,7 @@ export function observeRound(replica: Replica, step: StepContext, peerGossip: Kn
     replica.election.preVoteFailedAt.clear();
     replica.isReportDue = true;
     emit(step, { type: 'leaderKnown', leader: fact.leader, term: replica.term });
+    recordSuccession(replica, step, fact.leader);
   }
 }
 

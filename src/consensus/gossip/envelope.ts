@@ -1,6 +1,7 @@
 import { campaignIfTransferee, considerCandidacy, recordVote } from '../election/election.ts';
 import { observeTerm } from '../election/roles.ts';
 import { detectLeaderStepDown, observeRound } from '../election/rounds.ts';
+import { observeTransfer } from '../election/succession.ts';
 import { adoptConfig } from '../membership/configuration.ts';
 import { recordApplicant } from '../membership/memory-admission.ts';
 import { detectLogLoss } from '../recovery/log-loss.ts';
@@ -135,6 +136,7 @@ function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, fr
 function processFact(replica: Replica, step: StepContext, peerGossip: KnownFact): void {
   const { fact } = peerGossip;
   warnIfTimingDiffers(replica, step, fact);
+  observeTransfer(replica, fact);
   observeTerm(replica, step, fact.term);
   observeRound(replica, step, peerGossip);
   detectLeaderStepDown(replica, step, fact);

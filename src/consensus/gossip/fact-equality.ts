@@ -25,6 +25,12 @@ const isSameElectionState = (a: Fact, b: Fact): boolean =>
   a.support === b.support &&
   a.seenLeaseMs === b.seenLeaseMs &&
   a.transferee === b.transferee &&
+  a.transferReason === b.transferReason &&
+  a.relievedLeader === b.relievedLeader &&
+  a.delayMs === b.delayMs &&
+  a.isSlow === b.isSlow &&
+  a.isDrained === b.isDrained &&
+  a.priority === b.priority &&
   a.isTransferee === b.isTransferee;
 
 const isSameLogState = (a: Fact, b: Fact): boolean =>

@@ -115,9 +115,10 @@ export function buildOwnFact(
   now: MonotonicMs,
   sequence = replica.ownFact.sequence,
 ): Fact {
-  const { identity, log } = replica;
+  const { identity, log, leadership } = replica;
   const { wallOffsetMs } = replica.ownFact;
   const pullStream = replica.pulling.stream;
+  const transfer = leadership?.transfer?.isAnnounced ? leadership.transfer : undefined;
   const isWaitingToJoin = replica.role === 'fresh';
   return {
     owner: identity.id,
@@ -150,6 +151,10 @@ export function buildOwnFact(
     neededTimeoutMs: getNeededTimeoutMs(replica),
     isReplaying: replica.replay.isReplaying,
     isSavingSnapshot: replica.ownFact.isSavingSnapshot === true,
+    delayMs: replica.delay.gossipedMs,
+    isSlow: replica.delay.isSlow,
+    isDrained: replica.fitness.isDrained,
+    priority: replica.fitness.priority,
     journalMaxBytes: replica.ownFact.journalLimits?.maxBytes,
     journalMaxAgeMs: replica.ownFact.journalLimits?.maxAgeMs,
     diskRoom: replica.ownFact.diskRoom,
@@ -157,7 +162,9 @@ export function buildOwnFact(
     divergedAt: replica.recovery.divergence?.index,
     timing: replica.configuredTimings,
     olderLeaseMs: oldLeaseRemainingMs(replica, now),
-    transferee: getAnnouncedTransferee(replica),
+    transferee: transfer?.to,
+    transferReason: transfer?.reason,
+    relievedLeader: transfer?.relievedLeader,
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
     machines: replica.ownFact.machines?.loaded,
@@ -167,11 +174,6 @@ export function buildOwnFact(
     sponsor: isWaitingToJoin ? replica.newcomer.sponsor : undefined,
     membersHash: isWaitingToJoin ? identity.membersHash : undefined,
   };
-}
-
-function getAnnouncedTransferee({ leadership }: Replica): NodeId | undefined {
-  const transfer = leadership?.transfer;
-  return transfer?.isAnnounced === true ? transfer.to : undefined;
 }
 
 export const toGossipEntry = ({ fact, writtenAt }: KnownFact, now: MonotonicMs): GossipEntry => ({

@@ -1,3 +1,4 @@
+import type { TransferReason } from '../../common/events/transfer-reason.ts';
 import type { JournalLimits } from '../../common/journal-filter.ts';
 import type { LogIndex, MemberChange, NodeId, Position, WallMs } from '../../common/types.ts';
 import type { DiskRoom, Entry } from './facts.ts';
@@ -6,6 +7,15 @@ import type { Divergence } from './persistent-state.ts';
 
 /** A command to append to the log. The host chooses `id` to match the response. */
 export type Proposal = { readonly id: number; readonly payload: Uint8Array };
+
+/** The host's knowledge of how well this server would lead. */
+export type Fitness = {
+  readonly priority: number;
+  /** Whether the server is cordoned, drained or stopping. */
+  readonly isDrained: boolean;
+  /** Whether the process uses too little CPU time for its own work to explain late timers. */
+  readonly usesLittleCpu: boolean;
+};
 
 /** An input to `step`. Events are the only way to change a replica's state. */
 export type Event =
@@ -25,8 +35,15 @@ export type Event =
   | { readonly type: 'read'; readonly id: number }
   /** The first request on this server began to wait for commits, or the last one ended. */
   | { readonly type: 'commitWaiters'; readonly hasWaiters: boolean }
-  /** Transfers leadership to the voter `to`, or to the most up-to-date voter if it is undefined. */
-  | { readonly type: 'transferLeadership'; readonly id: number; readonly to: NodeId | undefined }
+  /** Transfers leadership to the voter `to`, or to the highest-ranked voter if it is undefined. */
+  | {
+      readonly type: 'transferLeadership';
+      readonly id: number;
+      readonly to: NodeId | undefined;
+      /** Defaults to `requested`. */
+      readonly reason?: TransferReason | undefined;
+    }
+  | { readonly type: 'fitness'; readonly change: Partial<Fitness> }
   | {
       readonly type: 'changeMembers';
       readonly id: number;

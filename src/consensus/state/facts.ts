@@ -140,6 +140,14 @@ export type Fact = {
   /** Whether the server's applied state is too far behind to serve requests. */
   readonly isReplaying?: boolean;
   readonly isSavingSnapshot?: boolean;
+  /** The time of a sync plus the lateness of timers. At least 1; undefined up to release 0.7.0. */
+  readonly delayMs?: number | undefined;
+  /** Whether that delay is clearly longer than another voter's. */
+  readonly isSlow?: boolean;
+  /** Whether the server is cordoned, drained or stopping. */
+  readonly isDrained?: boolean;
+  /** Of equally healthy voters, the one with the highest priority should lead. */
+  readonly priority?: number;
   /** The owner's limits on the journal. Only those of a majority take effect. */
   readonly journalMaxBytes?: number | undefined;
   readonly journalMaxAgeMs?: number | undefined;
@@ -161,6 +169,10 @@ export type Fact = {
    * target start an election.
    */
   readonly transferee: NodeId | undefined;
+  /** Set with `transferee`: why the leader transfers its leadership. */
+  readonly transferReason?: string | undefined;
+  /** Set with `transferee`: the server from which an operator has moved the leadership. */
+  readonly relievedLeader?: NodeId | undefined;
   /** Set by a candidate if the previous leader released its lease to transfer leadership to it. */
   readonly isTransferee: boolean;
 

@@ -1,3 +1,4 @@
+import type { TransferReason } from '../../common/events/transfer-reason.ts';
 import type { JournalLimits } from '../../common/journal-filter.ts';
 import type {
   ClusterId,
@@ -54,6 +55,8 @@ export type Peer = {
   /** Whether we have logged that the peer's timing settings differ from ours. */
   hasOtherTiming: boolean;
   readonly latency: SourceLatency;
+  /** How often the peer has recently lost the leadership or failed to take it over. */
+  leaderFailures?: { readonly count: number; readonly lastAt: MonotonicMs };
 };
 
 /** The state of bounded gossip in a large cluster (see contacts.ts). */
@@ -184,6 +187,38 @@ export type LeaderState = {
     | undefined;
   /** The earliest time at which a leader that is being removed may attempt another transfer. */
   nextTransferAt: MonotonicMs;
+  readonly handOver: HandOverState;
+};
+
+/** The leader's state for deciding whether another voter should lead (see hand-over.ts). */
+export type HandOverState = {
+  /** Whether an operator has chosen this leader, which suspends the priorities. */
+  isRequested: boolean;
+  /** The server from which an operator has moved the leadership. It gets no hand-over. */
+  relievedLeader: NodeId | undefined;
+  /** Only a delay that is clearly longer than this one causes a hand-over. */
+  toleratedDelayMs: number;
+  /** For this many more heartbeats, the leader's delay is attributed to leading. */
+  trialHeartbeats: number;
+  /** The voters' priorities at the last heartbeat. */
+  readonly priorities: Map<NodeId, number>;
+  /** Since when a voter has been better, by its ID, its incarnation and the reason. */
+  qualifiedAt: Map<string, MonotonicMs>;
+};
+
+/** A transfer whose target the leader of `term` has asked to campaign. */
+export type AnnouncedTransfer = TransferPlan & { readonly term: Term; readonly from: NodeId };
+
+/** The latest leader and transfer that this server knows of (see succession.ts). */
+export type SuccessionState = { lastLeader?: NodeId; announced?: AnnouncedTransfer };
+
+/** Recent samples of this server's speed, oldest first, and their summary (see delay.ts). */
+export type DelayState = {
+  readonly syncsMs: number[];
+  readonly latenessesMs: number[];
+  sampledAt: MonotonicMs;
+  gossipedMs: number;
+  isSlow: boolean;
 };
 
 /** One instant on the monotonic clock, and its timestamp. */
@@ -201,11 +236,17 @@ export type MemberRequest = {
   readonly configId: ConfigId | undefined;
 };
 
+export type TransferPlan = {
+  readonly to: NodeId;
+  readonly reason: TransferReason;
+  /** The server to which the target must not hand over, because an operator has relieved it. */
+  readonly relievedLeader?: NodeId | undefined;
+};
+
 /** A leadership transfer in progress. */
-export type LeadershipTransfer = {
+export type LeadershipTransfer = TransferPlan & {
   /** The request ID, or undefined if the leader started the transfer itself. */
   readonly id: number | undefined;
-  readonly to: NodeId;
   readonly startedAt: MonotonicMs;
   /** Whether the transferee has caught up and has been asked to campaign. */
   isAnnounced: boolean;

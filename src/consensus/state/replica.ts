@@ -1,11 +1,13 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { ClusterReference } from './cluster-identity.ts';
+import type { Fitness } from './events.ts';
 import type { Log } from './log.ts';
 import { findMember, isMember } from './quorum.ts';
 import type { RandomState } from './random.ts';
 import type {
   ContactState,
   DeferredPull,
+  DelayState,
   DiskState,
   ElectionState,
   FreshnessState,
@@ -21,6 +23,7 @@ import type {
   RecoveryState,
   RemovalState,
   ReplayState,
+  SuccessionState,
 } from './replica-state.ts';
 import { isLargeCluster } from './topology.ts';
 import type {
@@ -106,6 +109,9 @@ export type Replica = {
   readonly pulling: PullState;
   readonly disk: DiskState;
   readonly health: HealthState;
+  readonly delay: DelayState;
+  fitness: Fitness;
+  readonly succession: SuccessionState;
   readonly replay: ReplayState;
   readonly recovery: RecoveryState;
   readonly newcomer: JoinState;

@@ -1,3 +1,4 @@
+import type { TransferReason } from '../../common/events/transfer-reason.ts';
 import type {
   Effect,
   Entry,
@@ -101,9 +102,13 @@ export class PendingRequests {
   }
 
   /** Transfers leadership to the voter `to`, or to the best candidate if `to` is undefined. */
-  transferLeadership(to: NodeId | undefined, callback: (result: RequestResult) => void): void {
+  transferLeadership(
+    to: NodeId | undefined,
+    callback: (result: RequestResult) => void,
+    reason?: TransferReason,
+  ): void {
     const id = this.#register(callback, true);
-    this.#host.dispatch({ type: 'transferLeadership', id, to });
+    this.#host.dispatch({ type: 'transferLeadership', id, to, reason });
   }
 
   /** Rejects pending leadership transfers, which cannot finish once the host has stopped. */

@@ -58,7 +58,7 @@ export class MissingCodeMonitor {
     );
     if (successor === undefined) return;
     this.#transfer = { term: view.term, atMs: host.now() };
-    requests.transferLeadership(successor.id as NodeId, () => undefined);
+    requests.transferLeadership(successor.id as NodeId, () => undefined, 'missingCode');
   }
 
   get #versions(): readonly MachineVersion[] {

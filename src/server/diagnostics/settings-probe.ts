@@ -1,5 +1,6 @@
 import { formatAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { defaultPriority } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { listRestartSettings } from '../../config/restart-settings.ts';
 import type { SettingsProbe as SettingsReport } from '../../transport/generated/gossipraft/SettingsProbe.ts';
@@ -38,9 +39,23 @@ export function createSettingsProbe(configuration: LoadedConfiguration): () => S
     const listedServers = Object.keys(file.nodes);
     const listedNonVoters = listedServers.filter(id => file.nodes[id]?.voter === false);
     const listedAddresses = Object.values(file.nodes).map(node => formatAddress(node));
-    return { values, listedServers, listedNonVoters, listedAddresses, awaitingRestart };
+    return {
+      values: { ...values, ...listPriorities(file) },
+      listedServers,
+      listedNonVoters,
+      listedAddresses,
+      awaitingRestart,
+    };
   };
 }
+
+/** A server reads only its own priority, so an edit of another server's file would go unnoticed. */
+const listPriorities = ({ nodes }: LoadedConfiguration): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(nodes)
+      .filter(([, { voter }]) => voter !== false)
+      .map(([id, { priority = defaultPriority }]) => [`nodes.${id}.priority`, String(priority)]),
+  );
 
 function tryLoad(path: string): LoadedConfiguration | StartupError {
   try {

@@ -58,6 +58,7 @@ export function bootReplica(
       applied: loaded.position,
       log: recovered,
     },
+    priority: configuration.nodes[nodeId]?.priority,
     timings: toTimings(configuration),
     limits: toLimits(configuration),
     seed: Math.floor(Math.random() * 2 ** 31),

@@ -1,5 +1,6 @@
 import { type DurationHistogram, HistogramRecorder } from '../../common/collections/histogram.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
+import { describeTransferReason } from '../../common/events/transfer-reason.ts';
 import { latencyBoundsMs, leaderHistoryMax } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import { isLargeCluster, isVoterOrLearner } from '../../consensus/state/topology.ts';
@@ -103,6 +104,11 @@ export class Telemetry {
       this.#addLeader(event.term, this.#view.identity.id);
     } else if (event.type === 'leaderKnown') {
       this.#addLeader(event.term, event.leader);
+    } else if (event.type === 'transferCompleted') {
+      const transfer = `${event.from} handed over: ${describeTransferReason(event.reason)}`;
+      this.#leaders = this.#leaders.map(known =>
+        known.term === event.term ? { ...known, transfer } : known,
+      );
     }
   }
 

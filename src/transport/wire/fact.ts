@@ -50,6 +50,12 @@ export function writeFact(fact: Fact): Buffer {
   writer.flag(88, fact.isSavingSnapshot === true);
   writer.count(89, fact.journalMaxBytes ?? 0);
   writer.count(90, fact.journalMaxAgeMs ?? 0);
+  writer.count(91, fact.delayMs ?? 0);
+  writer.flag(92, fact.isSlow === true);
+  writer.flag(93, fact.isDrained === true);
+  writer.count(94, fact.priority ?? 0);
+  writer.text(95, fact.transferReason);
+  writer.text(96, fact.relievedLeader);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -147,6 +153,12 @@ const createBlankFact = (): PartialFact => ({
   isSavingSnapshot: false,
   journalMaxBytes: undefined,
   journalMaxAgeMs: undefined,
+  delayMs: undefined,
+  isSlow: false,
+  isDrained: false,
+  priority: 0,
+  transferReason: undefined,
+  relievedLeader: undefined,
   diskRoom: undefined,
   isRecovering: false,
   divergedAt: undefined,
@@ -315,9 +327,31 @@ const logReaders: FieldReaders<PartialFact> = {
   },
 };
 
+const rankingReaders: FieldReaders<PartialFact> = {
+  [makeTag(91, 'count')]: (reader, fact) => {
+    fact.delayMs = requireCount<number>(reader.count(), 'fact.delayMs') || undefined;
+  },
+  [makeTag(92, 'count')]: (reader, fact) => {
+    fact.isSlow = reader.count() !== 0;
+  },
+  [makeTag(93, 'count')]: (reader, fact) => {
+    fact.isDrained = reader.count() !== 0;
+  },
+  [makeTag(94, 'count')]: (reader, fact) => {
+    fact.priority = requireCount<number>(reader.count(), 'fact.priority');
+  },
+  [makeTag(95, 'bytes')]: (reader, fact) => {
+    fact.transferReason = readName(reader, 'fact.transferReason');
+  },
+  [makeTag(96, 'bytes')]: (reader, fact) => {
+    fact.relievedLeader = readName(reader, 'fact.relievedLeader');
+  },
+};
+
 const factReaders: FieldReaders<PartialFact> = {
   ...electionReaders,
   ...logReaders,
+  ...rankingReaders,
   [makeTag(23, 'bytes')]: (reader, fact) => {
     fact.sponsor = readName(reader, 'fact.sponsor');
   },

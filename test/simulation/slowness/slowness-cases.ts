@@ -1,10 +1,15 @@
 import assert from 'node:assert/strict';
 import type { NodeId, RequestResult } from '../../../src/consensus/state/types.ts';
 import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
-import { noSlowness, type Slowness } from '../../../src/simulation/cluster/slowness.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { type ClusterShape, SimulatedCluster } from '../scale/simulated-cluster.ts';
-import { checkSteadySlowness, getTerm, type SlowRun, startWriter } from './steady-slowness.ts';
+import {
+  checkSteadySlowness,
+  getTerm,
+  type SlowRun,
+  slowDown,
+  startWriter,
+} from './steady-slowness.ts';
 
 const steadyCase = (
   slowness: SlowRun['slowness'],
@@ -19,10 +24,6 @@ const steadyCase = (
       elections,
     ),
 });
-
-function slowDown(servers: readonly SimulatedServer[], slowness: Partial<Slowness>): void {
-  for (const server of servers) server.slowness = { ...noSlowness, ...slowness };
-}
 
 /** Starts a cluster that n0 leads, and commits about 100 entries. */
 async function startWriting(shape: ClusterShape = { voters: 3 }) {

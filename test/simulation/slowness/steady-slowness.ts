@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
 import { noSlowness, type Slowness } from '../../../src/simulation/cluster/slowness.ts';
 import { SimulatedCluster } from '../scale/simulated-cluster.ts';
 
@@ -27,6 +28,10 @@ const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, opera
 
 export const getTerm = ({ replicas }: SimulatedCluster): number =>
   Math.max(...replicas.map(({ term }) => term));
+
+export function slowDown(servers: readonly SimulatedServer[], slowness: Partial<Slowness>): void {
+  for (const server of servers) server.slowness = { ...noSlowness, ...slowness };
+}
 
 /** Keeps one write in flight at each leader, and counts those that it has applied. */
 export function startWriter(cluster: SimulatedCluster, pauseMs = 200): { count: number } {

@@ -89,10 +89,11 @@ export function LeaderTimeline({ cluster, samples }: Omit<ClusterHistory, 'atMs'
         {terms
           .slice(-listedTermsMax)
           .reverse()
-          .map(({ term, leader, since }) => (
+          .map(({ term, leader, since, transfer }) => (
             <li key={term}>
               <span>
                 <strong>{leader}</strong> won term {term}
+                <span class="muted"> ({transfer ?? 'elected while there was no leader'})</span>
               </span>
               <Time at={since} />
             </li>
