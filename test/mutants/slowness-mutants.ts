@@ -6,6 +6,30 @@ const slownessMutant = (name: string, file: string, from: string, to: string): M
 /** Mutants of adaptive timeouts, readiness and the timing of snapshots. */
 export const slownessMutants: readonly Mutant[] = [
   slownessMutant(
+    'a busy leader counts as a distant sync source',
+    'consensus/replication/sync-source.ts',
+    'if (source === leader) return baseRoundTripMs ?? 0;',
+    'if (source === leader) return roundTripMs;',
+  ),
+  slownessMutant(
+    'a busy sync source is left although no commit waits',
+    'consensus/replication/sync-source.ts',
+    'leaderFact.commit.index > log.lastIndex',
+    'false',
+  ),
+  slownessMutant(
+    'a sync source keeps sending to a follower that has left',
+    'consensus/replication/serve-entries.ts',
+    ': source !== replica.identity.id',
+    ': usesTree(replica) && source !== replica.identity.id',
+  ),
+  slownessMutant(
+    'a longer route to a sync source counts as load',
+    'consensus/gossip/round-trip.ts',
+    'steadySamplesMin = 15',
+    'steadySamplesMin = -1',
+  ),
+  slownessMutant(
     'slow syncs do not lengthen the timeout',
     'consensus/gossip/local-health.ts',
     'timeoutPerSync = 5',

@@ -5,12 +5,8 @@ import type { Peer } from '../state/replica-state.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import type { Heartbeat, HeartbeatReply, MonotonicMs, NodeId } from '../state/types.ts';
 import { chooseContacts, getLeaderContacts, takeLeaderKeepalive } from './contacts.ts';
-import { isOverloaded, shouldAwaitReply } from './local-health.ts';
-
-/** Weight of a new sample in the moving average of the round-trip time. */
-const rttSmoothingFactor = 0.2;
-/** The base round-trip time falls at once but rises this slowly, so that load does not count. */
-const baseRttRiseFactor = 0.002;
+import { shouldAwaitReply } from './local-health.ts';
+import { recordRoundTrip } from './round-trip.ts';
 
 /** Sends a heartbeat. The gossip is attached later, as it is to every message. */
 export function sendHeartbeat(step: StepContext, peer: NodeId): void {
@@ -76,14 +72,7 @@ export function onHeartbeatReply(
 ): void {
   const roundTripMs = step.now - probeMs;
   if (!(roundTripMs >= 0)) return;
-  peer.roundTripMs = peer.isReachable
-    ? peer.roundTripMs + rttSmoothingFactor * (roundTripMs - peer.roundTripMs)
-    : roundTripMs;
-  // Our own backlog would make a neighbour look as if it were in another zone.
-  if (!isOverloaded(replica) || roundTripMs < (peer.baseRoundTripMs ?? 0)) {
-    const baseMs = Math.min(peer.baseRoundTripMs ?? roundTripMs, roundTripMs);
-    peer.baseRoundTripMs = baseMs + baseRttRiseFactor * (roundTripMs - baseMs);
-  }
+  recordRoundTrip(replica, peer, roundTripMs);
   peer.confirmedAt = step.now;
   setReachable(step, peer, true);
 }

@@ -153,9 +153,14 @@ export function servePullers(replica: Replica, step: StepContext): void {
   }
 }
 
-/** In a replication tree, a follower's place must be free as soon as it has left. */
-const hasSwitchedSource = (replica: Replica, { id }: Puller): boolean =>
-  usesTree(replica) && replica.facts.get(id)?.fact.source !== replica.identity.id;
+/**
+ * Whether gossip shows that the follower has left. It would otherwise be sent a whole window of
+ * entries that it discards. In a replication tree, it also frees its place while it has no source.
+ */
+function hasSwitchedSource(replica: Replica, { id }: Puller): boolean {
+  const source = replica.facts.get(id)?.fact.source;
+  return source === undefined ? usesTree(replica) : source !== replica.identity.id;
+}
 
 function servePuller(replica: Replica, step: StepContext, puller: Puller): void {
   if (isSuspectAfter(replica, puller.sent)) {

@@ -146,14 +146,24 @@ const isInTree = (replica: Replica, fact: Fact): boolean =>
 function getSourceCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
   if (usesTree(replica)) return getTreeCost(replica, fact, now);
   if (fact.divergedAt !== undefined) return 3 * lastResortCostMs;
-  const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
+  const delayMs = getSourceDelayMs(replica, fact.owner);
   const loadCost = Math.max(0, fact.pullerCount - pullersWithoutPenalty) * pullerCostMs;
   const hopCost = fact.depth * hopCostMs;
   const depthPenalty = fact.depth >= replica.limits.depthMax ? lastResortCostMs : 0;
   // Prefer a source that still has the entries we need over one that would send a snapshot.
   const snapshotCost = fact.firstIndex > replica.log.lastIndex + 1 ? lastResortCostMs : 0;
   const bonusMs = fact.owner === replica.leader ? leaderBonusMs : 0;
-  return roundTripMs + hopCost + loadCost + depthPenalty + snapshotCost - bonusMs;
+  return delayMs + hopCost + loadCost + depthPenalty + snapshotCost - bonusMs;
+}
+
+/**
+ * Returns the round-trip time by which a source is ranked. The leader's backlog never counts, since
+ * it delays entries on every path. A follower's counts only once it is far beyond ordinary load.
+ */
+function getSourceDelayMs({ peers, leader, timings }: Replica, source: NodeId): number {
+  const { baseRoundTripMs, roundTripMs = 0 } = peers.get(source) ?? {};
+  if (source === leader) return baseRoundTripMs ?? 0;
+  return Math.max(baseRoundTripMs ?? roundTripMs, roundTripMs - linkTimeoutMs(timings) / 2);
 }
 
 export function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
@@ -230,12 +240,10 @@ export function dropIdleSource(replica: Replica, step: StepContext): void {
   if (leaderFact === undefined || comparePositions(leaderFact.last, lastPosition(log)) <= 0) return;
   startLatencySample(replica, pullStream.source, step.now);
   pullStream.stalledAt ??= step.now;
-  const waitMs = getPullTimeoutMs(
-    replica,
-    pullStream.source,
-    timings.heartbeatIntervalMs,
-    step.now,
-  );
+  // The source may only be busy, and a switch sends entries twice. Hurry only if commits may wait.
+  const commitsWithoutUs = leaderFact.commit.index > log.lastIndex;
+  const minWaitMs = commitsWithoutUs ? linkTimeoutMs(timings) : timings.heartbeatIntervalMs;
+  const waitMs = getPullTimeoutMs(replica, pullStream.source, minWaitMs, step.now);
   const isIdle = step.now - pullStream.stalledAt > waitMs;
   if (isIdle && isSourceAvailable(replica, leader, step.now))
     dropSource(replica, step, 'sourceBehind');

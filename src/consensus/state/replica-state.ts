@@ -43,6 +43,8 @@ export type Peer = {
   roundTripMs: number;
   /** The round trip time without queueing delays; undefined until it has been measured. */
   baseRoundTripMs: number | undefined;
+  /** How many consecutive round trips took about equally long. */
+  steadySampleCount: number;
   /** When the unanswered UpdatePosition was sent, if there is one. At most one is in flight. */
   reportedAt: MonotonicMs | undefined;
   /** The last term in which we denied the peer a vote, so that each denial is logged once. */

@@ -152,6 +152,7 @@ export function syncPeers(replica: Replica): void {
       isReachable: false,
       roundTripMs: 0,
       baseRoundTripMs: undefined,
+      steadySampleCount: 0,
       reportedAt: undefined,
       deniedTerm: 0 as Term,
       isRollbackChecked: false,
