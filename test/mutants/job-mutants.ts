@@ -369,7 +369,7 @@ export const jobMutants: readonly Mutant[] = [
   sdkMutant(
     'jobs SDK: a claim that arrived while the event loop was blocked is discarded',
     inFile(
-      'sdk/http/http-exchange.ts',
+      'common/platform/response-timer.ts',
       'timer = realTimers.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));',
       'if (lateMs > 0 && lateTimerGraceMaxMs > 0) onTimeout();',
     ),

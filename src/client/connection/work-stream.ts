@@ -2,6 +2,7 @@ import type { ClientDuplexStream } from '@grpc/grpc-js';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { startTimer } from '../../common/platform/response-timer.ts';
 import type { AttachedWork } from '../../transport/generated/gossipraft/AttachedWork.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
@@ -67,7 +68,7 @@ export class WorkStream {
   };
   #isOpen = false;
   #isClosed = false;
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
 
   /** Connects to `leader` if it is given, and otherwise searches for the leader. */
   constructor(
@@ -181,15 +182,15 @@ export class WorkStream {
   }
 
   #resetIdleTimer(): void {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => {
+    this.#stopTimer?.();
+    this.#stopTimer = startTimer(this.#idleTimeout.ms, () => {
       this.#idleTimeout.expire();
       this.#scheduleReconnect();
-    }, this.#idleTimeout.ms);
+    });
   }
 
   #disconnect(): void {
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     this.#isOpen = false;
     this.#streamKey = '';
     this.#takeDeferred();
@@ -202,8 +203,8 @@ export class WorkStream {
   #scheduleReconnect(): void {
     this.#disconnect();
     if (this.#isClosed) return;
-    this.#timer = setTimeout(() => {
+    this.#stopTimer = startTimer(this.#backoff.nextMs(), () => {
       this.#connect().catch(() => this.#scheduleReconnect());
-    }, this.#backoff.nextMs());
+    });
   }
 }

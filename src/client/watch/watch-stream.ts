@@ -2,6 +2,7 @@ import { type ClientReadableStream, type ServiceError, status } from '@grpc/grpc
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { startTimer } from '../../common/platform/response-timer.ts';
 import { decodeChange, encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -63,7 +64,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   #stream: ClientReadableStream<WatchReply> | undefined;
   readonly #idleTimeout = new GrowingTimeout(idleTimeoutMs);
   readonly #backoff = new Backoff(failoverBackoff);
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
   #isIdentified = false;
   #isClosed = false;
   #isPaused = false;
@@ -91,7 +92,7 @@ export class GrpcWatchStream<Name extends WatchName> {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     this.#stream?.cancel();
     // Drop replies that are already buffered.
     this.#stream = undefined;
@@ -100,7 +101,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   /** Stops delivery until `resume`. Backpressure makes the server hold further changes. */
   pause(): void {
     this.#isPaused = true;
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     this.#stream?.pause();
   }
 
@@ -197,21 +198,21 @@ export class GrpcWatchStream<Name extends WatchName> {
   }
 
   #resetIdleTimer(): void {
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     // A paused stream receives nothing, so silence does not indicate a failure.
     if (this.#isClosed || this.#isPaused) return;
-    this.#timer = setTimeout(() => {
+    this.#stopTimer = startTimer(this.#idleTimeout.ms, () => {
       this.#idleTimeout.expire();
       this.#failOver();
-    }, this.#idleTimeout.ms);
+    });
   }
 
   #failOver(): void {
     this.#stream?.cancel();
     this.#stream = undefined;
     this.#serverIndex += 1;
-    clearTimeout(this.#timer);
-    if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), this.#backoff.nextMs());
+    this.#stopTimer?.();
+    if (!this.#isClosed) this.#stopTimer = startTimer(this.#backoff.nextMs(), () => this.#open());
   }
 }
 

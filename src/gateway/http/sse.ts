@@ -13,6 +13,8 @@ import { SseResponse } from './sse-response.ts';
 
 const reconnectDelayMs = 1000;
 const leaderCheckTimeoutMs = 1000;
+/** Longer than an ordinary election, so that two checks in a row do not fall into one. */
+const noLeaderIntervalMs = 2000;
 /**
  * Keep-alive interval of event streams. It is well below the idle timeout of common proxies (60 s
  * in nginx).
@@ -63,18 +65,27 @@ export async function streamEvents<Name extends WatchName>(
   const pingTimer = setInterval(() => {
     if (sendsProgress) reader.write(formatProgress(reader.seen));
     else reader.ping();
-    // This gateway may be cut off from the cluster, and its client may know another one.
-    if (gatewayClient.leader === undefined) reader.write(`:${noLeaderComment}\n\n`);
   }, pingIntervalMs);
+  const leaderTimer = reportMissingLeader(reader, gatewayClient);
   // The client may disconnect before `join` resolves.
   let unsubscribe: (() => void) | undefined;
   res.once('close', () => {
     clearInterval(pingTimer);
+    clearInterval(leaderTimer);
     unsubscribe?.();
   });
   unsubscribe = await watches.join(client, subject, reader);
   if (res.closed) unsubscribe();
   return reader;
+}
+
+/** Tells the client while this gateway may be cut off from the cluster, so that it tries another. */
+function reportMissingLeader(reader: SseResponse, client: ClusterClient): NodeJS.Timeout {
+  let missCount = 0;
+  return setInterval(() => {
+    missCount = client.leader === undefined ? missCount + 1 : 0;
+    if (missCount > 1) reader.write(`:${noLeaderComment}\n\n`);
+  }, noLeaderIntervalMs);
 }
 
 /** Streams the events after revision `seen`, or after the current revision if it is undefined. */

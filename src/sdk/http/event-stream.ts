@@ -1,5 +1,6 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { startTimer } from '../../common/platform/response-timer.ts';
 import type { GatewayFetch } from './gateway-fetch.ts';
 import { toError } from './http-error.ts';
 
@@ -15,6 +16,8 @@ export type EventStreamOptions = {
   readonly idleTimeoutMs?: number | undefined;
   /** Replaces `idleTimeoutMs` until the first data arrives. */
   readonly connectTimeoutMs?: number | undefined;
+  /** Called whenever data arrives, even a part of an event. */
+  readonly onData?: () => void;
   /** Receives each comment. If it throws, the stream fails. */
   readonly onComment?: (comment: string) => void;
 };
@@ -32,14 +35,14 @@ export async function* readEventStream(
   const { send, signal, lastEventId, onComment, idleTimeoutMs = defaultIdleTimeoutMs } = options;
   const connection = new AbortController();
   const disconnect = (): void => connection.abort();
-  const startIdleTimer = (limitMs: number): NodeJS.Timeout =>
-    setTimeout(() => {
+  const startIdleTimer = (limitMs: number): (() => void) =>
+    startTimer(limitMs, () => {
       const message = `${url}${path} sent nothing for ${limitMs} ms`;
       connection.abort(new ClusterError('serverUnreachable', message));
-    }, limitMs);
+    });
   signal.throwIfAborted();
   signal.addEventListener('abort', disconnect);
-  let idleTimer = startIdleTimer(options.connectTimeoutMs ?? idleTimeoutMs);
+  let stopIdleTimer = startIdleTimer(options.connectTimeoutMs ?? idleTimeoutMs);
   try {
     const headers = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
     const response = await send(`${url}${path}`, { headers, signal: connection.signal });
@@ -50,13 +53,14 @@ export async function* readEventStream(
     const decoder = new TextDecoder();
     for await (const chunk of response.body) {
       // Time that the caller spends on an event is not silence of the gateway.
-      clearTimeout(idleTimer);
+      stopIdleTimer();
+      options.onData?.();
       parser.feed(decoder.decode(chunk, { stream: true }));
       yield* events.splice(0);
-      idleTimer = startIdleTimer(idleTimeoutMs);
+      stopIdleTimer = startIdleTimer(idleTimeoutMs);
     }
   } finally {
-    clearTimeout(idleTimer);
+    stopIdleTimer();
     signal.removeEventListener('abort', disconnect);
     disconnect();
   }

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { startTimer } from '../../common/platform/response-timer.ts';
 import type { GatewayFetch } from './gateway-fetch.ts';
 
 export type HttpAttempt = {
@@ -30,9 +30,6 @@ export type SlowResponse<Response> = {
   /** Ends the wait for a late response. */
   readonly signal: AbortSignal | undefined;
 };
-
-/** Limits the extra time for reading a response that arrived while the event loop was blocked. */
-const lateTimerGraceMaxMs = 1000;
 
 /**
  * Sends one request and reads its response. Rejects with `outcomeUnknown` if a write may have
@@ -89,17 +86,4 @@ export function toExchangeError(url: string, method: string, error: unknown): Cl
   const message = `no response from the gateway at ${url} (${cause.message || cause.code})`;
   const code = method === 'GET' ? 'serverUnreachable' : 'outcomeUnknown';
   return Object.assign(new ClusterError(code, message), { cause });
-}
-
-/**
- * Calls `onTimeout` after `delayMs`, and returns a function that cancels it. Timers run before I/O,
- * so a late one waits a little longer: it could otherwise discard a response with claimed jobs.
- */
-export function startTimer(delayMs: number, onTimeout: () => void): () => void {
-  const dueAtMs = performance.now() + delayMs;
-  let timer = realTimers.setTimeout(() => {
-    const lateMs = Math.max(1, performance.now() - dueAtMs);
-    timer = realTimers.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));
-  }, delayMs);
-  return () => realTimers.clearTimeout(timer);
 }

@@ -3,7 +3,7 @@ import { readGatewayRole } from '../../api/core/gateway-role.ts';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { repeatAloneStatus } from '../../api/core/shared-calls.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { AbortScope } from '../../common/platform/abort.ts';
+import { AbortScope, onAbort } from '../../common/platform/abort.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
@@ -14,6 +14,7 @@ import { recordGateway, type SentRequest } from '../http/proxy-error.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
 import { CallCollector } from './call-collector.ts';
+import { EndpointMonitor } from './endpoint-monitor.ts';
 import { LeaderTracker } from './leader-tracker.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { type Member, SharedRequest } from './shared-request.ts';
@@ -59,6 +60,9 @@ const gatewayDeadlineMaxMs = 60_000;
 /** A gateway starts a stream within its default deadline of 5 s, and then pings every 10 s. */
 const streamTimeouts = { connectTimeoutMs: 6000, idleTimeoutMs: 15_000 };
 
+/** A shorter long poll times out about as soon as a monitor would end it. */
+const monitoredWaitMinMs = 5000;
+
 /** A write to a silent leader looks for a successor after these times: an election takes a second. */
 const successorChecksMs = { first: 1000, interval: 400 };
 
@@ -74,6 +78,8 @@ export class GatewayPool implements Endpoints {
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
   readonly #leader: LeaderTracker;
+  /** Empty with one endpoint, because a stream then has nowhere else to go. */
+  readonly #monitors = new Map<string, EndpointMonitor>();
   readonly #toLeader = new CallCollector<PendingCall>(calls =>
     this.#sendGroup(calls, this.#leader.url),
   );
@@ -87,6 +93,8 @@ export class GatewayPool implements Endpoints {
     this.#urls = urls;
     this.#send = createGatewayFetch(access);
     this.#leader = new LeaderTracker(urls, this.#send);
+    if (urls.length === 1) return;
+    for (const url of urls) this.#monitors.set(url, new EndpointMonitor(url, this.#send));
   }
 
   get endpointCount(): number {
@@ -182,18 +190,18 @@ export class GatewayPool implements Endpoints {
     const timer = this.#failOverLater(attempt.failOverAfterMs);
     const slow = request.slowResponse;
     // A response that must not be discarded is awaited from a former leader too.
-    const scope = leaderUrl && !slow ? new AbortScope(signal) : undefined;
-    const stopWatching = scope && this.#abortIfDeposed(url, scope, waitMs);
+    const guard = slow ? undefined : this.#guardAttempt(url, leaderUrl !== undefined, attempt);
     try {
       const sent = { url, path, body };
       const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(sent, late, expects));
       const limits = {
         timeoutMs: waitMs + timeoutMs,
         slowResponse: slow && { ...slow, onLate },
-        signal: scope?.signal ?? signal,
+        signal: guard?.signal ?? signal,
       };
       const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
       const response = await exchange(url, httpAttempt);
+      this.#monitors.get(url)?.recordData();
       const parsed = parseResponse(sent, response, expects);
       recordGateway(url);
       if (attempt.prefersLeader) this.#leader.recordRole(url, readGatewayRole(response.headers));
@@ -204,8 +212,27 @@ export class GatewayPool implements Endpoints {
       throw error;
     } finally {
       realTimers.clearTimeout(timer);
-      stopWatching?.();
+      guard?.stop();
     }
+  }
+
+  /** Returns a signal that ends an attempt early: at a deposed leader, or in a hung long poll. */
+  #guardAttempt(
+    url: string,
+    isLeader: boolean,
+    { signal, waitMs = 0 }: Attempt,
+  ): { readonly signal: AbortSignal; stop(): void } | undefined {
+    const monitor = waitMs >= monitoredWaitMinMs ? this.#monitors.get(url) : undefined;
+    if (!isLeader && monitor === undefined) return undefined;
+    const scope = new AbortScope(signal);
+    const stopWatching = isLeader ? this.#abortIfDeposed(url, scope, waitMs) : undefined;
+    const stopMonitoring = monitor?.onHang(() => scope.abort());
+    const stop = (): void => {
+      stopWatching?.();
+      stopMonitoring?.();
+      scope.detach();
+    };
+    return { signal: scope.signal, stop };
   }
 
   /** Ends an attempt at a silent leader once another endpoint leads, before its timeout does. */
@@ -247,7 +274,21 @@ export class GatewayPool implements Endpoints {
       if (comment !== noLeaderComment || this.endpointCount === 1) return;
       throw new ClusterError('noLeader', `the gateway at ${url} knows no leader`);
     };
-    const reading = { send: this.#send, signal: scope.signal, onComment, ...limitStream(options) };
+    const monitor = this.#monitors.get(url);
+    let hangError: ClusterError | undefined;
+    const stopMonitoring = monitor?.onHang(error => {
+      hangError = error;
+      scope.abort();
+    });
+    // A caller that aborts may never resume this generator.
+    onAbort(scope.signal, () => stopMonitoring?.());
+    const callbacks = { onComment, onData: () => monitor?.recordData() };
+    const reading = {
+      send: this.#send,
+      signal: scope.signal,
+      ...callbacks,
+      ...limitStream(options),
+    };
     let { expects } = options;
     try {
       for await (const event of readEventStream(url, path, reading)) {
@@ -271,10 +312,11 @@ export class GatewayPool implements Endpoints {
           : 'it ended before its first event; check that the URL leads to a gateway',
       );
     } catch (cause) {
-      const error = toStreamError(url, explainWrongPath(url, cause));
+      const error = hangError ?? toStreamError(url, explainWrongPath(url, cause));
       if (!signal.aborted) this.#onFailure(url, current, error);
       throw error;
     } finally {
+      stopMonitoring?.();
       scope.detach();
     }
   }

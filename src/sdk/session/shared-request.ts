@@ -3,9 +3,10 @@ import { createParser } from 'eventsource-parser';
 import { type GatewayRole, readGatewayRole } from '../../api/core/gateway-role.ts';
 import type { CallResult, SharedCall } from '../../api/core/shared-calls.ts';
 import { type AbortScope, onAbort } from '../../common/platform/abort.ts';
+import { startTimer } from '../../common/platform/response-timer.ts';
 import type { GatewayFetch } from '../http/gateway-fetch.ts';
 import { toError } from '../http/http-error.ts';
-import { startTimer, toExchangeError } from '../http/http-exchange.ts';
+import { toExchangeError } from '../http/http-exchange.ts';
 import type { Attempt } from './attempt.ts';
 
 /** A call in a shared request. Exactly one of its callbacks runs. */
