@@ -37,6 +37,8 @@ export class ServerDirectory {
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
   #pollIndex = 0;
+  /** The connections whose latest poll has no response. */
+  readonly #silent = new WeakSet<ServerConnection>();
   /** It grows only while no server responds, so that a dead one delays no request for longer. */
   readonly #pollTimeout = new GrowingTimeout(pollTimeoutMs);
   /** Polls since the last one that got a response. */
@@ -76,6 +78,12 @@ export class ServerDirectory {
 
   get(serverId: string | undefined): ServerConnection | undefined {
     return this.#entries.find(({ connection }) => connection.id === serverId)?.connection;
+  }
+
+  /** Returns the server in this process, or else a random one that is not known to be silent. */
+  pickResponsive(): string | undefined {
+    const responsive = this.connections.filter(connection => !this.#silent.has(connection));
+    return this.#localServer?.id ?? responsive[Math.floor(Math.random() * responsive.length)]?.id;
   }
 
   /** The cluster name and ID to send with requests. */
@@ -237,9 +245,11 @@ export class ServerDirectory {
     // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
     // Its cluster ID must then not count towards the majority.
     const hasIdentity = this.#clusterIdentity.isKnown;
+    this.#silent.add(connection);
     const { description, refused } = await connection.describe(this.#pollTimeout.ms, {
       isBrief: true,
     });
+    this.#silent.delete(connection);
     const config = description?.config ? readConfig(description.config) : undefined;
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
     if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);

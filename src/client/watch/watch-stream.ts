@@ -17,7 +17,7 @@ export type WatchSpec<Name extends WatchName> = {
   /** The state machine to watch: `keys`, `journal`, `jobs` or `services`. */
   readonly machine: Name;
   readonly token?: ForwardedToken;
-  /** The server to try first. By default a random one, which spreads the load. */
+  /** The server to try first. By default a random one that responds, which spreads the load. */
   readonly firstServerId?: string | undefined;
   /** Selects the changes to deliver. */
   readonly filter: WatchFilter<Name>;
@@ -77,7 +77,8 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#options = options;
     this.#deliveredRevision = options.after;
     const { connections } = options.directory;
-    const firstIndex = connections.findIndex(({ id }) => id === options.firstServerId);
+    const { firstServerId = options.directory.pickResponsive() } = options;
+    const firstIndex = connections.findIndex(({ id }) => id === firstServerId);
     this.#serverIndex =
       firstIndex >= 0 ? firstIndex : Math.floor(Math.random() * connections.length);
     // Without the cluster ID, a server of another cluster with the same name could serve the watch.

@@ -71,3 +71,11 @@ test('a client spreads its reads over 7 of 50 servers', async t => {
   }
   t.is(used.size, 7);
 });
+
+test('a new watch avoids a server that has not answered its poll', async t => {
+  const { directory } = createDirectory(id => id !== 'n0');
+  t.teardown(() => directory.close());
+  await directory.identify();
+  const picked = new Set(Array.from({ length: 2000 }, () => directory.pickResponsive()));
+  t.deepEqual([picked.has('n0'), picked.size], [false, 49]);
+});

@@ -51,6 +51,10 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   'is reached only by operators, who get an error that names the limit': [
     '`service exec` sessions per server',
+    'Retention rules',
+  ],
+  'moves a client to another member, and applies only while a link is down': [
+    'Connections that one server relays for clients',
   ],
   'drops the oldest data by design, so being at the limit is the normal state': [
     'limits.historyMaxRevisions',
