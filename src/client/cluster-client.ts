@@ -1,4 +1,5 @@
 import { guardMethods } from '../common/errors/surplus-arguments.ts';
+import { linkKey } from './link-key.ts';
 
 /*
  * This module is the gRPC client under the gateway, the CLI, the agent and the SDK. It finds the
@@ -50,8 +51,6 @@ export type TransactOptions = {
 
 /** The key of a getter for this package's own code. */
 export const clusterIdKey = Symbol('clusterId');
-/** The key of a getter for this package's own code. */
-export const linkKey = Symbol('link');
 /** The key of an option for this package's own code. See `EncodedWrite.onBulk`. */
 export const onBulkKey = Symbol('onBulk');
 export type InternalTransactOptions = TransactOptions & {

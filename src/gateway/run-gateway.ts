@@ -2,7 +2,7 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
 import { listRelayedServers } from '../client/cluster/link-conditions.ts';
-import { type ClusterClient, linkKey, uncheckedClient } from '../client/cluster-client.ts';
+import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { createCheckedClient, listSeedServers } from '../client/create-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
 import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
@@ -203,7 +203,7 @@ function startBackgroundTasks(
   { gatewayClient, conditions, failures, denials, workloads }: GatewayContext,
 ): () => void {
   conditions.addSource(() => failures.listConditions());
-  conditions.addSource(() => listRelayedServers(gatewayClient[linkKey].directory));
+  conditions.addSource(() => listRelayedServers(gatewayClient));
   const stopWatchingConfig = watchConfiguration(configuration.path, {
     changed: edited => {
       gatewayClient.setSeedServers(listSeedServers({ ...configuration, nodes: edited.nodes }));

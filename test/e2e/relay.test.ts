@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { connect, createClient } from '../../src/sdk/client.ts';
 import { Worker } from '../../src/sdk/jobs/index.ts';
+import { runCli } from '../fixtures/cli-runner.ts';
 import { EtcdClient } from '../fixtures/etcd-client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { type ClusterOptions, TestCluster } from '../fixtures/test-cluster.ts';
@@ -75,7 +76,7 @@ for (const security of [undefined, 'require'] as const) {
           }
           t.is((await take(tail, 16)).length, 16);
           await until('the gateway to name its path', async () =>
-            /cannot reach n0, and sends its requests through n2/.test(await readStatus()),
+            /n0 cannot be reached directly.*through n2/.test(await readStatus()),
           );
           await until('health to name the link', async () =>
             /n1 cannot reach the leader n0/.test((await cluster.view()).reason),
@@ -122,6 +123,12 @@ async function checkEtcdAndJobs(t: ExecutionContext, cluster: TestCluster, addre
   t.teardown(() => etcd.close());
   await etcd.call('KV.Put', { key, value: key });
   t.is((await etcd.call('KV.Range', { key })).count, '1');
+  for (const command of ['status', 'doctor'])
+    await until(`${command} to reach the leader`, async () =>
+      /requests go through n2/.test(
+        (await runCli([command, '-c', join(cluster.folder, 'n1.json')])).stdout,
+      ),
+    );
   const connection = connect({ config: join(cluster.folder, 'n1.json') });
   await cluster.send('POST', '/v1/jobs', '{"queue":"mail","payload":{}}');
   let runCount = 0;

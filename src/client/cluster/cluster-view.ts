@@ -1,4 +1,8 @@
-import { type ActiveCondition, mergeConditions } from '../../common/conditions/condition.ts';
+import {
+  type ActiveCondition,
+  mergeConditions,
+  toActiveCondition,
+} from '../../common/conditions/condition.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
@@ -7,7 +11,7 @@ import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
 import { unreachableError } from '../connection/server-calls.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
 import { assessHealth, degradeHealth, type HealthReport } from './health.ts';
-import { listBrokenLinks } from './link-conditions.ts';
+import { findSilentLeader, listBrokenLinks, listRelayedServers } from './link-conditions.ts';
 import { compareMachineCode } from './machine-code.ts';
 import { buildMemberView, type MemberView } from './member-view.ts';
 import { addLowQuota } from './memory-status.ts';
@@ -73,12 +77,16 @@ export async function fetchClusterView(
   responses.push(...(await describeAll(newServers)));
   // If all requests have timed out, this process may be the slow one.
   const areAllSilent = legacyServers.length === 0 && responses.every(response => !response);
+  const silentLeader = await findSilentLeader(client, responses);
   const slowServers = knownServers.filter(
-    ({ id }) => areAllSilent || isSlowToRespond(id, responses),
+    ({ id }) => areAllSilent || id === silentLeader || isSlowToRespond(id, responses),
   );
   responses.push(...(await describeAll(slowServers, slowDescribeTimeoutMs)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
-  const mergedView = mergeViews(client.servers.filter(includes), descriptions);
+  const mergedView = addRelayedServers(
+    client,
+    mergeViews(client.servers.filter(includes), descriptions),
+  );
   const view = {
     ...mergedView,
     reason: [
@@ -166,6 +174,12 @@ export function addConditions(view: ClusterView, added: readonly ActiveCondition
   const conditions = mergeConditions([...known, ...added]);
   return { ...view, ...degradeHealth(view, conditions.slice(known.length)), conditions };
 }
+
+export const addRelayedServers = (client: ClusterClient, view: ClusterView): ClusterView =>
+  addConditions(
+    view,
+    listRelayedServers(client).map(report => toActiveCondition(report)),
+  );
 
 const getAppliedIndex = ({ facts }: ServerDescription): number => facts[0]?.fact.applied ?? 0;
 

@@ -6,7 +6,7 @@ import {
   readBackupLog,
   recordBackup,
 } from '../../client/cluster/backup-stream.ts';
-import { linkKey } from '../../client/cluster-client.ts';
+import { linkKey } from '../../client/link-key.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
 import { encodeBackup } from '../../storage/snapshot/backup-file.ts';

@@ -69,6 +69,8 @@ export const oneOf =
   (value, path) => {
     if (typeof value !== 'string') reject(path, value, `one of ${names.join(', ')}`);
     if (names.includes(value)) return;
+    // A similar symbol means something else, so it is no useful suggestion.
+    if (!/\w/.test(value)) reject(path, value, `one of ${names.join(', ')}`);
     throw new InvalidArgumentError(
       `${path} is ${describeValue(value)}; ${suggestName(value, names)}`,
     );

@@ -1,3 +1,4 @@
+import { warnOnce } from '../../common/errors/warn-once.ts';
 import {
   all,
   boolean,
@@ -73,5 +74,10 @@ export function encodeComparison(comparison: TxnComparison): object {
   const keys = key === undefined ? selectRange(comparison as KeyRange) : { key };
   const { is } = comparison;
   if (typeof value === 'number' && (is === '<' || is === '>')) return { ...keys, value, is };
+  if ((is === '<' || is === '>') && typeof value === 'object' && !ArrayBuffer.isView(value))
+    warnOnce(
+      'object comparison',
+      `"${is}" compares an object or null by its JSON text; for a counter, pass Number(entry.value)`,
+    );
   return { ...keys, ...encodeKeyTest(comparison, automaticFormat), is };
 }

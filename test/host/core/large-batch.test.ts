@@ -6,6 +6,7 @@ import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
 import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { batchChunkBytes, readLargeBatch } from '../../../src/host/journal/journal-batch-reader.ts';
 import { readPage } from '../../../src/host/journal/journal-page.ts';
+import { journalSlot } from '../../../src/machines/journal/state.ts';
 
 const toText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 const createBatch = (text: string) => {
@@ -42,7 +43,7 @@ function createServer(text: string, expiredBefore = 0) {
       yield batch;
     },
   };
-  const state = { states: { journal: { firstSeq: 1, lastSeq: batch.count } } };
+  const state = { states: { journal: { ...journalSlot.create(), lastSeq: batch.count } } };
   const read = async (from: number, limit: number, isGrouped = false): Promise<string[]> => {
     const range = { from, limit, throughSeq: batch.count, isGrouped };
     const { entries } = await readPage({ state, archive, timers } as never, range);

@@ -4,7 +4,7 @@ import type { DescribeServerReply } from '../../../src/transport/generated/gossi
 
 /** Creates a DescribeServer handler on a fake server with a manual role and timers. */
 function createServer() {
-  const view = { role: 'follower', term: 4, config: undefined };
+  const view = { role: 'follower', term: 4, config: undefined, pathToLeader: [] };
   const electionListeners = new Set<() => void>();
   const timers = new Set<() => void>();
   const registerIn = (runs: Set<() => void>) => (run: () => void) => {

@@ -2,7 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import { routeRequest } from '../../../api/calls/route-request.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { readBackupLog, recordBackup } from '../../../client/cluster/backup-stream.ts';
-import { linkKey } from '../../../client/cluster-client.ts';
+import { linkKey } from '../../../client/link-key.ts';
 import { decode } from '../../../common/codec/codec.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { type LogPage, logPageCodec } from '../../../formats/log-page.ts';

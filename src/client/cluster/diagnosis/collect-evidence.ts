@@ -5,7 +5,13 @@ import { type ProbeResult, probeTcp } from '../../../transport/grpc/tcp-probe.ts
 import type { ClusterClient, ServerDescription } from '../../cluster-client.ts';
 import { unreachableError } from '../../connection/server-calls.ts';
 import type { ServerAddress } from '../../connection/server-connection.ts';
-import { type ClusterView, isSlowToRespond, mergeViews } from '../cluster-view.ts';
+import {
+  addRelayedServers,
+  type ClusterView,
+  isSlowToRespond,
+  mergeViews,
+} from '../cluster-view.ts';
+import { findSilentLeader } from '../link-conditions.ts';
 
 /** Leaves time for a server's own probes, which take up to 1.2 s. */
 const describeTimeoutMs = 2500;
@@ -47,11 +53,12 @@ export async function collectEvidence(
   // The responses can reveal more members.
   probed.push(...(await probeAll(client.servers.filter(({ id }) => !hasId(probed, id)))));
   const responses = probed.map(({ description }) => description);
+  const silentLeader = await findSilentLeader(client, responses);
   const servers = await Promise.all(
     probed.flatMap(evidence => {
       const server = client.servers.find(({ id }) => id === evidence.id);
       if (server === undefined) return [];
-      const isSlow = isSlowToRespond(server.id, responses);
+      const isSlow = server.id === silentLeader || isSlowToRespond(server.id, responses);
       return [isSlow ? probeServer(client, server, slowDescribeTimeoutMs) : evidence];
     }),
   );
@@ -59,7 +66,7 @@ export async function collectEvidence(
   const denial = servers.find(({ failure }) => isAccessError(failure))?.failure;
   if (denial !== undefined && descriptions.length === 0) throw denial;
   return {
-    view: mergeViews(client.servers, descriptions),
+    view: addRelayedServers(client, mergeViews(client.servers, descriptions)),
     evidence: { observer, servers },
   };
 }
