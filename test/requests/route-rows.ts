@@ -61,7 +61,8 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
   'GET /v1/streams': coveredBy('query journal.streams'),
   'POST /v1/consumers/wait': constant,
   'GET /v1/consumers': constant,
-  'POST /v1/entries/trim': coveredBy('query journal.firstWithin'),
+  'POST /v1/entries/trim': coveredBy('query journal.planTrim'),
+  ...each('GET /v1/retention, PUT /v1/retention, DELETE /v1/retention', constant),
 
   'PUT /v1/kv/*key': load('empty', () => ['/v1/kv/new/0', jsonText(bodyMaxBytes)], consumes),
   'GET /v1/kv/*key': load('largeValue', ['/v1/kv/large']),
