@@ -142,7 +142,7 @@ test('GET /v1/entries/tail starts at "from" or after Last-Event-ID, and preserve
   let text = '';
   for await (const chunk of (await fetch(`${url}?from=3`)).body ?? []) {
     text += Buffer.from(chunk).toString();
-    if (text.endsWith('}}\n\n')) break;
+    if (text.includes('}}\n\n')) break;
   }
   t.true(text.includes('{"n":12345678901234567890}'), text);
   t.regex(await (await fetch(`${url}?from=9`)).text(), /event:end\ndata:\{"code":"future"/);
