@@ -39,10 +39,10 @@ try {
   const [admin, other] = [openClient(cluster, 'http'), openClient(cluster, 'http')];
   for (const client of [admin, other]) scope.teardown(() => client.close());
   const rows = {
-    'Warm-up': () => sleep(10_000),
+    'Warm-up': () => sleep(15_000),
     'No trim': () => sleep(10_000),
-    'One stream, and the 10 s after it': () =>
-      admin.log.trim({ stream: toName(streamCount / 2) }).then(() => sleep(10_000)),
+    'One stream, and the 20 s after it': () =>
+      admin.log.trim({ stream: toName(streamCount / 2) }).then(() => sleep(20_000)),
     'The two oldest entries, first time': () => admin.log.trim({ before: 3 }),
     'The next two': () => admin.log.trim({ before: 5 }),
   };

@@ -176,7 +176,7 @@ export type Fact = {
   /** Set by a candidate if the previous leader released its lease to transfer leadership to it. */
   readonly isTransferee: boolean;
 
-  /** The owner's wall clock when it published this state. Used only to report clock skew. */
+  /** The owner's wall clock when it published this state. Used for clock skew and retention. */
   readonly wallMs?: number | undefined;
   /** Opaque application data, as a Latin-1 string. The consensus core only relays it. */
   readonly note: string | undefined;

@@ -1,4 +1,5 @@
 import { type BatchSelection, narrowToRange } from '../../common/journal-filter.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { countTrims, type StreamTrim } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { listedTrimsMax } from '../../machines/journal/trims.ts';
@@ -8,6 +9,7 @@ import { firstVisibleSeq, removeTrimmed } from '../journal/trimmed-entries.ts';
 /** Ordinary reads end within these waits. A backup makes the purge fail until it has ended. */
 const readerWaitMs = 100;
 const readerWaitsMax = 20;
+const batchesPerTurn = 100;
 
 type PurgeHooks = {
   readonly purgeLog: () => Promise<void>;
@@ -60,12 +62,23 @@ export class StreamPurger {
           .filter(part => part.firstSeq <= part.lastSeq);
         if (parts.length > 0) await onStep();
         if (await this.#holdsTrimmed(journal, parts))
-          await archive.rewrite(file.lastSeq, batches => removeTrimmed(journal, batches));
+          await archive.rewrite(file.lastSeq, batches =>
+            removeTrimmed(journal, this.#pace(batches)),
+          );
       }
     }
     await archive.setPurgedTrim(countTrims(journal));
     for (const number of this.#pending.keys())
       if (number <= archive.purgedTrim) this.#pending.delete(number);
+  }
+
+  /** One read of a file can hold 10,000 batches, and a write needs several turns of the event loop. */
+  async *#pace(batches: AsyncIterable<ArchivedBatch>): AsyncGenerator<ArchivedBatch> {
+    let count = 0;
+    for await (const batch of batches) {
+      yield batch;
+      if (++count % batchesPerTurn === 0) await this.#sources.timers.yieldToEventLoop();
+    }
   }
 
   #listSelections(journal: JournalState): BatchSelection[] {

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { encode } from '../../common/codec/codec.ts';
+import { sortLazily } from '../../common/collections/sort-lazily.ts';
 import type { Steps } from '../../common/steps.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FramePosition } from '../fs/frames.ts';
@@ -45,13 +46,17 @@ export class IndexBuilder {
   }
 
   *encode(): Steps<Buffer> {
-    const names = [...this.#blocksByStream.keys()].sort((a, b) => (a < b ? -1 : 1));
-    const nameFilter = new Uint8Array(names.length);
+    const nameCount = this.#blocksByStream.size;
+    // A file can hold 200,000 streams, too many to sort in one step.
+    const sorted = yield* sortLazily([...this.#blocksByStream.keys()], (a, b) => a < b);
+    const nameFilter = new Uint8Array(nameCount);
     const pageWriter = new ByteWriter();
     const pages: NamePage[] = [];
-    for (let start = 0; start < names.length; start += namesPerPage) {
+    for (let start = 0; start < nameCount; start += namesPerPage) {
       yield;
-      pages.push(this.#writePage(pageWriter, names.slice(start, start + namesPerPage), nameFilter));
+      const length = Math.min(namesPerPage, nameCount - start);
+      const names = Array.from({ length }, (): string => sorted.next().value);
+      pages.push(this.#writePage(pageWriter, names, nameFilter));
     }
     const table = new ByteWriter();
     const columns = Object.keys(blockColumns) as (keyof Block)[];
