@@ -62,12 +62,6 @@ export const continueAfter = (
     ? { ...selection, lastSeq: firstSeq - 1 }
     : { ...selection, firstSeq: lastSeq + 1 };
 
-/** A server's limits on the whole journal. Undefined means unlimited. */
-export type JournalLimits = {
-  readonly maxBytes: number | undefined;
-  readonly maxAgeMs: number | undefined;
-};
-
 export const narrowToRange = (
   selection: BatchSelection,
   { firstSeq, lastSeq }: Pick<BatchSelection, 'firstSeq' | 'lastSeq'>,
@@ -76,17 +70,3 @@ export const narrowToRange = (
   firstSeq: Math.max(selection.firstSeq, firstSeq),
   lastSeq: Math.min(selection.lastSeq, lastSeq),
 });
-
-/** Returns the first entry of the archive files that fit a size limit. The newest one always does. */
-export function findSizeLimit(
-  { files }: { readonly files: readonly { firstSeq: number; sizeBytes: number }[] },
-  maxBytes = Number.POSITIVE_INFINITY,
-): number {
-  let totalBytes = 0;
-  for (let at = files.length - 1; at >= 0; at -= 1) {
-    totalBytes += files[at]?.sizeBytes ?? 0;
-    const newer = files[at + 1];
-    if (totalBytes > maxBytes && newer !== undefined) return newer.firstSeq;
-  }
-  return 1;
-}

@@ -1,5 +1,5 @@
 import type { TransferReason } from '../../common/events/transfer-reason.ts';
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import type { LogIndex, MemberChange, NodeId, Position, WallMs } from '../../common/types.ts';
 import type { DiskRoom, Entry } from './facts.ts';
 import type { Message } from './messages.ts';

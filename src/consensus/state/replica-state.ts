@@ -1,5 +1,5 @@
 import type { TransferReason } from '../../common/events/transfer-reason.ts';
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import type {
   ClusterId,
   Config,

@@ -1,4 +1,4 @@
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import { mebibyte } from '../../common/types.ts';
 import { totalMachineBytes } from '../../machines/runtime/quota/memory-usage.ts';
 import type { Archive, CompactableLog, Observer } from '../core/environment.ts';

@@ -1,5 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
-import { findSizeLimit, type JournalLimits } from '../../common/journal-filter.ts';
+import { findSizeLimit, type JournalLimits } from '../../common/journal-limits.ts';
 import { counterMax, type LogIndex, type Term } from '../../common/types.ts';
 import type { RetentionRule } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';

@@ -1,6 +1,6 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import { isAppend } from '../../machines/journal/appends.ts';

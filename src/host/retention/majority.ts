@@ -1,5 +1,5 @@
 import { clockSkewMaxMs } from '../../common/clock-skew.ts';
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import { getVoters, quorumSize } from '../../consensus/state/quorum.ts';
 import type { Host } from '../core/host.ts';
 

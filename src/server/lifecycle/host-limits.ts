@@ -1,4 +1,4 @@
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import { hourMs } from '../../common/units.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { CodeChannel } from '../../host/custom/isolation/protocol.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import { Scheduler } from '../../common/scheduling/scheduler.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { Replica } from '../../consensus/state/replica.ts';

@@ -1,4 +1,4 @@
-import type { JournalLimits } from '../../common/journal-filter.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type {
   DirectoryId,

@@ -1,7 +1,8 @@
 import { basename, join } from 'node:path';
 import { binarySearch } from '../../common/collections/binary-search.ts';
 import { ReaderHolds } from '../../common/collections/reader-holds.ts';
-import { type BatchSelection, continueAfter, findSizeLimit } from '../../common/journal-filter.ts';
+import { type BatchSelection, continueAfter } from '../../common/journal-filter.ts';
+import { findSizeLimit } from '../../common/journal-limits.ts';
 import { mebibyte } from '../../common/types.ts';
 import {
   type ArchivedBatch,
