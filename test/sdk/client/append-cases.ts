@@ -154,6 +154,25 @@ export const appendCases: readonly Case[] = [
     },
   },
   {
+    title: 'a late copy of a group that was rejected as too early stores nothing',
+    async run() {
+      let applyLate = (): unknown => assert.fail('no request was lost');
+      const cluster: AppendCluster = new AppendCluster(async apply => {
+        const { requests } = cluster;
+        if (requests.length === 2) {
+          applyLate = apply;
+          throw lost;
+        }
+        while (requests.length < 3) await nextTurn();
+        return apply();
+      });
+      const first = cluster.log.append([{ n: 0 }], { idempotencyKey: 'k' });
+      await Promise.all([first, cluster.log.append([{ n: 1 }])]);
+      assert.throws(applyLate, /callExpired/);
+      assert.deepEqual(cluster.numbers, [0, 1]);
+    },
+  },
+  {
     title: 'a lost fence fails only its own append',
     async run() {
       const { log } = new AppendCluster();

@@ -1,5 +1,6 @@
 import type { ClusterClient, TransactOptions } from '../../../src/client/cluster-client.ts';
 import { toTransactResponse } from '../../../src/client/write/transact-response.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { isAppend } from '../../../src/machines/journal/appends.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
@@ -25,6 +26,7 @@ export class AppendCluster {
   constructor(network: Network = async apply => apply()) {
     this.#network = network;
     this.#machines.wallMs = Date.now();
+    this.#machines.run({ type: 'raiseLevel', level: supportedFeatureLevel });
     this.#machines.open();
     const client = { transact: this.transact, close: () => undefined } as unknown as ClusterClient;
     // The session retries with slots, as over HTTP. Many endpoints keep its backoff short.
