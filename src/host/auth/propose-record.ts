@@ -1,7 +1,7 @@
 import { featureLevels } from '../../common/feature-levels.ts';
-import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { proposeTick } from '../core/propose-tick.ts';
 
 export type RecordContext = Pick<HostContext, 'applyLoop' | 'requests'> & {
   readonly diskStatus: () => { readonly level: string };
@@ -16,14 +16,7 @@ export function proposeRecord(
   if (applyLoop.state.level < featureLevels.usageRecords) return Promise.resolve(false);
   // The space that is left on a full disk is reserved for remedies.
   if (diskStatus().level === 'full') return Promise.resolve(false);
-  const operations = [operation];
-  const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
-  return new Promise(resolve => {
-    requests.propose([command], result => {
-      if (result.type === 'appended') requests.appliedAt(result.position, resolve);
-      else resolve(false);
-    });
-  });
+  return proposeTick({ requests }, [operation]);
 }
 
 /** A token, and how long ago it was used. */

@@ -1,11 +1,11 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry } from '../../consensus/state/facts.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { proposeTick } from '../core/propose-tick.ts';
 import { BusyError } from '../core/rejection.ts';
 import { getJournal, getJournalState } from '../journal/journal-reader.ts';
 import { type AgeBasis, timeToleranceMs } from './journal-limits.ts';
 import { findMajorityTime } from './majority.ts';
-import { proposeTick } from './propose-tick.ts';
 
 const checkIntervalMs = 250;
 /** Servers gossip their clocks from a second after their start. */

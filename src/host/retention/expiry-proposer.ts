@@ -6,6 +6,7 @@ import type { JournalState } from '../../machines/journal/state.ts';
 import { findStreamStart } from '../../machines/journal/trims.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { proposeTick } from '../core/propose-tick.ts';
 import {
   firstRetainedSeq,
   getJournalState,
@@ -14,7 +15,6 @@ import {
 import type { EntryDates } from './entry-dates.ts';
 import { findAgeLimit } from './journal-limits.ts';
 import { retentionIntervalMs } from './journal-retention.ts';
-import { proposeTick } from './propose-tick.ts';
 import { findQuietRanges } from './trim-plan.ts';
 
 /** A rule trims this often, or ten times per its age if that is shorter. */

@@ -1,6 +1,6 @@
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import type { HostContext } from '../core/host-context.ts';
+import type { HostContext } from './host-context.ts';
 
 /** Proposes operations as the leader, and resolves to whether they were applied. */
 export const proposeTick = (
