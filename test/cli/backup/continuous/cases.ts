@@ -47,6 +47,8 @@ async function checkRandomHistory(seed: number): Promise<void> {
   for (const { index, wallMs } of log.entries)
     if (wallMs >= log.wallMs - keepMs) await log.expectRestore({ atMs: wallMs }, index);
   assert.deepEqual(await log.verify(), []);
+  // The writers race, and may have crashed in every later base. Then the first one is still needed.
+  await log.write(keepMs / 1000 + 1).backUp(keepMs);
   await log.expectRefusal({ index: 2 }, /ranges are stored/);
 }
 
