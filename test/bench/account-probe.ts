@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream';
 import { isMainThread } from 'node:worker_threads';
 
 /*
- * Preloaded into each server of `npm run bench:account`. On SIGUSR2, it writes its counts to
+ * Preloaded into each server of `npm run bench -- account`. On SIGUSR2, it writes its counts to
  * `$ACCOUNT_DIRECTORY/PID`.
  */
 

@@ -15,7 +15,7 @@ import { createTempDirectory } from './queue-targets.ts';
 import { value } from './target.ts';
 
 /*
- * `npm run bench:account` counts what one etcd put at the leader costs each of three servers, and
+ * `npm run bench -- account` counts what one etcd put at the leader costs each of three servers, and
  * each process of the floor. One client sends the puts in sequence. The counts include periodic
  * work such as heartbeats, so a slow machine raises them slightly. It needs Linux and strace.
  */

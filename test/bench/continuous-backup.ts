@@ -1,5 +1,5 @@
 /*
- * `npm run bench:backup [-- GIGABYTES]` measures a continuous backup to SeaweedFS: its CPU time beside
+ * `npm run bench -- backup [GIGABYTES]` measures a continuous backup to SeaweedFS: its CPU time beside
  * that of three servers, and its memory and uploads for a large journal. With the argument `gaps`,
  * it counts the gaps under saturating writes, while the servers keep deleting their log.
  */
@@ -19,7 +19,7 @@ import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 
-const journalBytes = Number(process.argv[2] ?? 2) * 1e9;
+const journalBytes = Number(process.argv[3] ?? 2) * 1e9;
 const [turns, turnMs, writerCount] = [3, 10_000, 32];
 const [trimsPerRun, trimPauseMs] = [6, 3000];
 const scope = new TeardownScope();
@@ -152,7 +152,7 @@ async function measureGaps({ env }: Seaweed, batchSize: number): Promise<void> {
 
 try {
   const seaweed = await Seaweed.create(scope);
-  if (process.argv[2] === 'gaps') {
+  if (process.argv[3] === 'gaps') {
     printRow('Entries per request', 'Entries per second', 'Trims', 'Gaps');
     for (const batchSize of [1, 1000]) await measureGaps(seaweed, batchSize);
   } else await measureCpu(seaweed);

@@ -8,7 +8,7 @@ import { formatMedian } from './measure.ts';
 import { deadlineHeaders } from './target.ts';
 
 /*
- * `npm run bench:machine` compares calls of a custom state machine with release 0.4.0, in which every
+ * `npm run bench -- machine` compares calls of a custom state machine with release 0.4.0, in which every
  * server runs each command and no call has a time limit. The two clusters take turns.
  */
 

@@ -1,5 +1,5 @@
 /*
- * `npm run bench:consumers [-- CLIENTS]` measures the CPU time that 200 idle consumers add to a
+ * `npm run bench -- consumers [CLIENTS]` measures the CPU time that 200 idle consumers add to a
  * server and its gateway, alone and beside ten appends a second to another stream. A second cluster
  * without consumers gets the same appends at the same time.
  */
@@ -10,7 +10,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { openClient } from '../sdk/client/conformance.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 
-const clientCount = Number(process.argv[2] ?? 10);
+const clientCount = Number(process.argv[3] ?? 10);
 const consumerCount = 200;
 const turnMs = 60_000;
 const appendIntervalMs = 100;

@@ -1,5 +1,5 @@
 /*
- * `npm run bench:journal [-- ENTRIES]` compares reads on two journals, one ten times the size of the
+ * `npm run bench -- journal [ENTRIES]` compares reads on two journals, one ten times the size of the
  * other. Each stream has 100 entries, appended one at a time and spread over the whole journal.
  */
 import assert from 'node:assert/strict';
@@ -75,7 +75,7 @@ const printRow = (title: string, small: number, large: number) =>
   );
 
 try {
-  const entryCount = Number(process.argv[2] ?? 10_000_000);
+  const entryCount = Number(process.argv[3] ?? 10_000_000);
   const [small, large] = [await createJournal(entryCount / 10), await createJournal(entryCount)];
   process.stdout.write(
     `| Read | ${entryCount / 10} entries | ${entryCount} entries | Ratio |\n|---|--:|--:|--:|\n`,

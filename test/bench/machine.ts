@@ -1,10 +1,10 @@
-import { spawnSync } from 'node:child_process';
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { packageRoot, version } from '../../src/common/platform/package.ts';
+import { version } from '../../src/common/platform/package.ts';
 import { readEtcdVersion } from '../fixtures/installed-programs.ts';
 import { formatMedian } from './measure.ts';
+import { commit } from './record-run.ts';
 
 const syncCount = 300;
 const blockBytes = 4096;
@@ -13,7 +13,7 @@ const blockBytes = 4096;
 export function describeMachine(): readonly (readonly [what: string, text: string])[] {
   const [{ model = 'unknown' } = {}, ...otherCores] = cpus();
   return [
-    ['Program', `gossip-raft ${version}, commit ${describeCommit()}, Node.js ${process.version}`],
+    ['Program', `gossip-raft ${version}, commit ${commit}, Node.js ${process.version}`],
     ['Beside it', `etcd ${readEtcdVersion() ?? 'is not installed'}`],
     ['Date', new Date().toISOString().slice(0, 16).replace('T', ' ')],
     [
@@ -24,14 +24,6 @@ export function describeMachine(): readonly (readonly [what: string, text: strin
     ['Kernel', release()],
     ['Disk', `4 KiB write and fsync: ${formatMedian(syncTimesMs())} ms, median and range`],
   ];
-}
-
-function describeCommit(): string {
-  const git = (...args: string[]): string =>
-    spawnSync('git', args, { cwd: packageRoot, encoding: 'utf8' }).stdout?.trim() ?? '';
-  const changed =
-    git('status', '--porcelain', '--', 'src') === '' ? '' : ', with uncommitted changes';
-  return `${git('rev-parse', '--short', 'HEAD') || 'unknown'}${changed}`;
 }
 
 /** Times writes with fsync into preallocated space, which is how the log writes. */

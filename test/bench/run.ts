@@ -1,27 +1,37 @@
-import { measureEntries } from './entries.ts';
-import { measureKeys } from './keys.ts';
-import { measureServices } from './placement.ts';
-import { measureSnapshots } from './snapshots.ts';
+import { runNamed } from './run-named.ts';
 
-/*
- * `npm run costs [-- entries | keys 200000 | snapshots 1000000 | services 1000]`: CPU
- * microbenchmarks of writes, historical reads, snapshots and service placement, without network or
- * disk. They assert no thresholds, because those would fail on a busy machine.
- */
+/* `npm run bench -- NAME`. docs/internals/benchmarking.md describes the benchmarks. */
 
-const [, , selected, count] = process.argv;
-const benchmarks = {
-  entries: () => measureEntries(),
-  keys: () => measureKeys(Number(count ?? 100_000)),
-  services: () => measureServices(Number(count ?? 1000)),
-  snapshots: () => measureSnapshots(Number(count ?? 200_000)),
-};
-if (selected !== undefined && !Object.hasOwn(benchmarks, selected)) {
-  console.error(
-    `unknown benchmark ${selected}: expected one of ${Object.keys(benchmarks).join(', ')}`,
-  );
-  process.exitCode = 2;
-}
-for (const [name, measure] of Object.entries(benchmarks)) {
-  if (selected === undefined || selected === name) measure();
-}
+await runNamed('bench', {
+  account: () => import('./account.ts'),
+  backup: () => import('./continuous-backup.ts'),
+  bullmq: async args => (await import('./bullmq.ts')).benchBullMq(...args),
+  careless: async args => (await import('./comparison/careless.ts')).benchCareless(...args),
+  client: async args => (await import('./comparison/client.ts')).benchClient(...args),
+  consumers: () => import('./idle-consumers.ts'),
+  etcd: async args =>
+    (await import('./comparison/latency.ts')).benchLatency(
+      '--rows',
+      'of h2load|Kubernetes',
+      ...args,
+    ),
+  failover: async args => (await import('./failover.ts')).benchFailover(...args),
+  hash: () => import('./state-hash.ts'),
+  import: () => import('./import-cost.ts'),
+  jobs: async () => (await import('./jobs.ts')).benchJobs(),
+  journal: () => import('./journal-scale.ts'),
+  latency: async args => (await import('./comparison/latency.ts')).benchLatency(...args),
+  machine: () => import('./custom-machine.ts'),
+  'many-jobs': async args => (await import('./many-jobs.ts')).benchManyJobs(...args),
+  moves: async args => (await import('./moves.ts')).benchMoves(...args),
+  regression: async args => (await import('./comparison/regression.ts')).benchRegression(...args),
+  report: async args => (await import('./report.ts')).benchReport(...args),
+  scale: async args => (await import('./report.ts')).benchScale(...args),
+  security: () => import('./security.ts'),
+  services: async args => (await import('./services.ts')).benchServices(...args),
+  'simulated-scale': async () => (await import('./simulated-scale.ts')).benchSimulatedScale(),
+  slow: async args => (await import('./slow/slow.ts')).benchSlow(...args),
+  steps: async args => (await import('./steps.ts')).benchSteps(...args),
+  trim: () => import('./stream-trim.ts'),
+  zones: async () => (await import('../zones/run.ts')).benchZones(),
+});

@@ -8,7 +8,7 @@ import { formatMedian } from './measure.ts';
 import { deadlineHeaders, value } from './target.ts';
 
 /*
- * `npm run bench:security [-- --seconds N --servers N]` compares the HTTP throughput of a secured
+ * `npm run bench -- security [--seconds N --servers N]` compares the HTTP throughput of a secured
  * cluster, an unsecured one and release 0.3.0. They take turns, so that changes in machine speed
  * affect all three. Each ratio is the median of the ratios within a round.
  */
@@ -33,6 +33,7 @@ type Series = {
 };
 
 const { values } = parseArgs({
+  args: process.argv.slice(3),
   options: {
     seconds: { type: 'string', default: '360' },
     servers: { type: 'string', default: '3' },

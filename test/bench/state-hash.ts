@@ -8,7 +8,7 @@ import { sendAll } from './http-load.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 
 /*
- * `npm run bench:hash [-- --keys N,N --seconds N]` measures the share of each server's CPU time that
+ * `npm run bench -- hash [--keys N,N --seconds N]` measures the share of each server's CPU time that
  * goes into state hashes under a steady load of key writes. A measurement starts and ends just after
  * a comparison, so it covers whole periods. Hashing is timed by the wall clock, which overstates it
  * when the server waits for a core.
@@ -20,6 +20,7 @@ const value = 'v'.repeat(100);
 const countRevisions = (keyCount: number): number => Math.min(keyCount, 100_000);
 
 const { values } = parseArgs({
+  args: process.argv.slice(3),
   options: {
     keys: { type: 'string', default: '1000,1000000' },
     seconds: { type: 'string', default: '60' },

@@ -1,5 +1,5 @@
 /*
- * `npm run bench:trim [-- STREAMS]` measures how long trims hold up another client's writes on a
+ * `npm run bench -- trim [STREAMS]` measures how long trims hold up another client's writes on a
  * server with a million streams.
  */
 
@@ -11,7 +11,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { openClient } from '../sdk/client/conformance.ts';
 
 const scope = new TeardownScope();
-const streamCount = Number(process.argv[2] ?? 1_000_000);
+const streamCount = Number(process.argv[3] ?? 1_000_000);
 const toName = (number: number) => `orders/${Math.imul(number, 0x9e3779b1) >>> 0}`;
 
 async function fill(cluster: TestCluster) {

@@ -1,3 +1,4 @@
+import { recordRun } from '../bench/record-run.ts';
 import { forkCorruptionTrials } from './fork-trials.ts';
 import { mutations } from './mutations.ts';
 import type { Trial } from './trials.ts';
@@ -7,6 +8,7 @@ import type { Trial } from './trials.ts';
  * three-server cluster. `npm run damage -- 20 17` runs 20 trials, chosen with seed 17.
  */
 
+recordRun('damage');
 const count = Number(process.argv[2] ?? mutations.length);
 const seed = Number(process.argv[3] ?? 1);
 const startedAt = performance.now();

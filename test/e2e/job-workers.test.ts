@@ -3,7 +3,7 @@ import { runJobTrial } from '../fixtures/job-trial.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* `npm run soak:jobs` does the same with 25,000 jobs and 30 workers. */
+/* `npm run soak -- jobs` does the same with 25,000 jobs and 30 workers. */
 
 test.serial(
   'no job is lost or completed twice when workers and servers crash or stall',

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StoreHistory } from '../../src/simulation/linearizability/store-history.ts';
+import { recordRun } from '../bench/record-run.ts';
 import { type LeaderFault, runLinearizabilityTest } from '../fixtures/linearizable-run.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -10,6 +11,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
  * `npm run linearize -- 30`: injects faults into 30 real clusters and checks each client history.
  */
 
+recordRun('linearize');
 const runs = Number(process.argv[2] ?? 30);
 const faults: readonly LeaderFault[] = ['kill -9', 'SIGSTOP', 'cut links'];
 const faultsPerRun = 4;

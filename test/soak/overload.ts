@@ -5,13 +5,13 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { generateLoad, quantile } from './load-thread.ts';
 
 /*
- * `npm run soak:overload -- 120 10`: measures the capacity of three servers and a gateway for small
+ * `npm run soak -- overload 120 10`: measures the capacity of three servers and a gateway for small
  * and large bodies, then offers 10 times that rate for 120 seconds to test backpressure.
  */
 
-const seconds = Number(process.argv[2] ?? 120);
-const factor = Number(process.argv[3] ?? 10);
-const sizes = (process.argv[4] ?? '256,100000').split(',').map(Number);
+const seconds = Number(process.argv[3] ?? 120);
+const factor = Number(process.argv[4] ?? 10);
+const sizes = (process.argv[5] ?? '256,100000').split(',').map(Number);
 const capacityClients = 64;
 /** Below the gateway's connection limit, to leave room for health checks. */
 const clientsMax = 4000;

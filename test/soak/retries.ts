@@ -4,13 +4,13 @@ import { createClient } from '../../src/sdk/client/create-client.ts';
 import { startCluster } from '../../src/testing/test-cluster.ts';
 
 /*
- * `npm run soak:retries -- 15`: the SDK increments counters over HTTP at full speed for 15 minutes,
+ * `npm run soak -- retries 15`: the SDK increments counters over HTTP at full speed for 15 minutes,
  * on three servers. Fails if a write fails, or if the counters differ from the number of writes.
  * It also appends in bursts, whose entries must get consecutive numbers in the order of the calls.
  */
 
-const minutes = Number(process.argv[2] ?? 15);
-if (!(minutes > 0)) throw new Error(`expected a duration in minutes, got ${process.argv[2]}`);
+const minutes = Number(process.argv[3] ?? 15);
+if (!(minutes > 0)) throw new Error(`expected a duration in minutes, got ${process.argv[3]}`);
 const writerCount = 128;
 /** More than one request holds. */
 const appendsPerBurst = 600;

@@ -1,7 +1,14 @@
-/* `npm run soak -- 15` runs the steady campaign, and `npm run soak -- NAME` one of the others. */
-const name = process.argv[2];
-await import(
-  ['mixed', 'neighbour', 'backlog', 'orders'].includes(name ?? '')
-    ? `./${name}/campaign.js`
-    : './steady.js'
-);
+import { runNamed } from '../bench/run-named.ts';
+
+/* `npm run soak -- NAME`. docs/internals/testing.md describes the soaks and campaigns. */
+
+await runNamed('soak', {
+  backlog: () => import('./backlog/campaign.ts'),
+  jobs: () => import('./jobs.ts'),
+  mixed: () => import('./mixed/campaign.ts'),
+  neighbour: () => import('./neighbour/campaign.ts'),
+  orders: () => import('./orders/campaign.ts'),
+  overload: () => import('./overload.ts'),
+  retries: () => import('./retries.ts'),
+  steady: () => import('./steady.ts'),
+});

@@ -7,14 +7,14 @@ import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*
- * `npm run soak -- 15`: runs three servers and a gateway under moderate load for 15 minutes and
+ * `npm run soak -- steady 15`: runs three servers and a gateway under moderate load for 15 minutes and
  * tracks their memory. It fails if a server grows by more than 10 % after the first third of the
  * run. A warm-up first fills the bounded structures (recent batch IDs and the in-memory log tail).
  */
 
-const minutes = Number(process.argv[2] ?? 15);
-const operationsPerSecond = Number(process.argv[3] ?? 500);
-const warmUpBatches = Number(process.argv[4] ?? 110_000);
+const minutes = Number(process.argv[3] ?? 15);
+const operationsPerSecond = Number(process.argv[4] ?? 500);
+const warmUpBatches = Number(process.argv[5] ?? 110_000);
 const warmUpClients = 250;
 const sampleMs = Math.min(20_000, (minutes * 60_000) / 30);
 const batchMs = 20;

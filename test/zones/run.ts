@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
+import { commit } from '../bench/record-run.ts';
 import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
 import { linkSpec, objectBytes, serversPerZone, type ZoneMetrics } from './plan.ts';
 
@@ -54,7 +55,7 @@ function renderReport(results: readonly VariantResult[]): string {
   const today = new Date().toISOString().slice(0, 10);
   return `# Replication across three zones
 
-\`npm run bench -- zones\`, Node.js ${process.version}, ${cpus().length} cores, ${today}
+\`npm run bench -- zones\`, commit ${commit}, Node.js ${process.version}, ${cpus().length} cores, ${today}
 
 ${3 * serversPerZone} servers, ${serversPerZone} in each zone. Links between zones have a one-way delay of ${linkSpec.delayMs} ms and carry ${(linkSpec.bytesPerMs * 8) / 1000} Mbit/s in each direction. A client next to the leader puts 4 KiB objects, first at 200 per second and then as fast as possible. "Copies" is all traffic per put, including heartbeats, divided by 4 KiB.
 

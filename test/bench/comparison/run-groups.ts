@@ -4,6 +4,7 @@ import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import { missingProgram } from '../../fixtures/installed-programs.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { print } from '../measure.ts';
+import { formatCommand } from '../record-run.ts';
 import { measureDelays } from './delays.ts';
 import { formatSummary, type RowResult, renderReport, type Side } from './report.ts';
 import type { Group, NamedSystem, Row, Sample, Turn } from './row.ts';
@@ -95,7 +96,7 @@ export async function runGroups(
   render = renderReport,
 ): Promise<void> {
   const delays = await measureDelays();
-  const command = `npm run bench -- ${process.argv.slice(2).map(quote).join(' ')}`;
+  const command = formatCommand('bench');
   const results: RowResult[] = [];
   const interrupted = rejectOnInterrupt();
   for (const group of groups) {
@@ -115,8 +116,6 @@ function rejectOnInterrupt(): Promise<never> {
   interrupted.catch(() => undefined);
   return interrupted;
 }
-
-const quote = (arg: string): string => (/^[\w-]+$/.test(arg) ? arg : `'${arg}'`);
 
 /** Each run starts its own systems, because two clusters of one build can differ by a fifth. */
 export async function runGroup(

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { drawCharts } from '../../../src/cli/tools/evaluation/plots.ts';
 import { formatMedian, median } from '../measure.ts';
 import { type MetricName, metricFormats, metricValues, type Series } from '../metrics.ts';
+import { commit } from '../record-run.ts';
 import { type Block, renderHtml, renderMarkdown } from '../render.ts';
 import { type Report, type RowResult, renderReport } from './report.ts';
 import { buildChart, computeRatios, listRows } from './report-plots.ts';
@@ -26,7 +27,10 @@ export async function writeReport(
   writeFileSync(join(folder, 'report.md'), renderMarkdown(blocks));
   writeFileSync(join(folder, 'report.html'), renderHtml(`Benchmark: ${name}`, blocks, folder));
   const rows = results.map(result => ({ ...result, section: result.section?.title }));
-  writeFileSync(join(folder, 'results.json'), `${JSON.stringify({ command, results: rows })}\n`);
+  writeFileSync(
+    join(folder, 'results.json'),
+    `${JSON.stringify({ command, commit, results: rows })}\n`,
+  );
   writeFileSync(join(folder, 'results.csv'), toCsv(results));
 }
 
