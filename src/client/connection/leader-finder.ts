@@ -138,13 +138,7 @@ export class LeaderFinder {
       !this.#pendingSearch && this.leader === undefined && getLeaderTerm(reply) !== undefined;
     const probe = this.#probes.get(connection) ?? new LeaderProbe(connection, shouldKeep);
     this.#probes.set(connection, probe);
-    const { relays } = connection.path;
-    // A change of path cancels the request.
-    return probe
-      .ask(longPollMs)
-      .catch((error: unknown) =>
-        connection.path.relays === relays ? Promise.reject(error) : probe.ask(longPollMs),
-      );
+    return probe.ask(longPollMs);
   }
 
   /** Advances the backoff and returns the minimum duration of this search; 0 for the first. */

@@ -35,9 +35,15 @@ export class LeaderProbe {
 
   async #send(longPollMs: number): Promise<DescribeReply> {
     const options = { isBrief: true, leadsWithinMs: longPollMs };
-    const reply = await this.#timeout.run(timeoutMs =>
-      this.#connection.describe(longPollMs + timeoutMs, options),
-    );
+    const { path } = this.#connection;
+    const earlierReply = path.probeReply;
+    const reply = await this.#timeout
+      .run(timeoutMs => this.#connection.describe(longPollMs + timeoutMs, options))
+      .catch((error: unknown) => {
+        // A change of path cancels the request, but its probe has just asked the same question.
+        if (path.probeReply === undefined || path.probeReply === earlierReply) throw error;
+        return path.probeReply;
+      });
     if (this.#shouldKeep(reply)) this.#kept = { reply, untilMs: performance.now() + keptMs };
     return reply;
   }

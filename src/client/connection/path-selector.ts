@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { Channel, ChannelPool } from './channel-pool.ts';
 import type { ChannelAccess, Relays } from './tunnel.ts';
 
@@ -15,6 +16,8 @@ const paddingBytes = 1500;
 
 /** Moves the channels of a server to relays while it is out of reach, and back when it is not. */
 export class PathSelector {
+  /** The server's response to the probe that chose the current path. */
+  probeReply: DescribeReply | undefined;
   readonly #pool: ChannelPool;
   readonly #access: ChannelAccess;
   readonly #timeout = new GrowingTimeout(probeTimeoutMs);
@@ -29,7 +32,7 @@ export class PathSelector {
     this.#access = access;
   }
 
-  /** The members through which the server is reached. A change of path gives a new array. */
+  /** The members through which the server is reached. */
   get relays(): Relays {
     return this.#pool.relays;
   }
@@ -66,19 +69,21 @@ export class PathSelector {
     if (this.#isClosed) return false;
     const [{ generation }, channel] = [this.#pool, this.#pool.connect(relays)];
     this.#probing.add(channel);
-    const hasResponded = await (relays.length === 0
+    const reply = await (relays.length === 0
       ? this.#describe(channel, probeTimeoutMs)
       : this.#timeout.run(timeoutMs => this.#describe(channel, timeoutMs))
-    ).catch(() => false);
+    ).catch(() => undefined);
+    const hasResponded = Boolean(reply?.description);
     this.#probing.delete(channel);
     if (hasResponded && !this.#isClosed && this.#pool.generation === generation && shouldChange()) {
+      this.probeReply = reply;
       this.#pool.replaceChannels(channel);
       this.#scheduleReturn(0);
     } else channel.client.close();
     return hasResponded;
   }
 
-  #describe({ client }: Channel, timeoutMs: number): Promise<boolean> {
+  #describe({ client }: Channel, timeoutMs: number): Promise<DescribeReply | undefined> {
     const metadata = this.#access.createMetadata();
     metadata.set('padding-bin', randomBytes(paddingBytes));
     const request = { ...this.#access.getCluster(), isBrief: true };
@@ -87,7 +92,7 @@ export class PathSelector {
         request,
         metadata,
         { deadline: Date.now() + timeoutMs },
-        (error, reply) => (error ? reject(error) : resolve(Boolean(reply?.description))),
+        (error, reply) => (error ? reject(error) : resolve(reply)),
       ),
     );
   }

@@ -46,3 +46,22 @@ test('after a failed search, LeaderFinder long-polls the servers and returns a n
   probes.get('n1')?.reply(7);
   t.is((await second)?.id, 'n1', 'the finder does not wait for n0');
 });
+
+test('the probe of a new path counts as the claim of its server, but only once', async t => {
+  const path = { relays: [], probeReply: undefined as ProbeReply | undefined };
+  const claim: ProbeReply = { description: { facts: [], leadsTerm: 7 } };
+  const describe = async () => {
+    path.probeReply = claim;
+    throw new Error('the channel was replaced');
+  };
+  const connections = [{ id: 'n0', path, describe }];
+  const finder = new LeaderFinder({
+    get: () => undefined,
+    connections,
+    voterConnections: connections,
+  } as never);
+  await finder.find();
+  t.is(finder.leader, 'n0');
+  await finder.find();
+  t.is(finder.leader, undefined);
+});
