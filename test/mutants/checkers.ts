@@ -1,4 +1,5 @@
 import type { Checker } from './checker.ts';
+import type { Mutant } from './mutant.ts';
 
 /**
  * Checker suites are loaded lazily, because each mutant runs in a new process and needs only a few.
@@ -21,6 +22,16 @@ export const suites = {
   gateway: () => import('./checkers/gateway.ts'),
 };
 export type Suite = keyof typeof suites;
+
+/** These suites wait for sockets or timers, so they would time out at idle priority. */
+export const realTimeSuites: readonly Suite[] = [
+  'access',
+  'tls',
+  'discovery',
+  'etcd',
+  'limits',
+  'gateway',
+];
 
 const suitesByModule: Readonly<Record<string, readonly Suite[]>> = {
   cli: ['host'],
@@ -59,18 +70,27 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
 /** Returns whether mutants in this category use dedicated checkers instead of the simulator. */
 export const hasDedicatedCheckers = (focus: string): boolean => Object.hasOwn(suiteByFocus, focus);
 
-/**
- * Loads the dedicated checkers for `focus` or, if there are none, those for the mutated modules.
- */
+/** Returns the dedicated suite for `focus` or, if there is none, those for the mutated modules. */
+export function listSuites(focus: string, modules: readonly string[]): readonly Suite[] {
+  const dedicated = suiteByFocus[focus];
+  if (dedicated !== undefined) return [dedicated];
+  return [...new Set(modules.flatMap(name => suitesByModule[name] ?? []))];
+}
+
 export async function loadCheckers(
   focus: string,
   modules: readonly string[],
 ): Promise<readonly Checker[]> {
-  const dedicated = suiteByFocus[focus];
-  const selected =
-    dedicated === undefined ? modules.flatMap(name => suitesByModule[name] ?? []) : [dedicated];
-  const loaded = await Promise.all([...new Set(selected)].map(suite => suites[suite]()));
+  const loaded = await Promise.all(listSuites(focus, modules).map(suite => suites[suite]()));
   const applies = ({ modules: covered = [], focus: checkerFocus }: Checker): boolean =>
-    dedicated === undefined ? covered.some(name => modules.includes(name)) : checkerFocus === focus;
+    hasDedicatedCheckers(focus)
+      ? checkerFocus === focus
+      : covered.some(name => modules.includes(name));
   return loaded.flatMap(({ checkers }) => checkers).filter(applies);
 }
+
+/** Returns the arguments by which a mutant selects its checkers. */
+export const getScope = ({ focus, edits }: Mutant): [focus: string, modules: string[]] => [
+  focus ?? 'all',
+  [...new Set(edits.map(({ file }) => file.split('/')[1] ?? ''))],
+];

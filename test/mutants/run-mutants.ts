@@ -1,5 +1,5 @@
 import { runSeed } from '../../src/simulation/run-seed.ts';
-import { suites } from './checkers.ts';
+import { getScope, listSuites } from './checkers.ts';
 import type { Mutant } from './mutant.ts';
 import { MutantBuild } from './mutant-build.ts';
 import { readWitnesses, type Witnesses } from './witnesses.ts';
@@ -51,12 +51,16 @@ export function runMutants(
  * Runs every check that killed a mutant on the unmutated code, and describes those that did not pass.
  * Such a check would "kill" any mutant.
  */
-export async function findBaselineFailures(results: readonly CheckResult[]): Promise<string[]> {
+export async function findBaselineFailures(
+  tested: readonly Mutant[],
+  results: readonly CheckResult[],
+): Promise<string[]> {
   const killers = results.flatMap(({ kill }) =>
     kill && kill.seed === undefined ? kill.check : [],
   );
   const names = [...new Set(killers)];
-  const bySuite = await mapOnBuilds(Object.keys(suites), (suite, build) =>
+  const suites = new Set(tested.flatMap(mutant => listSuites(...getScope(mutant))));
+  const bySuite = await mapOnBuilds([...suites], (suite, build) =>
     build.run<[string, string | null][]>('check-baseline.js', [suite, ...names]),
   );
   const verdicts = bySuite.flat();
@@ -81,7 +85,9 @@ async function mapOnBuilds<Item, Result>(
     }
     build.remove();
   };
-  await Promise.all(Array.from({ length: concurrency }, (_, index) => worker(index)));
+  await Promise.all(
+    Array.from({ length: Math.min(concurrency, items.length) }, (_, index) => worker(index)),
+  );
   return results;
 }
 
@@ -92,8 +98,7 @@ async function testMutant(
 ): Promise<CheckResult> {
   build.apply(mutant);
   const witness = witnesses[mutant.name];
-  const modules = new Set(mutant.edits.map(({ file }) => file.split('/')[1]));
-  const args = [mutant.focus ?? 'all', [...modules].join()];
+  const args = getScope(mutant).map(String);
   if (witness !== undefined) args.push(String(witness));
   const { kill, crash } = await build.run<CheckResult>('check-mutant.js', args);
   return { kill: (await failsWithoutMutant(kill)) ? undefined : kill, crash };

@@ -1,4 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
+import { chunk } from '../fixtures/chunk.ts';
+import { getScope, listSuites, realTimeSuites } from './checkers.ts';
 import type { Mutant } from './mutant.ts';
 
 /** The difference between the working tree and the base commit. */
@@ -29,6 +31,22 @@ export function selectForGate(mutants: readonly Mutant[], change: Change): reado
     ...mutants.filter((_, index) => index % shareCount === seed % shareCount),
   ]);
   return [...selected].slice(0, gateMutantsMax);
+}
+
+export type MutantGroup = { readonly mutants: readonly Mutant[]; readonly usesRealTime: boolean };
+
+const groupSize = 60;
+
+/** Divides the mutants into the steps of a run, each of which takes a few minutes. */
+export function groupMutants(mutants: readonly Mutant[]): readonly MutantGroup[] {
+  const hasRealTimeSuite = (mutant: Mutant): boolean =>
+    listSuites(...getScope(mutant)).some(suite => realTimeSuites.includes(suite));
+  return [false, true].flatMap(usesRealTime =>
+    chunk(
+      mutants.filter(mutant => hasRealTimeSuite(mutant) === usesRealTime),
+      groupSize,
+    ).map(group => ({ mutants: group, usesRealTime })),
+  );
 }
 
 /**

@@ -1,6 +1,7 @@
 import { optionsForSeed } from '../../src/simulation/options-for-seed.ts';
-import { runSeeds } from '../../src/simulation/run-seeds.ts';
+import { runSeeds, seedRange } from '../../src/simulation/run-seeds.ts';
 import type { WorldReport } from '../../src/simulation/world.ts';
+import { chunk } from '../fixtures/chunk.ts';
 
 /** The seeds that the gate runs. `choose-gate-seeds.ts` writes this file. */
 export const gateSeedsPath = 'test/simulation/gate-seeds.txt';
@@ -13,6 +14,12 @@ export function listServiceSeeds(count: number): readonly number[] {
   }
   return seeds;
 }
+
+/** Returns the seeds that every full run repeats, in groups that take a few minutes each. */
+export const groupFixedSeeds = (): readonly (readonly number[])[] => [
+  ...chunk(seedRange({ from: 1, count: 600 }), 100),
+  ...chunk(listServiceSeeds(60), 20),
+];
 
 /** Runs the seeds, and returns a description of each failure. */
 export async function findFailures(

@@ -11,7 +11,6 @@ const requiredCoverage = [
 ];
 
 test('clients that outlive restores in any order are never misled, despite faults', async t => {
-  t.timeout(300_000);
   const coverage = new Coverage();
   for (let seed = 1; seed <= 20; seed += 1)
     await t.notThrowsAsync(

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 export type Duration = { readonly seconds: number; readonly cpuSeconds: number };
 
 const path = 'test/stages/durations.tsv';
+export const isRecording = process.env['RECORD_DURATIONS'] === '1';
 
 /** The recorded duration of each test file. A new file has none until the next recording. */
 export function readDurations(): ReadonlyMap<string, Duration> {

@@ -14,15 +14,12 @@ export class PassedSteps {
 
   has(name: string): boolean {
     if (this.#path === undefined || !existsSync(this.#path)) return false;
-    return readFileSync(this.#path, 'utf8').split('\n').includes(toLine(name));
+    return readFileSync(this.#path, 'utf8').split('\n').includes(name);
   }
 
   add(name: string): void {
     if (this.#path === undefined) return;
     mkdirSync(dirname(this.#path), { recursive: true });
-    appendFileSync(this.#path, `${toLine(name)}\n`);
+    appendFileSync(this.#path, `${name}\n`);
   }
 }
-
-/** The fast stage runs on two versions of Node.js. */
-const toLine = (name: string): string => `${name} on Node.js ${process.version}`;

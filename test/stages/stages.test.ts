@@ -1,12 +1,14 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
+import { until } from '../fixtures/until.ts';
 import { mutants } from '../mutants/mutants.ts';
-import { gateMutantsMax, selectForGate } from '../mutants/select-mutants.ts';
+import { gateMutantsMax, groupMutants, selectForGate } from '../mutants/select-mutants.ts';
 import { readDurations } from './durations.ts';
 import { PassedSteps } from './passed-steps.ts';
+import { runQueue } from './queue.ts';
 import {
   findStage,
   hasPrefix,
@@ -18,7 +20,8 @@ import {
   listTestFiles,
   stages,
 } from './stages.ts';
-import { StepRunner } from './step-runner.ts';
+import { type Step, StepRunner } from './step-runner.ts';
+import { listStageSteps } from './steps.ts';
 
 test('every listed path matches a test file, and every stage has one', t => {
   const files = listTestFiles();
@@ -67,11 +70,14 @@ test('StepRunner continues after a failure, and keeps only the log of the failed
   t.teardown(() => rmSync(folder, { recursive: true }));
   const printed: string[] = [];
   const runner = new StepRunner(folder, text => printed.push(text));
-  await runner.run([
-    { name: 'bad', command: ['sh', '-c', 'echo the cause >&2; exit 1'] },
-    { name: 'killed', command: ['sh', '-c', 'kill -9 $$'] },
-    { name: 'good', command: ['sh', '-c', 'echo 2 tests passed'] },
-  ]);
+  await runQueue(
+    step => runner.run(step),
+    [
+      { name: 'bad', mode: 'exclusive', command: ['sh', '-c', 'echo the cause >&2; exit 1'] },
+      { name: 'killed', mode: 'exclusive', command: ['sh', '-c', 'kill -9 $$'] },
+      { name: 'good', mode: 'exclusive', command: ['sh', '-c', 'echo 2 tests passed'] },
+    ],
+  );
   t.deepEqual(runner.failureLogs, [join(folder, 'bad.log'), join(folder, 'killed.log')]);
   t.deepEqual([...runner.durations.keys()], ['good']);
   t.is(readdirSync(folder).length, 2);
@@ -84,10 +90,14 @@ test('a second run with the same record repeats only the steps that failed', asy
   t.teardown(() => rmSync(folder, { recursive: true }));
   const steps = ['true', 'false'].map(name => ({
     name,
+    mode: 'shared' as const,
     command: ['sh', '-c', `echo ${name} >> "$0"; ${name}`, join(folder, 'runs')] as const,
   }));
   for (const record of ['first', 'first', 'second'])
-    await new StepRunner(folder, () => undefined, new PassedSteps(join(folder, record))).run(steps);
+    for (const step of steps)
+      await new StepRunner(folder, () => undefined, new PassedSteps(join(folder, record))).run(
+        step,
+      );
   t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'true\nfalse\nfalse\ntrue\nfalse\n');
 });
 
@@ -97,8 +107,59 @@ test('StepRunner counts the CPU time of the processes that a step starts', async
   const runner = new StepRunner(folder, () => undefined);
   const busy = 'while (process.cpuUsage().user < 200_000);';
   const command = ['sh', '-c', '"$0" -e "$1"; true', process.execPath, busy] as const;
-  await runner.run([{ name: 'busy', command }]);
+  await runner.run({ name: 'busy', mode: 'shared', command });
   t.true((runner.durations.get('busy')?.cpuSeconds ?? 0) >= 0.15);
+});
+
+test('the steps of all stages have distinct names, and cover every test file and mutant', t => {
+  const steps = stages.flatMap(listStageSteps);
+  t.is(new Set(steps.map(({ name }) => name)).size, steps.length);
+  const words = new Set(steps.flatMap(({ command }) => command));
+  t.deepEqual(
+    listTestFiles().filter(file => !words.has(file)),
+    [],
+  );
+  t.is(new Set(groupMutants(mutants).flatMap(group => group.mutants)).size, mutants.length);
+});
+
+test('an exclusive step runs beside idle steps only, and spare steps end with it', async t => {
+  const running = new Map<string, () => void>();
+  const create = (mode: Step['mode'], names: string): Step[] =>
+    [...names].map(name => ({ name, mode, command: ['true'] }));
+  const queue = runQueue(
+    ({ name }) => new Promise(resolve => running.set(name, resolve)),
+    [...create('exclusive', 'de'), ...create('shared', 'abc'), ...create('idle', 'i')],
+    create('idle', 'xyz'),
+  );
+  const seen = [];
+  for (const name of 'abcidxey') {
+    await new Promise(setImmediate);
+    seen.push([...running.keys()].sort((a, b) => a.localeCompare(b)).join(''));
+    running.get(name)?.();
+    running.delete(name);
+  }
+  await queue;
+  t.deepEqual(seen, ['abi', 'bci', 'ci', 'di', 'dx', 'ex', 'ey', 'y']);
+});
+
+test('an idle step has the lowest priority, and ends when the runner stops', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const runner = new StepRunner(folder, () => undefined);
+  const running = runner.run({
+    name: 'idle',
+    mode: 'idle',
+    command: ['sh', '-c', 'echo $$; sleep 600'],
+  });
+  const pid = await until(
+    'its process',
+    () => Number(readFileSync(join(folder, 'idle.log'), 'utf8')) || undefined,
+    120_000,
+  );
+  t.is(getPriority(pid), 19);
+  runner.stop();
+  await running;
+  t.is(runner.failureLogs.length, 1);
 });
 
 test('the gate selects 2% of the mutants, and 50 commits can cover them all', t => {

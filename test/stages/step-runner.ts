@@ -1,22 +1,30 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import pLimit from 'p-limit';
 import type { Duration } from './durations.ts';
 import { PassedSteps } from './passed-steps.ts';
 
 /** One process, usually AVA with one test file. */
 export type Step = {
   readonly name: string;
+  /** An exclusive step runs beside idle steps only. Those must not depend on the real clock. */
+  readonly mode: 'shared' | 'exclusive' | 'idle';
   readonly command: readonly [program: string, ...args: string[]];
   readonly env?: Readonly<Record<string, string>>;
 };
 
 /** Runs its arguments, and writes the CPU time of the shell and of its children to descriptor 3. */
 const timingScript = '"$@" 3>&-; status=$?; times >&3; exit $status';
+
+/**
+ * Linux divides the CPU between sessions before it looks at a process's priority, so an idle step has
+ * its own session and lowers that too. Other systems have only `renice`.
+ */
+const idleScript =
+  '{ renice -n 19 -p $$; chrt --idle --pid 0 $$; echo 19 > /proc/self/autogroup; } > /dev/null 2>&1';
 
 /** Adds up the output of the shell's `times`, such as `0m1.25s 0m0.5s`. */
 const sumTimes = (output: string): number =>
@@ -34,6 +42,7 @@ export class StepRunner {
   readonly #logDirectory: string;
   readonly #print: (text: string) => void;
   readonly #passed: PassedSteps;
+  readonly #idleProcesses = new Set<ChildProcess>();
 
   constructor(logDirectory: string, print: (text: string) => void, passed = new PassedSteps()) {
     this.#passed = passed;
@@ -41,12 +50,12 @@ export class StepRunner {
     this.#print = print;
   }
 
-  /** Runs every step, also after a failure. */
-  async run(steps: readonly Step[], concurrency = 1): Promise<void> {
-    await pLimit(concurrency).map(steps, step => this.#runStep(step));
+  /** Ends the idle steps, which a signal from the terminal does not reach. */
+  stop(): void {
+    for (const { pid } of this.#idleProcesses) if (pid !== undefined) process.kill(-pid);
   }
 
-  async #runStep({ name, command, env }: Step): Promise<void> {
+  async run({ name, mode, command, env }: Step): Promise<void> {
     if (this.#passed.has(name)) {
       this.#print(`passed   before  ${name}\n`);
       return;
@@ -56,12 +65,17 @@ export class StepRunner {
     // A process that outlives its test would hold a pipe open, so the output goes to a file.
     const log = openSync(path, 'w');
     const startedAt = performance.now();
-    const child = spawn('sh', ['-c', timingScript, 'sh', ...command], {
+    const isIdle = mode === 'idle';
+    const script = isIdle ? `${idleScript}; ${timingScript}` : timingScript;
+    const child = spawn('sh', ['-c', script, 'sh', ...command], {
+      detached: isIdle,
       stdio: ['ignore', log, log, 'pipe'],
       env: { ...process.env, ...env },
     });
+    if (isIdle) this.#idleProcesses.add(child);
     const times = text(child.stdio[3] as Readable);
     const [code] = await once(child, 'exit').finally(() => closeSync(log));
+    this.#idleProcesses.delete(child);
     const elapsedSeconds = (performance.now() - startedAt) / 1000;
     const seconds = `${elapsedSeconds.toFixed(1)} s`.padStart(8);
     const output = readFileSync(path, 'utf8');
@@ -70,7 +84,9 @@ export class StepRunner {
       this.#print(`passed ${seconds}  ${name}${counts === undefined ? '' : ` (${counts})`}\n`);
       rmSync(path);
       this.#passed.add(name);
-      this.durations.set(name, { seconds: elapsedSeconds, cpuSeconds: sumTimes(await times) });
+      const cpuSeconds = sumTimes(await times);
+      // The elapsed time of an idle step depends on the other lane.
+      this.durations.set(name, { seconds: isIdle ? cpuSeconds : elapsedSeconds, cpuSeconds });
     } else {
       this.#print(`FAILED ${seconds}  ${name}\n${output}\n`);
       this.failureLogs.push(path);
