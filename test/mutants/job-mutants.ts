@@ -197,7 +197,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'job groups are not served round-robin',
     inFile(
-      'machines/jobs/fair-queue.ts',
+      'machines/jobs/ready-queue.ts',
       'lastClaimToken ?? groupQueue.jobs.first?.[0]',
       'groupQueue.jobs.first?.[0]',
     ),

@@ -3,10 +3,10 @@ import { count, fields } from '../../common/codec/codecs.ts';
 import { toSortable } from '../../common/collections/expiring-map.ts';
 import { toDelayKey } from '../jobs/bull/bull-index.ts';
 import { firstPrioritizedRank, toFrontRank } from '../jobs/bull/bull-job.ts';
-import type { JobList } from '../jobs/fair-queue.ts';
 import type { JobRecord, JobState } from '../jobs/job.ts';
 import type { JobTable } from '../jobs/job-table.ts';
 import type { QueueIndex } from '../jobs/queue-index.ts';
+import type { JobList } from '../jobs/ready-queue.ts';
 import type { BullState } from './job-view.ts';
 
 /* Counts and lists a queue's jobs by BullMQ's states. */

@@ -2,9 +2,9 @@ import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
 import { BullIndex } from './bull/bull-index.ts';
 import { getRank, isBullDelayed } from './bull/bull-job.ts';
-import { FairQueue, type JobList } from './fair-queue.ts';
 import { isRetrying, type JobRecord, type JobState } from './job.ts';
 import { jobMemoryBytes, measureOutput } from './memory.ts';
+import { type JobList, ReadyQueue } from './ready-queue.ts';
 
 const emptyList: JobList = new RadixMap();
 
@@ -39,7 +39,7 @@ const isTimed = (job: JobRecord): boolean =>
 export class QueueIndex {
   readonly #jobsByState = new Map<JobState, JobList>();
   /** Ready jobs by priority, highest first. */
-  readonly #readyQueues: RadixMap<FairQueue>;
+  readonly #readyQueues: RadixMap<ReadyQueue>;
   readonly #statsByGroup = new Map<string, GroupStats>();
   /** By group, the number of jobs that wait for a retry. */
   readonly #retryingCounts = new Map<string, number>();
@@ -70,7 +70,7 @@ export class QueueIndex {
   }
 
   /** The ready jobs by rank. */
-  get ranks(): Pick<RadixMap<FairQueue>, 'get' | 'entries' | 'size'> {
+  get ranks(): Pick<RadixMap<ReadyQueue>, 'get' | 'entries' | 'size'> {
     return this.#readyQueues;
   }
 
@@ -177,7 +177,7 @@ export class QueueIndex {
       this.#readyCount += 1;
       if (job.flow?.parents.length) this.#readyDependents.set(number, true);
       this.#adjustCount(group, 'ready', 1);
-      const jobs = this.#readyQueues.get(getRank(job)) ?? new FairQueue(this.#memoryCounter);
+      const jobs = this.#readyQueues.get(getRank(job)) ?? new ReadyQueue(this.#memoryCounter);
       if (jobs.size === 0) this.#readyQueues.set(getRank(job), jobs);
       jobs.add(group, sortKey, number, this.turnOf(group));
       return;

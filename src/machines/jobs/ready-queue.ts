@@ -10,7 +10,7 @@ type GroupQueue = { readonly jobs: JobList; turn: number };
  * The ready jobs of one priority, served round-robin across groups: the least recently served group
  * goes first, and each group is FIFO. Ungrouped jobs form one group.
  */
-export class FairQueue {
+export class ReadyQueue {
   /** The jobs of all groups. */
   readonly all: JobList;
   readonly #groups = new Map<string, GroupQueue>();
