@@ -7,14 +7,11 @@ import { copyJson } from '../../../common/copy-arguments.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
 import { guardFunction } from '../../../common/errors/surplus-arguments.ts';
-import { sleep } from '../../../common/platform/abort.ts';
-import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { isError } from '../../is-error.ts';
 import {
   createPatientOptions,
   isOutOfRoom,
   type PatientOptions,
-  patientBackoff,
   repeatWhile,
 } from '../../session/patience.ts';
 import { isTransient } from '../../session/retry.ts';
@@ -424,18 +421,20 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     worker.emit('completed', job, result);
   }
 
+  /** Returns an Error if the request is invalid, and undefined if the attempt ends first. */
   async #sendUntilAnswered(request: SettleRequest): Promise<SettleResult | Error | undefined> {
     const { signal } = this.controller;
-    for (let retries = 0; !signal.aborted; retries += 1) {
-      const response = await this.#trySend(request);
-      if (response !== undefined) return response;
-      await sleep(computeBackoffMs(retries, patientBackoff), signal);
-    }
-    return undefined;
+    if (signal.aborted) return undefined;
+    const send = () => this.#send(request);
+    return await repeatWhile(send, () => true, signal).catch(() => undefined);
   }
 
-  /** Returns an Error if the request is invalid, and undefined if it can be retried. */
-  async #trySend(request: SettleRequest): Promise<SettleResult | Error | undefined> {
+  #trySend(request: SettleRequest): Promise<unknown> {
+    return this.#send(request).catch(() => undefined);
+  }
+
+  /** Returns an Error if the request is invalid. Reports and throws one that a retry may avoid. */
+  async #send(request: SettleRequest): Promise<SettleResult | Error> {
     try {
       return await this.#context.batcher.submit(request);
     } catch (error) {
@@ -446,7 +445,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
         (request.action === 'complete' && error.code === 'level');
       if (isInvalid) return error as Error;
       this.#context.reporter.reportError(error);
-      return undefined;
+      throw error;
     }
   }
 
