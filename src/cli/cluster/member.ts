@@ -115,24 +115,44 @@ export async function replaceMember(
   const submit = async (api: Api) => {
     const body =
       replacement === undefined
-        ? { force: options.force === true || (await isKnownToBeStopped(api, name)) }
+        ? { force: options.force === true }
         : {
             with: replacement,
             address: await resolveAddress(api, replacement, address),
             force: options.force,
           };
-    const call = { params: { id: name }, body, expects: 'accepted' } as const;
-    await api.call('POST /v1/members/{id}/replace', call, repeatable).catch((error: unknown) => {
-      throw addAdvice(error, name);
-    });
+    await submitReplacement(api, name, body);
   };
   await changeMembers(options, submit, replacement ?? name);
 }
 
-/** The route would wait for the leader to notice, because a gateway may be cut off from a member. */
-const isKnownToBeStopped = async ({ servers }: Api, name: string): Promise<boolean> =>
-  servers !== undefined &&
-  !(await servers.client.hasDataDirectory(await servers.client.member(name, commandTimeoutMs)));
+/**
+ * The cluster needs an election timeout to notice that a member has stopped. The request is
+ * therefore repeated until it is accepted, or until any server hears from the member again.
+ */
+export async function submitReplacement(
+  api: Api,
+  name: string,
+  body: NonNullable<RouteCall<'POST /v1/members/{id}/replace'>['body']>,
+): Promise<unknown> {
+  const call = { params: { id: name }, body, expects: 'accepted' } as const;
+  const startedAtMs = performance.now();
+  for (;;) {
+    try {
+      return await api.call('POST /v1/members/{id}/replace', call, repeatable);
+    } catch (error) {
+      const seemsAlive = error instanceof RequestProblem && error.code === 'stillThere';
+      if (!seemsAlive || !(await isSilentFor(api, name, performance.now() - startedAtMs)))
+        throw addAdvice(error, name);
+    }
+    await wait(pollIntervalMs);
+  }
+}
+
+async function isSilentFor(api: Api, name: string, durationMs: number): Promise<boolean> {
+  const { members } = await api.call('GET /v1/cluster', { expects: 'members' });
+  return members.some(({ id, age_ms: ageMs }) => id === name && ageMs > durationMs);
+}
 
 function addAdvice(error: unknown, name: string): unknown {
   if (!(error instanceof RequestProblem)) return error;

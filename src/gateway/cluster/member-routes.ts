@@ -1,6 +1,6 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { clusterGroup } from '../../api/routes/cluster.ts';
-import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import {
   type PutChange,
@@ -114,7 +114,7 @@ async function planDirectoryReset(
 ): Promise<readonly MemberChange[]> {
   // A member with no registered directory can already join with any directory.
   if (directoryId === undefined) return [];
-  if (!force && (await isDirectoryInUse(client, id, directoryId))) {
+  if (!force && isDirectoryInUse(await fetchClusterView(client), id, directoryId)) {
     const detail = `${id} is still running with the data directory to be replaced`;
     const hint = `Stop ${id} first, or send {"force":true} to abandon the data in that directory.`;
     throw new RequestProblem('stillThere', detail, hint);
@@ -124,17 +124,18 @@ async function planDirectoryReset(
 
 /**
  * Checks whether the member is still running with this directory. The leader's view counts too,
- * because the gateway may be partitioned from the member.
+ * because the gateway may be partitioned from the member. If no leader responds, the other servers'
+ * gossip counts instead.
  */
-async function isDirectoryInUse(
-  client: ClusterClient,
+export function isDirectoryInUse(
+  { members, leader, gossipTimeoutMs = 0 }: ClusterView,
   id: NodeId,
   directoryId: DirectoryId,
-): Promise<boolean> {
-  const { members } = await fetchClusterView(client);
+): boolean {
   const status = members.find(member => member.id === id);
-  const isAlive = status?.reachable === true || status?.isFollowing === true;
-  return isAlive && status?.fact?.directoryId === directoryId;
+  if (status?.fact?.directoryId !== directoryId) return false;
+  if (status.reachable) return true;
+  return leader === undefined ? status.ageMs <= gossipTimeoutMs : status.isFollowing;
 }
 
 async function submitChanges(
