@@ -48,7 +48,7 @@ export class MemberCertificates implements PeerSecurity {
   /** The number of peer messages and connections refused for a revoked certificate. */
   refusalCount = 0;
   readonly #eventLog: EventLog;
-  readonly #mirror = new RevocationMirror(message => this.#eventLog.log('warn', message));
+  readonly #mirror: RevocationMirror;
   /** The last certificate that each member presented. */
   readonly #presentedCertificates = new Map<NodeId, CertificateUse>();
   readonly #refusedMembers = new RefusedMembers();
@@ -57,9 +57,10 @@ export class MemberCertificates implements PeerSecurity {
   #lastProposal = { key: '', atMs: 0 };
   #presentedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(store: CredentialStore, eventLog: EventLog) {
+  constructor(store: CredentialStore, eventLog: EventLog, outputRoot: string) {
     this.dial = { store, hasToken: false };
     this.#eventLog = eventLog;
+    this.#mirror = new RevocationMirror(outputRoot, eventLog);
   }
 
   start(context: HostContext): void {

@@ -1,4 +1,5 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { EventLog } from '../../logging/event-log.ts';
 import { type AuthState, listValues } from '../../machines/auth/state.ts';
 import { readFileVersion } from '../../security/credential-store.ts';
 import {
@@ -8,33 +9,52 @@ import {
 } from '../../security/revocation-file.ts';
 import { revocationFile } from '../../security/tls-files.ts';
 
-/** Copies the replicated revocations to `revoked.jsonl`, and finds those that only the file has. */
+/** One directory's file as it was last read or written. Validating a long one takes a while. */
+type Copy = {
+  readonly directory: string;
+  version: string;
+  listed: readonly Revocation[];
+  readonly problem?: string;
+};
+
+/**
+ * Copies the replicated revocations to `revoked.jsonl`, and finds those that only the file has. If
+ * the TLS directory is read-only, it writes to a fallback directory. It always reads both.
+ */
 export class RevocationMirror {
   /** The unexpired revocations that the replicated state lacks, as after a restore. */
   missing: readonly Revocation[] = [];
-  /** Why the file cannot be read. */
+  /** Why a file cannot be read. */
   problem: string | undefined;
-  readonly #warn: (message: string) => void;
+  readonly #fallbackDirectory: string;
+  readonly #eventLog: Pick<EventLog, 'log'>;
   #comparedRecords: object | undefined;
-  /** The file as it was last read or written. Validating a long one takes a while. */
-  #file: { readonly version: string; readonly listed: readonly Revocation[] } | undefined;
-  #hasWarned = false;
+  #copies: readonly Copy[] = [];
+  #loggedLevel: 'info' | 'warn' | undefined;
 
-  constructor(warn: (message: string) => void) {
-    this.#warn = warn;
+  constructor(fallbackDirectory: string, eventLog: Pick<EventLog, 'log'>) {
+    this.#fallbackDirectory = fallbackDirectory;
+    this.#eventLog = eventLog;
   }
 
-  /** Reads the file only if it has changed, and writes it only if it or the records have. */
-  update(directory: string, records: AuthState['certificates']): void {
-    const version = readFileVersion(revocationFile(directory));
-    if (this.#file?.version !== version) this.#file = { version, listed: this.#read(directory) };
-    else if (this.#comparedRecords === records) return;
+  /** Reads a file only if it has changed, and writes only if a file or the records have. */
+  update(tlsDirectory: string, records: AuthState['certificates']): void {
+    const primary = readCopy(tlsDirectory, this.#copies[0]);
+    const fallback = readCopy(this.#fallbackDirectory, this.#copies[1]);
+    const areFilesUnchanged = primary === this.#copies[0] && fallback === this.#copies[1];
+    if (areFilesUnchanged && this.#comparedRecords === records) return;
+    this.#copies = [primary, fallback];
     this.#comparedRecords = records;
-    const { listed } = this.#file;
-    this.missing = listed.filter(
+    this.problem = primary.problem ?? fallback.problem;
+    const listed = new Map(
+      [...primary.listed, ...fallback.listed].map(item => [item.serial, item]),
+    );
+    this.missing = [...listed.values()].filter(
       ({ serial, expiresAtMs }) => !records.get(serial)?.isRevoked && expiresAtMs > Date.now(),
     );
-    if (this.problem === undefined) this.#write(directory, records, listed);
+    const revoked = listValues(records).filter(({ isRevoked }) => isRevoked);
+    if (extendCopy(primary, revoked) !== undefined)
+      this.#logFallback(tlsDirectory, extendCopy(fallback, revoked));
   }
 
   /**
@@ -51,35 +71,41 @@ export class RevocationMirror {
     );
   }
 
-  #read(directory: string): readonly Revocation[] {
-    this.problem = undefined;
-    try {
-      return readRevocations(directory);
-    } catch (error) {
-      if (!(error instanceof StartupError)) throw error;
-      this.problem = error.message;
-      return [];
-    }
+  #logFallback(tlsDirectory: string, problem: string | undefined): void {
+    const level = problem === undefined ? 'info' : 'warn';
+    if (level === this.#loggedLevel) return;
+    this.#loggedLevel = level;
+    const [primary, fallback] = [tlsDirectory, this.#fallbackDirectory].map(revocationFile);
+    this.#eventLog.log(
+      level,
+      problem === undefined
+        ? `saving revocations in ${fallback} instead of ${primary}; keep that file through a restore`
+        : `cannot write ${primary} or ${fallback} (${problem}); before a restore, copy that file ` +
+            'here from the machine on which you run "gossip-raft tls" commands',
+    );
   }
+}
 
-  #write(
-    directory: string,
-    records: AuthState['certificates'],
-    before: readonly Revocation[],
-  ): void {
-    try {
-      const revoked = listValues(records).filter(({ isRevoked }) => isRevoked);
-      const listed = addRevocations(directory, revoked, before);
-      if (listed !== before)
-        this.#file = { version: readFileVersion(revocationFile(directory)), listed };
-    } catch (error) {
-      // The directory may be read-only on purpose.
-      if (this.#hasWarned) return;
-      this.#hasWarned = true;
-      this.#warn(
-        `cannot write ${revocationFile(directory)} (${(error as Error).message}); before a restore, ` +
-          'copy that file here from the machine on which you run "gossip-raft tls" commands',
-      );
-    }
+function readCopy(directory: string, previous: Copy | undefined): Copy {
+  const version = readFileVersion(revocationFile(directory));
+  if (previous?.directory === directory && previous.version === version) return previous;
+  try {
+    return { directory, version, listed: readRevocations(directory) };
+  } catch (error) {
+    if (!(error instanceof StartupError)) throw error;
+    return { directory, version, listed: [], problem: error.message };
+  }
+}
+
+/** Adds the revocations that the file lacks. Returns the reason if it cannot. */
+function extendCopy(copy: Copy, revoked: readonly Revocation[]): string | undefined {
+  if (copy.problem !== undefined) return copy.problem;
+  try {
+    const listed = addRevocations(copy.directory, revoked, copy.listed);
+    if (listed !== copy.listed) copy.version = readFileVersion(revocationFile(copy.directory));
+    copy.listed = listed;
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
   }
 }

@@ -22,6 +22,7 @@ import { CredentialStore } from '../../security/credential-store.ts';
 import type { Credentials } from '../../security/credentials.ts';
 import { DenialLog, type DeniedRequest } from '../../security/denial-log.ts';
 import { listCertificatesInUse } from '../../security/expiry.ts';
+import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 import { listAdminAccessConditions } from './admin-access.ts';
@@ -67,7 +68,11 @@ export class ServerSecurity {
       identity: { kind: 'server', name: nodeId },
       warn: message => eventLog.log('warn', message),
     });
-    this.members = new MemberCertificates(this.credentials, eventLog);
+    this.members = new MemberCertificates(
+      this.credentials,
+      eventLog,
+      resolveOutputRoot(dataRoot, nodeId),
+    );
   }
 
   /** Call it with the data directory locked, before the first message can arrive. */

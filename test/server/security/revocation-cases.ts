@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { KnownCertificates } from '../../../src/api/auth/certificate-status.ts';
 import { planRevocation } from '../../../src/api/auth/plan-revocation.ts';
 import { RequestProblem } from '../../../src/api/core/problem.ts';
@@ -7,6 +10,7 @@ import { dayMs } from '../../../src/common/units.ts';
 import { proposeTokenUses, type TokenUse } from '../../../src/host/auth/propose-record.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
 import { parseCertificateId } from '../../../src/security/revocable-certificate.ts';
+import { addRevocations } from '../../../src/security/revocation-file.ts';
 import { listAdminAccessConditions } from '../../../src/server/security/admin-access.ts';
 import { RefusedMembers } from '../../../src/server/security/refused-members.ts';
 import { RevocationMirror } from '../../../src/server/security/revocation-mirror.ts';
@@ -77,7 +81,7 @@ export const revocationCases: readonly Case[] = [
   {
     title: 'a revocation from the file waits until its member presents another certificate',
     run: () => {
-      const mirror = new RevocationMirror(assert.fail);
+      const mirror = new RevocationMirror('', { log: () => assert.fail() });
       mirror.missing = [{ serial: 'old', name: 'n1', expiresAtMs: 1 }];
       const find = (id: string, serial?: string) =>
         mirror.findRepeatable([{ id }], () => serial)?.serial;
@@ -162,6 +166,33 @@ export const revocationCases: readonly Case[] = [
         { id: 'admin', atMs: log.wallMs - 1000 },
       ]);
       assert.equal(getAuthState(log.state.states).revision, revision);
+    },
+  },
+  {
+    title:
+      'revocations outlive the state if the TLS directory cannot be written, and both files count',
+    run: () => {
+      const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+      const tls = join(root, 'tls');
+      const levels: string[] = [];
+      const findMissing = ({ state }: SecuredLog) => {
+        const mirror = new RevocationMirror(root, { log: level => levels.push(level) });
+        mirror.update(tls, getAuthState(state.states).certificates);
+        return mirror.missing.map(({ serial }) => serial);
+      };
+      try {
+        // Permissions would not stop root.
+        writeFileSync(tls, '');
+        const log = new SecuredLog();
+        const holder = { name: 'user ann', expiresAtMs: 2 ** 50 };
+        log.expect('done', admin, { op: 'auth.revokeCertificate', serial: 'bb', ...holder });
+        assert.deepEqual([findMissing(log), levels], [[], ['info']]);
+        rmSync(tls);
+        addRevocations(tls, [{ serial: 'aa', ...holder }]);
+        assert.deepEqual(findMissing(new SecuredLog()), ['aa', 'bb']);
+      } finally {
+        rmSync(root, { recursive: true });
+      }
     },
   },
 ];
