@@ -19,6 +19,7 @@ export function toStatusBody(view: ClusterView, context: ClusterSettings) {
     survives,
     term,
     leader: leader ?? null,
+    transferred_from: members.find(({ id }) => id === leader)?.fact?.relievedLeader ?? null,
     commit_index: commitIndex,
     changes,
     conditions: (view.conditions ?? []).map(({ code, severity, servers, cause, remedy }) => ({
@@ -70,6 +71,7 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
     id,
     address,
     zone: nodes[id]?.zone ?? null,
+    priority: getPriority(member),
     reachable,
     voter: standing === 'voter',
     standing,
@@ -95,6 +97,10 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
     ...toLevelFields(member),
   };
 }
+
+/** Releases up to 0.7.0 gossip neither a delay nor a priority. */
+const getPriority = ({ fact }: MemberView): number | null =>
+  fact?.delayMs === undefined ? null : (fact.priority ?? 0);
 
 function toMemoryFields({ figures, fact }: MemberView) {
   const memory = readMemoryStatus(figures);

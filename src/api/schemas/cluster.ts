@@ -61,6 +61,7 @@ const member = named(
     memory_quota_bytes: integer.nullable(),
     memory_budget_bytes: integer.nullable(),
     leaving: flag,
+    priority: integer.nullable().describe('The leadership priority that the server announces.'),
     role: role.nullable(),
     term: integer.nullable(),
     leader: text.nullable(),
@@ -117,6 +118,9 @@ export const clusterStatus = named(
     survives,
     term: integer,
     leader: text.nullable(),
+    transferred_from: text
+      .nullable()
+      .describe('The former leader, while a manual transfer overrides the priorities.'),
     commit_index: integer,
     conditions: z.array(condition).describe('Problems that the servers report.'),
     changes: texts.describe('Membership changes in progress.'),

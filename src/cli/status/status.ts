@@ -67,9 +67,22 @@ function printSummary(status: Status): void {
           ],
         ]
       : []),
+    ...describePriorities(status),
     ...describeHold(members),
     ...changes.map(change => ['pending', change]),
   ]);
+}
+
+/** Equal priorities have no effect, and get no row. */
+export function describePriorities({
+  members,
+  transferred_from: formerLeader,
+}: Status): string[][] {
+  const voters = members.filter(({ voter }) => voter);
+  if (new Set(voters.flatMap(({ priority }) => priority ?? [])).size < 2) return [];
+  const list = voters.map(({ id, priority }) => `${id}=${priority ?? 'unknown'}`).join(', ');
+  const override = `overridden by a manual transfer from ${formerLeader}, until a priority is edited or the leader stops`;
+  return [['priority', formerLeader ? `${list}; ${override}` : list]];
 }
 
 function describeHold(members: readonly Member[]): string[][] {

@@ -164,7 +164,7 @@ export function buildOwnFact(
     olderLeaseMs: oldLeaseRemainingMs(replica, now),
     transferee: transfer?.to,
     transferReason: transfer?.reason,
-    relievedLeader: transfer?.relievedLeader,
+    relievedLeader: (transfer ?? leadership?.handOver)?.relievedLeader,
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
     machines: replica.ownFact.machines?.loaded,

@@ -171,7 +171,7 @@ export type Fact = {
   readonly transferee: NodeId | undefined;
   /** Set with `transferee`: why the leader transfers its leadership. */
   readonly transferReason?: string | undefined;
-  /** Set with `transferee`: the server from which an operator has moved the leadership. */
+  /** Set by a leader: the server from which an operator has moved the leadership. */
   readonly relievedLeader?: NodeId | undefined;
   /** Set by a candidate if the previous leader released its lease to transfer leadership to it. */
   readonly isTransferee: boolean;

@@ -30,6 +30,9 @@ const dispatch = ({ process }: SimulatedServer, event: Event): void =>
 const setFitness = (server: SimulatedServer, change: Partial<Fitness>): void =>
   dispatch(server, { type: 'fitness', change });
 
+const getAnnouncedOverride = ({ leader }: SimulatedCluster) =>
+  leader.facts.get(leader.identity.id)?.fact.relievedLeader;
+
 async function assertLeads(cluster: SimulatedCluster, server: SimulatedServer, withinMs: number) {
   assert.ok(await cluster.run(withinMs, () => server.isLeader), `${server.id} does not lead`);
 }
@@ -151,8 +154,10 @@ export const handOverCases: readonly Case[] = [
       await cluster.run(1000);
       await requestTransfer(cluster, n2);
       await assertNoMove(cluster);
+      assert.equal(getAnnouncedOverride(cluster), 'n0');
       setFitness(n0, { priority: 4 });
       await assertLeads(cluster, n0, 12_000);
+      assert.equal(getAnnouncedOverride(cluster), undefined);
     },
   ),
   sceneCase(

@@ -1,0 +1,24 @@
+import test from 'ava';
+import { toStatusBody } from '../../src/api/cluster/status-body.ts';
+import { describePriorities } from '../../src/cli/status/status.ts';
+
+function describe(...facts: object[]): string | undefined {
+  const members = facts.map((fact, index) => ({
+    id: `n${index}`,
+    standing: 'voter',
+    figures: [],
+    fact: { delayMs: 1, priority: 1, ...fact },
+  }));
+  const view = { leader: 'n0', members, callers: [], foreigners: [] };
+  const body = toStatusBody(view as never, { clusterName: 'test', nodes: {} });
+  return describePriorities(body as never)[0]?.[1];
+}
+
+test('status shows priorities that differ, and the manual transfer that overrides them', t => {
+  t.is(describe({}, {}, { delayMs: undefined, priority: 0 }), undefined);
+  t.is(describe({}, { priority: 0, relievedLeader: 'n0' }), 'n0=1, n1=0');
+  t.regex(
+    describe({ relievedLeader: 'n1' }, { priority: 3 }) ?? '',
+    /^n0=1, n1=3; overridden by a manual transfer from n1/,
+  );
+});
