@@ -7,7 +7,7 @@ import {
   toRefKey,
 } from '../../machines/bullmq/state.ts';
 import type { HostContext } from '../core/host-context.ts';
-import { DueProposer } from './due-proposer.ts';
+import { DueProposer, unknownDueMs } from './due-proposer.ts';
 
 /**
  * A BullMQ worker adds a scheduler's next job when it starts the previous one. If another kind of
@@ -22,12 +22,20 @@ export function createBullmqScheduler(
   return new DueProposer(context, {
     getRows: () => getState().unattended,
     now: () => host.now(),
-    // The next job is added at once, and then waits for its own time.
-    findDueMs: () => host.now(),
+    findDueMs(ref) {
+      const timing = getState().schedulers.get(toRefKey(ref))?.timing;
+      // A pattern without any run has an unknown zone or syntax. Resuming would end its scheduler.
+      if (timing?.pattern !== undefined && findNextMs(timing, 0, calendar) === undefined)
+        return unknownDueMs;
+      // The next job is added at once, and then waits for its own time.
+      return host.now();
+    },
     isHeld: () => false,
     *prepare({ row: ref }) {
       const scheduler = getState().schedulers.get(toRefKey(ref));
-      const nextAtMs = scheduler && findNextMs(scheduler, host.wallNow(), calendar);
+      const nextAtMs =
+        scheduler &&
+        findNextMs(scheduler.timing, Math.max(scheduler.nextAtMs, host.wallNow()), calendar);
       yield;
       const times = { lastAtMs: scheduler?.nextAtMs ?? 0, nextAtMs };
       return { operation: { op: 'bullmq.resume', ...ref, ...times }, jobCount: 1 };
@@ -36,13 +44,13 @@ export function createBullmqScheduler(
 }
 
 function findNextMs(
-  { timing, nextAtMs }: Scheduler,
-  wallMs: number,
+  timing: Scheduler['timing'],
+  afterMs: number,
   calendar: Calendar,
 ): number | undefined {
   const { pattern, timezone = timing.clientTimezone ?? 'UTC' } = timing;
   if (pattern === undefined) return undefined;
   // In BullMQ's patterns, `?` is a wildcard.
-  const atMs = calendar.next(pattern.replaceAll('?', '*'), timezone, Math.max(nextAtMs, wallMs));
+  const atMs = calendar.next(pattern.replaceAll('?', '*'), timezone, afterMs);
   return atMs !== undefined && atMs <= timeMaxMs ? atMs : undefined;
 }

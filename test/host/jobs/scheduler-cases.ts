@@ -257,4 +257,20 @@ export const schedulerCases: readonly Case[] = [
       assert.equal(leader.countJobs('q'), 1200);
     },
   },
+  {
+    title: 'a BullMQ scheduler that the leader cannot evaluate is a condition until it is replaced',
+    run: () => {
+      const valid = scheduleBullJob('s');
+      assert.ok(valid.op === 'bullmq.schedule');
+      const timing = { ...valid.timing, everyMs: undefined, pattern: 'unknown' };
+      const leader = new ScheduleLeader();
+      leader.write({ ...valid, timing, nextAtMs: 3000 });
+      leader.write({ op: 'jobs.steer', action: 'cancel', ids: ['q:repeat:s:3000'] });
+      leader.wait(secondMs);
+      assert.match(listCauses(leader).join(), /^schedulesLate: .* cannot evaluate .* 1 schedule$/);
+      leader.write(valid);
+      leader.wait(secondMs);
+      assert.deepEqual(listCauses(leader), []);
+    },
+  },
 ];
