@@ -119,4 +119,10 @@ export const retentionMutants: readonly Mutant[] = [
     "return [{ prefix: '', firstSeq: 1, lastSeq: journal.lastSeq }];",
     'continue;',
   ),
+  retentionMutant(
+    'a purge ignores corrupt files',
+    'host/retention/stream-purger.ts',
+    'selectWithin(selections, range).length > 0',
+    'false',
+  ),
 ];

@@ -96,7 +96,8 @@ export type Archive = {
   /** The number of the last trim of streams whose entries have left the files. It is durable. */
   readonly purgedTrim: number;
   setPurgedTrim(number: number): Promise<void>;
-  readonly hasCorruptFiles: boolean;
+  /** The range of each file that is known to be corrupt. */
+  readonly corruptRanges: readonly { firstSeq: number; lastSeq: number }[];
   /** Returns a function that tells whether all present holds have ended. */
   watchHolds(): () => boolean;
   /** Deletes dropped entries from a file that also holds retained ones. */
@@ -158,6 +159,8 @@ export type Observer = {
   snapshotFailed(error: Error): void;
   /** Called when trimmed or expired journal entries could not be deleted from the files. */
   retentionFailed(error: Error): void;
+  /** Called on the leader when a prefix's rule, or else the journal's limits, have trimmed entries. */
+  retentionTrimmed?(before: number, prefix: string | undefined): void;
 };
 
 /** Callbacks for events that stop the server or change its peers. */

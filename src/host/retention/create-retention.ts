@@ -39,6 +39,7 @@ export function createRetention(
     dates,
     sources: { state: applyLoop.state, log, archive, timers },
     getMajorityLimits: () => findMajorityLimits(host, limits),
+    onTrim: (before: number, prefix?: string) => observer.retentionTrimmed?.(before, prefix),
     onFailure: (error: Error) => observer.retentionFailed(error),
   };
   const retention = new JournalRetention({

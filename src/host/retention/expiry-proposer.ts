@@ -19,12 +19,15 @@ import { findQuietRanges } from './trim-plan.ts';
 
 /** A rule trims this often, or ten times per its age if that is shorter. */
 const ruleIntervalMs = 60_000;
+/** An age limit can trim every few seconds, which would flood the server log. */
+const reportIntervalMs = 50_000;
 
 type ExpiryOptions = {
   readonly sources: JournalSources;
   readonly limits: JournalLimits;
   readonly dates: EntryDates;
   readonly getMajorityLimits: () => JournalLimits;
+  readonly onTrim: (before: number, prefix?: string) => void;
   readonly onFailure: (error: Error) => void;
 };
 
@@ -36,6 +39,7 @@ export class ExpiryProposer {
   readonly #context: HostContext;
   readonly #options: ExpiryOptions;
   readonly #checkedAtMs = new WeakMap<RetentionRule, number>();
+  readonly #reportedAtMs = new WeakMap<RetentionRule | JournalLimits, number>();
   #lastSweep = { before: 1, atMs: Number.NEGATIVE_INFINITY };
   #cancelTimer: (() => void) | undefined;
   #isRunning = false;
@@ -101,7 +105,8 @@ export class ExpiryProposer {
     if (before <= this.#journal.expiredBefore) return;
     const ranges = await findQuietRanges(sources, before);
     const marks = ranges.length === 0 ? [] : [{ op: 'journal.markQuiet', ranges } as const];
-    await this.#propose(term, [...marks, { op: 'journal.expire', before }]);
+    if (await this.#propose(term, [...marks, { op: 'journal.expire', before }]))
+      this.#report(before);
   }
 
   async #applyRule(rule: RetentionRule, term: Term): Promise<void> {
@@ -115,9 +120,16 @@ export class ExpiryProposer {
     if (before <= Math.max(this.#journal.firstSeq, findStreamStart(this.#journal, { prefix })))
       return;
     if (this.#journal.rules.get(prefix) !== rule) return;
-    await this.#propose(term, [
-      { op: 'journal.trimStreams', name: prefix, isPrefix: true, before },
-    ]);
+    const trim = { op: 'journal.trimStreams', name: prefix, isPrefix: true, before } as const;
+    if (await this.#propose(term, [trim])) this.#report(before, rule);
+  }
+
+  #report(before: number, rule?: RetentionRule): void {
+    const [cause, nowMs] = [rule ?? this.#options.limits, this.#context.host.now()];
+    const reportedAtMs = this.#reportedAtMs.get(cause) ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - reportedAtMs < reportIntervalMs) return;
+    this.#reportedAtMs.set(cause, nowMs);
+    this.#options.onTrim(before, rule?.prefix);
   }
 
   /** Older servers visit every stream for this, so it happens rarely. */

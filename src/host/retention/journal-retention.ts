@@ -103,11 +103,6 @@ export class JournalRetention {
       await this.#purgeArchive(firstSeq);
       this.#purgedBefore = firstSeq;
       await this.#purgeStreams();
-      const { archive } = this.#options.sources;
-      if (archive.purgedTrim > 0 && archive.hasCorruptFiles)
-        throw new Error(
-          'a corrupt archive file may hold trimmed streams until a peer has replaced it',
-        );
     });
   }
 

@@ -23,6 +23,8 @@ export class StreamPurger {
   /** The trims that are not purged yet. Unlike the state, it keeps their names through an erasure. */
   readonly #pending = new Map<number, StreamTrim>();
   #seenTrims: readonly StreamTrim[] = [];
+  /** The last trim whose entries have left the log and all files but the corrupt ones. */
+  #sweptTrim = 0;
 
   constructor(sources: JournalSources) {
     this.#sources = sources;
@@ -44,12 +46,14 @@ export class StreamPurger {
     }
   }
 
-  /** Resolves once the entries of all earlier trims have left the log and the readable files. */
+  /** Resolves once the entries of all earlier trims have left the log and the archive. */
   async purge({ purgeLog, onStep }: PurgeHooks): Promise<void> {
     if (!this.hasWork) return;
     const { archive, state } = this.#sources;
     const [journal, haveReadersEnded] = [getJournalState(state), archive.watchHolds()];
     const selections = this.#listSelections(journal);
+    // A repair may never come, and each attempt could cost a snapshot.
+    if (this.#sweptTrim === countTrims(journal)) this.#requireReadable(selections);
     try {
       if (await this.#isInLog(Math.max(...selections.map(({ lastSeq }) => lastSeq))))
         await purgeLog();
@@ -57,9 +61,7 @@ export class StreamPurger {
       // On a full disk, this frees the space for the next attempt's snapshot.
       await this.#waitFor(haveReadersEnded, onStep);
       for (const file of [...archive.files]) {
-        const parts = selections
-          .map(selection => narrowToRange(selection, file))
-          .filter(part => part.firstSeq <= part.lastSeq);
+        const parts = selectWithin(selections, file);
         if (parts.length > 0) await onStep();
         if (await this.#holdsTrimmed(journal, parts))
           await archive.rewrite(file.lastSeq, batches =>
@@ -67,9 +69,19 @@ export class StreamPurger {
           );
       }
     }
+    this.#sweptTrim = countTrims(journal);
+    this.#requireReadable(selections);
     await archive.setPurgedTrim(countTrims(journal));
     for (const number of this.#pending.keys())
       if (number <= archive.purgedTrim) this.#pending.delete(number);
+  }
+
+  #requireReadable(selections: readonly BatchSelection[]): void {
+    const { corruptRanges } = this.#sources.archive;
+    if (corruptRanges.some(range => selectWithin(selections, range).length > 0))
+      throw new Error(
+        'a corrupt archive file may hold trimmed streams until a peer has replaced it',
+      );
   }
 
   /** One read of a file can hold 10,000 batches, and a write needs several turns of the event loop. */
@@ -135,3 +147,11 @@ export class StreamPurger {
     return false;
   }
 }
+
+const selectWithin = (
+  selections: readonly BatchSelection[],
+  range: Pick<BatchSelection, 'firstSeq' | 'lastSeq'>,
+): BatchSelection[] =>
+  selections
+    .map(selection => narrowToRange(selection, range))
+    .filter(part => part.firstSeq <= part.lastSeq);

@@ -50,6 +50,10 @@ export const createObserver = (
   },
   snapshotFailed: ({ message }) =>
     eventLog.log('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
+  retentionTrimmed: (before, prefix) => {
+    const cause = prefix === undefined ? 'limits' : `rule for ${JSON.stringify(prefix)}`;
+    eventLog.log('info', `the retention ${cause} trimmed journal entries before ${before}`);
+  },
   retentionFailed: ({ message }) =>
     eventLog.log('warn', `cannot delete old journal entries yet: ${message}; retrying`),
 });

@@ -12,7 +12,7 @@ const endOf = ({ firstSeq, count }: ArchivedBatch): number => firstSeq + count;
 
 /** An in-memory journal archive with atomic appends and no size limit. */
 export class SimulatedArchive implements Archive {
-  readonly hasCorruptFiles = false;
+  readonly corruptRanges = [];
   purgedTrim = 0;
   expiredBefore = 1;
   #batches: readonly ArchivedBatch[] = [];

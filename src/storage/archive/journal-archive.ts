@@ -478,8 +478,8 @@ export class JournalArchive {
     return this.#serialize(() => this.#saveManifest({ ...this.#manifest, purgedTrim }));
   }
 
-  get hasCorruptFiles(): boolean {
-    return this.#corruptFiles.size > 0;
+  get corruptRanges(): readonly SeqRange[] {
+    return [...this.#corruptFiles.keys()].map(parseRange);
   }
 
   /** Removes files oldest first, so that a crash leaves no gap. */

@@ -190,6 +190,32 @@ export const trimCases: readonly Case[] = [
     },
   },
   {
+    title:
+      'a purge stays pending, without further snapshots, while its stream is in a corrupt file',
+    async run() {
+      const server = await createServer('secret');
+      await server.save();
+      server.run(put('a'));
+      await server.save();
+      const [file = assert.fail()] = server.archive.files;
+      await (await server.disk.openLogFile(file.path)).write(Buffer.alloc(32, 1), 0);
+      await assert.rejects(server.archive.readFile(file).next());
+      server.run(trimOf('a', 3));
+      await purge(server);
+
+      server.run(trimOf('secret', 2));
+      const purger = new StreamPurger(server.sources);
+      const onStep = () => Promise.resolve();
+      for (const purgeLog of [() => server.save(), () => assert.fail()])
+        await assert.rejects(purger.purge({ purgeLog, onStep }), /corrupt archive file/);
+      assert.ok(purger.hasWork);
+      server.archive.expireBefore(2);
+      await server.archive.drop();
+      await purger.purge({ purgeLog: onStep, onStep });
+      assert.ok(!purger.hasWork);
+    },
+  },
+  {
     title: 'a crash between a rewrite and the removal of any original file loses no entry',
     async run() {
       for (const survivors of [[0, 1], [0], [1]]) {
