@@ -76,12 +76,15 @@ const timingSchema = z
   .union(
     [
       z.enum(profileNames).transform(profile => ({ profile })),
-      z.strictObject({
-        profile: z.enum(profileNames).default('default'),
-        heartbeatMs: positiveInteger('milliseconds').optional(),
-        electionMs: positiveInteger('milliseconds').optional(),
-        leaseMs: positiveInteger('milliseconds').optional(),
-      }),
+      z.strictObject(
+        {
+          profile: z.enum(profileNames).default('default'),
+          heartbeatMs: positiveInteger('milliseconds').optional(),
+          electionMs: positiveInteger('milliseconds').optional(),
+          leaseMs: positiveInteger('milliseconds').optional(),
+        },
+        { error: formatObjectError },
+      ),
     ],
     {
       error: `${profileError}, or an object like {"profile": "default", "leaseMs": 800}`,
@@ -335,7 +338,9 @@ export type ParsedConfiguration =
 export function parseConfiguration(value: unknown): ParsedConfiguration {
   const result = configurationSchema.safeParse(value);
   if (result.success) return { type: 'valid', configuration: result.data };
-  const [issue] = result.error.issues;
+  const { issues } = result.error;
+  // A misspelled field also causes an issue about the missing one, which helps less.
+  const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
   const detail = issue?.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
   return {
     type: 'invalid',

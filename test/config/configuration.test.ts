@@ -91,6 +91,31 @@ const invalidCases: readonly (readonly [string, unknown, string, RegExp])[] = [
     'nodes.n1.port',
     /127\.0\.0\.1:50051 is already used by n0/,
   ],
+  [
+    'a misspelled limit',
+    { nodes: { n0: node }, limits: { transactionMaxCots: 1 } },
+    'limits',
+    /did you mean "transactionMaxCost"/,
+  ],
+  [
+    'a misspelled timing',
+    { nodes: { n0: node }, timing: { electionMS: 1 } },
+    'timing',
+    /did you mean "electionMs"/,
+  ],
+  [
+    'a misspelled required field',
+    { nodes: { n0: { host: 'a', prot: 1 } } },
+    'nodes.n0',
+    /did you mean "port"/,
+  ],
+  ['a misplaced limit', { nodes: { n0: node }, transactionMaxCost: 1 }, '', /belongs in "limits"/],
+  [
+    'an invented limit',
+    { nodes: { n0: node }, retention: { days: 1 } },
+    'retention',
+    /one of entriesMaxBytes, entriesMaxHours/,
+  ],
   ['an unknown field', { nodes: { n0: node }, colour: 1 }, '', /unknown field "colour"/],
   [
     'an unknown timing profile',
