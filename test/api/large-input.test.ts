@@ -159,7 +159,9 @@ test('one long list of jobs takes a step per 100 jobs, and an error names the ri
   const invalid = jobs.with(734, { payload: 1, priority: 'high' } as never);
   t.throws(() => runToEnd(parse(invalid)), { message: /^"priority" of .*734/ });
   const tooMany = new Array(10_001).fill({ payload: 1 });
-  t.throws(() => runToEnd(parse(tooMany)), { message: /^the body .* at most 10000 jobs/ });
+  t.throws(() => runToEnd(parse(tooMany)), {
+    message: /^the body .* has 10001 jobs.* at most 10000 jobs/,
+  });
   for (const list of [invalid, tooMany]) {
     const body = { else: [{ op: 'add_jobs', jobs: list }] };
     t.deepEqual(

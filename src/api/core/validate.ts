@@ -17,7 +17,8 @@ const bodyErrorFormat: ValidationErrorFormat = {
   hint: 'Correct the body. The fields are described in docs/reference/http-api.md.',
 };
 
-export const tooManyJobs = `expected at most ${jobsPerAddMax} jobs: split them across several requests`;
+export const describeTooManyJobs = ({ length }: readonly unknown[]): string =>
+  `which has ${length} jobs: one call adds at most ${jobsPerAddMax} jobs, so split them across several`;
 
 /** Parses `value` with the schema. Throws a RequestProblem that names the invalid field. */
 export function validateInput<Schema extends z.ZodType>(
@@ -44,7 +45,11 @@ export function* validateWithJobs<Schema extends z.ZodType>(
     return validateInput(schema, value, format);
   if (jobs.length > jobsPerAddMax) {
     const location = format.describePath(jobs === value ? '' : 'jobs');
-    throw new RequestProblem(format.code, `${location} is an array, ${tooManyJobs}`, format.hint);
+    throw new RequestProblem(
+      format.code,
+      `${location} is an array, ${describeTooManyJobs(jobs)}`,
+      format.hint,
+    );
   }
   const withJobs = (outer: unknown, part: unknown[]): unknown =>
     Array.isArray(outer) ? part : { ...(outer as object), jobs: part };

@@ -7,7 +7,7 @@ import { isReservedId } from '../../machines/runtime/input-rules.ts';
 import { formatJobIndex } from '../abort-problem.ts';
 import { RequestProblem } from '../core/problem.ts';
 import type { JsonSizeLimit } from '../core/raw-json.ts';
-import { tooManyJobs, validateWithJobs } from '../core/validate.ts';
+import { describeTooManyJobs, validateWithJobs } from '../core/validate.ts';
 import type { JobToAdd } from './add-operation.ts';
 import { deduplicationSchema, toDeduplication } from './deduplication.ts';
 import { groupNameSchema, toStoredGroup } from './group-name.ts';
@@ -82,7 +82,7 @@ export type JobInput = z.input<typeof newJobSchema>;
 export const newJobsSchema = z
   .array(newJobSchema)
   .min(1, { error: 'which is empty: send at least one job' })
-  .max(jobsPerAddMax, { error: tooManyJobs });
+  .max(jobsPerAddMax, { error: ({ input }) => describeTooManyJobs(input as unknown[]) });
 
 /** Returns the raw bytes of a payload. Throws if they exceed the limit. */
 export type PayloadReader = (limit: JsonSizeLimit) => ByteString | undefined;

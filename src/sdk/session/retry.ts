@@ -53,7 +53,7 @@ const soleAttemptMaxMs = 10_000;
 const attemptGrowth = 1.5;
 /** A shorter retry would probably time out, and turn a rejection into an unknown outcome. */
 const retryMinMs = 100;
-/** A proxy can be far away, so its retry needs a fifth of the call's time, up to this limit. */
+/** A proxy can be far away, so a write's retry needs a fifth of the call's time, up to this limit. */
 const proxyRetryMinMs = 1000;
 
 const transientCodes: ReadonlySet<ClusterErrorCode> = new Set([
@@ -182,7 +182,9 @@ class RetryPolicy {
   }
 
   #getRetryMinMs(error: ClusterError): number {
-    return error instanceof ProxyOutageError ? this.#proxyRetryMinMs : retryMinMs;
+    return this.#call.isWrite && error instanceof ProxyOutageError
+      ? this.#proxyRetryMinMs
+      : retryMinMs;
   }
 
   toFinalError(error: unknown): unknown {

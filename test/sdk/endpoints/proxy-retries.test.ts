@@ -27,3 +27,27 @@ test('a write that a proxy refuses is retried only while there is time for the r
   };
   await Promise.all(Array.from({ length: 20 }, write));
 });
+
+test.serial(
+  'a read that a proxy refuses is retried in the last second before its deadline',
+  async t => {
+    let nowMs = 0;
+    performance.now = () => nowMs;
+    t.teardown(() => Reflect.deleteProperty(performance, 'now'));
+    const reading = sendWithRetries({ endpointCount: 1 } as Endpoints, {
+      send() {
+        if (nowMs > 0) return Promise.resolve('value');
+        nowMs = 4100;
+        return Promise.reject(toProxyError(429, '', { url }));
+      },
+      onRetry: () => undefined,
+      isWrite: false,
+      isRepeatable: true,
+      idempotencyKey: undefined,
+      signal: new AbortController().signal,
+      deadlineMs: 5000,
+      latestDeadlineMs: 5000,
+    });
+    t.is(await reading, 'value');
+  },
+);

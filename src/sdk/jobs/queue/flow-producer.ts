@@ -102,12 +102,10 @@ export class FlowProducer {
     getPath: (index: number) => string,
   ): Promise<FlowNode[]> {
     const jobs: JobInput[] = [];
+    let jobCount = 0;
     const place = (flow: FlowJob, path: string, depth: number): Placed => {
-      if (depth > depthMax || jobs.length >= jobsMax) {
-        throw new InvalidArgumentError(
-          `${call}: a flow has at most ${depthMax} levels and ${jobsMax} jobs`,
-        );
-      }
+      jobCount += 1;
+      checkSize(call, jobCount, depth);
       const {
         queue,
         children: subflows = [],
@@ -151,4 +149,17 @@ function parseNode(call: string, path: string, flow: FlowJob): Node {
   assertRequestFields(call, path, flowNodeSchema, node);
   assertRequestFields(call, `${path}.queue`, queueNameSchema, (node as Node).queue);
   return node as Node;
+}
+
+function checkSize(call: string, jobCount: number, depth: number): void {
+  if (depth > depthMax) {
+    throw new InvalidArgumentError(
+      `${call}: a flow has more than ${depthMax} levels, or contains itself; nothing was added. Add a longer chain in parts, and link them with "after"`,
+    );
+  }
+  if (jobCount > jobsMax) {
+    throw new InvalidArgumentError(
+      `${call}: one call adds at most ${jobsMax} jobs, counting all parents and children; nothing was added. Split the jobs among several calls`,
+    );
+  }
 }
