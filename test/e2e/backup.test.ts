@@ -253,3 +253,17 @@ test.serial('restore rejects a corrupt backup and creates no data directory', as
   }
   t.regex((await cli(newCluster, 'restore', 'nowhere')).output, /backup file .* does not exist/);
 });
+
+test.serial('restore does not count a lock among the keys', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  await cluster.send('PUT', '/v1/kv/greeting', 'hello');
+  await cluster.send(
+    'POST',
+    '/v1/txn',
+    '{"then":[{"op":"acquire","lock":"door","holder":"a","ttl":3600}]}',
+  );
+  const file = join(cluster.folder, 'cluster.backup');
+  await cli(cluster, 'backup', file);
+  const { output } = await cli(await TestCluster.create(t, { count: 1 }), 'restore', file);
+  t.regex(output, /: 1 keys and .*keys: 1, locks: 1/s);
+});

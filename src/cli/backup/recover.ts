@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import { basename, resolve } from 'node:path';
-import { createInterface } from 'node:readline/promises';
 import { encodeAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterId, NodeId, Term } from '../../common/types.ts';
@@ -14,6 +13,7 @@ import { finishInstall, isPendingInstall } from '../../storage/directory/install
 import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { loadMachines } from '../machines/load-machines.ts';
+import { confirm } from '../support/confirm.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import { describeRestored } from './describe-restored.ts';
 import { inheritingFileSystem, lockForOwner } from './file-owner.ts';
@@ -179,13 +179,10 @@ async function requireConfirmation(isConfirmed: boolean, path: string): Promise<
         'to continue.',
     );
   }
-  const terminal = createInterface({ input: process.stdin, output: process.stdout });
   const question =
     'Never restart another server of the old cluster with its old data directory.\n' +
-    `Create a new cluster from ${path}? [y/N] `;
-  const answer = await terminal.question(question).finally(() => terminal.close());
-  if (!/^y(es)?$/i.test(answer.trim()))
-    throw new StartupError('recovery cancelled; nothing was changed');
+    `Create a new cluster from ${path}?`;
+  if (!(await confirm(question))) throw new StartupError('recovery cancelled; nothing was changed');
 }
 
 function buildDirectoryContent(

@@ -7,6 +7,7 @@ import { type LoadedConfiguration, loadConfiguration } from '../../config/load-c
 import { BackupCounter, countEntries } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
+import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import { type BackupHeader, decodeBackup } from '../../storage/snapshot/backup-file.ts';
@@ -62,7 +63,9 @@ export async function restoreBackup(
       progressBar.increment(backupSizeBytes);
     }
     progressBar.stop();
-    const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}, as of log entry ${header.position.index}`;
+    // The header's count includes the internal keys of locks.
+    const keyCount = findMetric(collectMachineMetrics(content.state), 'keys', 'keys');
+    const contentSummary = `${keyCount} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}, as of log entry ${header.position.index}`;
     const startAdvice =
       dataRoot === configuration.dataRoot
         ? ''

@@ -2,6 +2,7 @@ import { routeRequest } from '../../api/calls/route-request.ts';
 import {
   type SnapshotsBody,
   snapshotTimeoutMs,
+  snapshotTurnsMax,
   takeSnapshots,
 } from '../../client/cluster/take-snapshots.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -9,7 +10,7 @@ import { printResult } from '../support/print.ts';
 import { type Backends, withBackend } from '../support/with-backend.ts';
 
 /** Leaves the gateway time to report a server that has timed out. */
-const gatewayTimeoutMs = snapshotTimeoutMs + 60_000;
+export const gatewayTimeoutMs = snapshotTurnsMax * snapshotTimeoutMs + 60_000;
 
 const backends: Backends<(erase: boolean) => Promise<SnapshotsBody>> = {
   grpc: client => erase => takeSnapshots(client, erase),

@@ -1,3 +1,4 @@
+import { RequestProblem } from '../../api/core/problem.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { type JsonContainer, scanJsonInSteps } from '../../common/codec/scan-json.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
@@ -22,7 +23,14 @@ export async function runOperations(
   options?: RequestOptions,
 ): Promise<readonly object[]> {
   const text = `{"then":[${operations.join()}]}`;
-  return (await api.call('POST /v1/txn', { text, expects: 'results' }, options)).results;
+  try {
+    return (await api.call('POST /v1/txn', { text, expects: 'results' }, options)).results;
+  } catch (error) {
+    // The user has written no transaction, so a position in it means nothing.
+    if (error instanceof RequestProblem)
+      error.message = error.message.replace(/^operation \d+ \(counted from 0\): /, '');
+    throw error;
+  }
 }
 
 /** The entries are JSON text. They are never parsed, so numbers keep their precision. */

@@ -38,7 +38,7 @@ export const setRule = (
     const isStricter = !rules.some(rule => rule.prefix === prefix && rule.max_age_ms <= maxAgeMs);
     if (due.trimmed > 0 && isStricter && options.yes !== true) {
       throw new StartupError(
-        `an age of ${formatAge(maxAgeMs)} ${describeTrim({ ...options, ...preview }, due)} at once; nothing was changed. To accept that, pass --yes`,
+        `an age of ${formatAge(maxAgeMs)} ${describeTrim(preview, due)} at once; nothing was changed. To accept that, pass --yes`,
       );
     }
     warnOfPattern({ prefix });

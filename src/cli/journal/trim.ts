@@ -1,14 +1,17 @@
+import { RequestProblem } from '../../api/core/problem.ts';
 import type { TrimBody, TrimRequest } from '../../api/journal/trim.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { isFiltered, type StreamFilter } from '../../common/journal-filter.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
+import { confirm } from '../support/confirm.ts';
 import { printNotice, printResult } from '../support/print.ts';
 import { readConsumers } from './consumers.ts';
 import { withJournal } from './journal.ts';
 
 type TrimOptions = ClientOptions &
-  Omit<TrimRequest, 'olderThanMs'> & { readonly olderThan?: number };
+  Omit<TrimRequest, 'olderThanMs'> & { readonly olderThan?: number; readonly yes?: boolean };
 
 /** `gossip-raft trim`: deletes streams or the oldest journal entries on every server. */
 export function trimJournal(options: TrimOptions): Promise<void> {
@@ -18,21 +21,46 @@ export function trimJournal(options: TrimOptions): Promise<void> {
       'pass --before SEQ or --older-than DURATION to choose the entries to trim, or --stream or --prefix',
     );
   return withJournal(options, async api => {
+    const request = { stream, prefix, before, olderThanMs };
+    const isInteractive = process.stdin.isTTY && process.stdout.isTTY && !options.json;
+    if (isInteractive && !dryRun && !options.yes) await confirmTrim(api, request, confirm);
     const { leader: _, ...result } = await api.call('POST /v1/entries/trim', {
-      body: { stream, prefix, before, olderThanMs, dryRun },
+      body: { ...request, dryRun },
       expects: 'trimmed',
     });
     printResult(options, result, describeTrim(options, result));
     if (result.trimmed === 0) warnOfPattern(options);
-    if (dryRun || isFiltered(options)) {
-      for (const name of result.consumers ?? [])
-        printNotice(`warning: the consumer "${name}" has not processed all of these entries`);
-    } else if (result.trimmed > 0) await warnOfOvertakenConsumers(api);
+    if (dryRun || isFiltered(options)) result.consumers?.map(formatWarning).forEach(printNotice);
+    else if (result.trimmed > 0) await warnOfOvertakenConsumers(api);
   });
 }
 
+const formatWarning = (consumer: string): string =>
+  `warning: the consumer "${consumer}" has not processed all of these entries`;
+
+/** Asks before a trim of entries that a consumer still needs. Throws if the user declines. */
+export async function confirmTrim(
+  api: Api,
+  request: TrimRequest,
+  ask: typeof confirm,
+): Promise<void> {
+  const body = { ...request, dryRun: true };
+  const preview = await api
+    .call('POST /v1/entries/trim', { body, expects: 'trimmed' })
+    .catch((error: unknown) => (lacksDryRuns(error) ? undefined : Promise.reject(error)));
+  if (!preview?.consumers?.length) return;
+  const lines = [describeTrim(body, preview), ...preview.consumers.map(formatWarning)];
+  if (!(await ask(`${lines.join('\n')}\nTrim them anyway?`)))
+    throw new StartupError('trim cancelled; nothing was changed');
+}
+
+/** Servers and gateways up to 0.7.0 refuse a dry run. */
+const lacksDryRuns = (error: unknown): boolean =>
+  (error instanceof ClusterError && error.code === 'level') ||
+  (error instanceof RequestProblem && error.code === 'wrongShape');
+
 export function describeTrim(
-  { stream, prefix, dryRun }: TrimOptions,
+  { stream, prefix, dryRun }: TrimRequest,
   { trimmed, streams, more, first_kept: firstKept, last }: TrimBody,
 ): string {
   const amount = `${more ? 'more than ' : ''}${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}`;

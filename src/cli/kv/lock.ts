@@ -9,7 +9,9 @@ import { acquireLock } from '../../sdk/client/acquire-lock.ts';
 import { LeaseLostError } from '../../sdk/client/errors.ts';
 import type { HeldLock } from '../../sdk/client/locks.ts';
 import type { ClientSession } from '../../sdk/client/transport.ts';
+import { timeoutMaxMs } from '../../sdk/session/call-options.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { isPathSegment } from '../support/gateway.ts';
 import { printNotice, printResult } from '../support/print.ts';
 import { type Backends, withBackend } from '../support/with-backend.ts';
@@ -58,10 +60,18 @@ const sessions: Backends<ClientSession> = {
 };
 
 /** SIGINT and SIGTERM end the wait, and give up the place in the queue. */
-async function waitForLock(session: ClientSession, name: string, { ttl, wait }: LockOptions) {
+export async function waitForLock(
+  session: ClientSession,
+  name: string,
+  { ttl, wait }: LockOptions,
+) {
   const interruption = new AbortController();
   const interrupt = (): void => interruption.abort();
   process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
+  const waitMs = msPerSecond * wait;
+  // A request that starts late in the wait would otherwise outlast it by its own long timeout.
+  const timeout = new StartupError(`cannot acquire lock ${name}: the cluster is unavailable`);
+  const timer = setTimeout(() => interruption.abort(timeout), waitMs + 2 * commandTimeoutMs);
   try {
     return await acquireLock(session, {
       name,
@@ -69,12 +79,14 @@ async function waitForLock(session: ClientSession, name: string, { ttl, wait }: 
       // Scripts read HOST:PID:UUID from the lock routes.
       makeUnique: holder => `${holder}:${randomUUID()}`,
       ttlMs: msPerSecond * ttl,
-      waitMs: msPerSecond * wait,
+      waitMs,
+      timeoutMs: Math.min(Math.max(waitMs, commandTimeoutMs), timeoutMaxMs),
       signal: interruption.signal,
     });
   } catch (error) {
     // Waits until the session has revoked the lease, which would otherwise stay in the queue.
     await session.close();
+    if (error === timeout) throw error;
     const isHeld = error instanceof RequestProblem && error.code === 'lockHeld';
     if (isHeld || interruption.signal.aborted) {
       throw new StartupError(
@@ -84,6 +96,7 @@ async function waitForLock(session: ClientSession, name: string, { ttl, wait }: 
     if (!(error instanceof RequestProblem || error instanceof LeaseLostError)) throw error;
     throw new StartupError(`cannot acquire lock ${name}: ${error.message}`);
   } finally {
+    clearTimeout(timer);
     process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
   }
 }

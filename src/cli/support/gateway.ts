@@ -37,6 +37,9 @@ type ProbeOptions = {
   readonly timeoutMs?: number;
 };
 
+/** Another program has responded: the URL is wrong, or a proxy has no route to the gateway yet. */
+export class NotGatewayError extends ClusterError {}
+
 /** The gateway that `--url` names. Deadlines, retries and reconnection are those of the SDK. */
 export class Gateway {
   readonly url: string;
@@ -187,7 +190,7 @@ export class Gateway {
       return new ClusterError(error.code, `${this.url} needs a token; ${tokenAdvice}`);
     }
     if (error.message.includes('does not come from a gateway'))
-      return new ClusterError(error.code, this.#wrongUrlMessage);
+      return new NotGatewayError(error.code, this.#wrongUrlMessage);
     const caAdvice = ': pass it with --ca FILE';
     const needsCa =
       ca === undefined && error.message.includes('trusted CA') && !error.message.endsWith(caAdvice);

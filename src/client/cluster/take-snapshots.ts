@@ -12,6 +12,12 @@ const prepareTimeoutMs = 10_000;
 /** A server must answer within this time first, so that a frozen one is reported promptly. */
 const probeTimeoutMs = 3000;
 
+/** A snapshot keeps a server's CPU and disk busy, so most servers are spared at any time. */
+export const countConcurrentSnapshots = (memberCount: number): number =>
+  Math.max(1, Math.floor((memberCount - 1) / 2));
+/** A cluster of four members needs the most turns. */
+export const snapshotTurnsMax = 4;
+
 /** The result of a snapshot on every server, as the HTTP API and `--json` show it. */
 export type SnapshotsBody = {
   /** Every snapshot includes the log up to this index. */
@@ -46,8 +52,7 @@ export async function takeSnapshots(client: ClusterClient, erase: boolean): Prom
     // A member that is added later starts from the new state, but one added until now may not.
     const config = await client.currentConfig(probeTimeoutMs);
     directory.updateConfig(config);
-    // A snapshot keeps a server's CPU and disk busy, so most servers are spared at any time.
-    const inTurn = pLimit(Math.max(1, Math.floor((config.members.length - 1) / 2)));
+    const inTurn = pLimit(countConcurrentSnapshots(config.members.length));
     const results = await Promise.all(
       config.members.map(({ id }) => inTurn(takeSnapshot, calls, id, { index, erase })),
     );

@@ -4,9 +4,10 @@ import { StartupError } from '../../../common/errors/startup-error.ts';
 import { AbortScope, sleep } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { hourMs } from '../../../common/units.ts';
+import { NotGatewayError } from '../../support/gateway.ts';
 import type { LogBuffer } from './log-buffer.ts';
 import { getBaseIntervalMs } from './prune.ts';
-import { RetryLimit } from './retry-limit.ts';
+import { defaultMaxAgeMs, RetryLimit } from './retry-limit.ts';
 import { StoreError } from './store.ts';
 import { isSameEntry } from './stored-entry.ts';
 import { TargetWriter, type WriterOptions } from './target-writer.ts';
@@ -34,6 +35,7 @@ export type FollowOptions = WriterOptions & {
 /** Keeps a target up to date until the signal aborts, and then uploads what it has pulled. */
 export async function followCluster(options: FollowOptions): Promise<void> {
   const limit = new RetryLimit(options.maxAgeMs);
+  const proxyDeadlineMs = performance.now() + (options.maxAgeMs || defaultMaxAgeMs);
   let hasStarted = false;
   const onStarted = (): void => {
     limit.reset();
@@ -45,7 +47,7 @@ export async function followCluster(options: FollowOptions): Promise<void> {
       retries = -1;
     } catch (error) {
       // Once the backup has worked, such a refusal may come from a store or a proxy that is restarting.
-      if (!hasStarted && isWrongSetting(error)) throw error;
+      if (!hasStarted && isWrongSetting(error, proxyDeadlineMs)) throw error;
       limit.add(error);
       if (options.signal.aborted) throw stoppedEarlyError((error as Error).message);
       options.report(`cannot start the backup: ${(error as Error).message}; retrying`);
@@ -57,11 +59,15 @@ export async function followCluster(options: FollowOptions): Promise<void> {
 export const stoppedEarlyError = (reason: string): StartupError =>
   new StartupError(`stopped before the target was up to date (${reason}); run the backup again`);
 
-const isWrongSetting = (error: unknown): boolean =>
-  error instanceof StoreError
-    ? !error.isTransient
-    : error instanceof ClusterError &&
-      ['unauthenticated', 'permissionDenied', 'notUnderstood', 'refused'].includes(error.code);
+function isWrongSetting(error: unknown, proxyDeadlineMs: number): boolean {
+  if (error instanceof StoreError) return !error.isTransient;
+  // Only time tells a wrong URL from a proxy whose gateway is still starting.
+  if (error instanceof NotGatewayError) return performance.now() >= proxyDeadlineMs;
+  return (
+    error instanceof ClusterError &&
+    ['unauthenticated', 'permissionDenied', 'notUnderstood', 'refused'].includes(error.code)
+  );
+}
 
 /**
  * Extends one restorable range until the cluster's log no longer continues it. Pulling, uploading,
