@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { makeRelease, type ReleaseSteps } from './make-release.ts';
+import { makeRelease, type ReleaseSteps, testCandidate } from './make-release.ts';
 import { ReleaseError, readVersion, tablePath, toPinsPath } from './release-edits.ts';
 
 const version = '7.10.0';
@@ -42,6 +42,11 @@ function createRepository(t: ExecutionContext) {
   commit('CHANGELOG.md', '# Changelog\n\n## Unreleased\n\n### Added\n\n- Paint.\n\n## 7.9.0\n');
 
   const calls: string[] = [];
+  const passedIds = new Set<string>();
+  const runTests = (codeId: string): void => {
+    if (!passedIds.has(codeId)) calls.push('test');
+    passedIds.add(codeId);
+  };
   const release = (replaced: Partial<ReleaseSteps> = {}, requested = version): string => {
     const steps: ReleaseSteps = {
       record() {
@@ -51,7 +56,7 @@ function createRepository(t: ExecutionContext) {
         mkdirSync(join(root, toPinsPath(readVersion(root))));
         write(pinsFile, read('source.txt'));
       },
-      test: () => void calls.push('test'),
+      test: runTests,
       pack: () => void calls.push('pack'),
       ...replaced,
     };
@@ -67,7 +72,18 @@ function createRepository(t: ExecutionContext) {
     t.is(read(tablePath).split(`'${version}'`).length, 2);
     t.is(read('CHANGELOG.md').split('Commit').length, 2);
   };
-  return { root, git, read, write, commit, calls, release, expectRefusal, expectReleased };
+  return {
+    root,
+    git,
+    read,
+    write,
+    commit,
+    calls,
+    runTests,
+    release,
+    expectRefusal,
+    expectReleased,
+  };
 }
 
 function fail(): never {
@@ -77,7 +93,7 @@ function fail(): never {
 test('a release tags the tested commit with its pins, and the next commit starts a new version', t => {
   const { git, read, calls, release, expectReleased } = createRepository(t);
   t.is(release(), 'results/gossip-raft-7.10.0.tgz');
-  t.deepEqual(calls, ['record', 'test', 'pack']);
+  t.deepEqual(calls, ['test', 'record', 'pack']);
   expectReleased();
 
   const show = (path: string) => git('show', `v${version}:${path}`);
@@ -96,10 +112,21 @@ test('a release tags the tested commit with its pins, and the next commit starts
   t.true(read('CHANGELOG.md').includes(start));
   const row = `  '7.10.0': { commit: '${commit}', featureLevel: 21 },\n} as const;`;
   t.true(read(tablePath).includes(row));
-  const toTestPath = (name: string) =>
-    `test/compatibility/rolling-upgrade.${name}.extended.test.ts`;
-  const model = readFileSync(toTestPath('0.5.0'), 'utf8');
-  t.is(read(toTestPath(version)), model.replace('0.5.0', version));
+});
+
+test('a release changes nothing until the tests pass, and accepts an earlier run on the same code', t => {
+  const { root, git, read, commit, calls, runTests, release, expectRefusal, expectReleased } =
+    createRepository(t);
+  expectRefusal(/^the test run failed/, { test: fail });
+  testCandidate(root, { test: runTests });
+  t.deepEqual([git('rev-list', '--count', 'HEAD'), git('status', '--porcelain')], ['1', '']);
+  commit('package.json', read('package.json').replace('"MIT"', '"ISC"'));
+  testCandidate(root, { test: runTests });
+  t.deepEqual(calls.splice(0), ['test', 'test']);
+  commit('README.md', 'new');
+  release();
+  t.deepEqual(calls, ['record', 'pack']);
+  expectReleased();
 });
 
 test('a release changes nothing if the version, the working tree or the changelog is unfit', t => {
@@ -135,7 +162,7 @@ test('a release continues after each failed step, and repeats none that passed',
   expectRefusal(/^git commit .* failed/);
   rmSync(join(root, '.git/hooks/pre-commit'));
   release();
-  t.deepEqual(calls, ['record', 'test', 'pack']);
+  t.deepEqual(calls, ['test', 'record', 'pack']);
   expectReleased();
   expectRefusal(/7\.10\.0 is already released/);
 });
@@ -146,7 +173,7 @@ test('a release records and tests again after a fix was committed', t => {
   commit('source.txt', 'fixed');
   expectRefusal(/recording the pins failed/, { record: fail });
   release();
-  t.deepEqual(calls, ['record', 'test', 'record', 'test', 'pack']);
+  t.deepEqual(calls, ['test', 'record', 'test', 'record', 'pack']);
   t.is(git('show', `v${version}:${pinsFile}`), 'fixed');
   expectReleased();
 });
@@ -192,7 +219,7 @@ test('an interrupted release does not commit other edits to the files that it ed
 
 test('a release refuses the notes of a fix under a new heading "Unreleased"', t => {
   const { read, commit, expectRefusal } = createRepository(t);
-  expectRefusal(/test run failed/, { test: fail });
+  expectRefusal(/tarball failed/, { pack: fail });
   commit('CHANGELOG.md', read('CHANGELOG.md').replace('\n## ', '\n## Unreleased\n\n- Fix.\n\n## '));
   expectRefusal(/has both "## Unreleased" and "## 7\.10\.0"/);
 });

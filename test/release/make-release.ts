@@ -1,11 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import {
+  checkChangelog,
   editedLinePattern,
   listEditedPaths,
   listTableVersions,
+  manifestPaths,
   nameRelease,
   ReleaseError,
   readVersion,
@@ -13,14 +15,15 @@ import {
   startNextVersion,
   tablePath,
   toPinsPath,
+  withVersion,
 } from './release-edits.ts';
 
 /** The slow steps of a release. Each throws if it fails. */
 export type ReleaseSteps = {
-  /** Writes the pins of the version in `package.json`. */
-  record(): void;
-  /** `codeId` is the same for commits that differ only in their tests and documentation. */
+  /** Runs the tests that have not yet passed on the code with this ID. */
   test(codeId: string): void;
+  /** Writes the pins of the version in `package.json`, and checks them. */
+  record(): void;
   /** Writes the tarball to this path, relative to the root, and checks it. */
   pack(tarball: string): void;
 };
@@ -34,21 +37,33 @@ export type ReleaseOptions = {
 };
 
 /**
- * Commits, tests, packs and tags a release, and then commits the start of the next version. Returns
+ * Tests, commits, packs and tags a release, and then commits the start of the next version. Returns
  * the tarball's path. Publishes and pushes nothing. After a failure, a second call continues with the
  * step that failed.
  */
 export function makeRelease(options: ReleaseOptions): string {
-  const { root, version } = options;
+  const { root, version, steps } = options;
   checkVersion(root, version);
   checkWorkingTree(root, version);
   const tarball = `results/gossip-raft-${version}.tgz`;
   if (git(root, 'tag', '--list', `v${version}`) === '') {
+    checkChangelog(root, version);
+    runStep(options, 'the test run', () => steps.test(identifyCode(root)));
     commitRelease(options);
-    testAndTag(options, tarball);
+    runStep(options, 'packing or checking the tarball', () => steps.pack(tarball));
+    requireCleanTree(root);
+    git(root, 'tag', '--annotate', '--message', `Release ${version}`, `v${version}`);
   }
   commitNextVersion(options);
   return tarball;
+}
+
+/** Runs only the tests of a release. A later release of the same code does not repeat them. */
+export function testCandidate(root: string, steps: Pick<ReleaseSteps, 'test'>): void {
+  requireCleanTree(root);
+  runStep({ root, version: readVersion(root) }, 'the test run', () =>
+    steps.test(identifyCode(root)),
+  );
 }
 
 function checkVersion(root: string, version: string): void {
@@ -95,41 +110,27 @@ function requireCleanTree(root: string, allowed: readonly string[] = []): void {
   }
 }
 
-function commitRelease({ root, version, steps }: ReleaseOptions): void {
+function commitRelease(options: ReleaseOptions): void {
+  const { root, version, steps } = options;
   const subject = `release: record ${version}`;
   // A later commit, such as the fix for a failed test, may change what the pins must contain.
   const isRecorded = git(root, 'log', '-1', '--format=%s') === subject;
   if (isRecorded && git(root, 'status', '--porcelain') === '') return;
   nameRelease(root, version);
   rmSync(join(root, toPinsPath(version)), { recursive: true, force: true });
-  runStep('recording the pins', () => steps.record());
+  runStep(options, 'recording the pins', () => steps.record());
   commit(root, version, subject);
 }
 
-function testAndTag({ root, version, steps }: ReleaseOptions, tarball: string): void {
-  const head = git(root, 'rev-parse', 'HEAD');
-  const requireSameSource = (): void => {
-    requireCleanTree(root);
-    if (git(root, 'rev-parse', 'HEAD') === head) return;
-    throw new ReleaseError(`HEAD moved from ${head} during the release. Run the command again.`);
-  };
-  // Remember the commit that passed, so that a failure to pack does not repeat the tests.
-  const testedPath = resolve(root, git(root, 'rev-parse', '--git-path', 'release-tested'));
-  if (!existsSync(testedPath) || readFileSync(testedPath, 'utf8') !== head) {
-    runStep('the test run', () => steps.test(identifyCode(root)));
-    requireSameSource();
-    writeFileSync(testedPath, head);
-  }
-  runStep('packing or checking the tarball', () => steps.pack(tarball));
-  requireSameSource();
-  git(root, 'tag', '--annotate', '--message', `Release ${version}`, `v${version}`);
-}
-
-/** Hashes everything in `HEAD` except the tests, the simulator's assertions and the documentation. */
+/** Hashes `HEAD` without its version, tests, simulator assertions and documentation. */
 function identifyCode(root: string): string {
   const entries = git(root, 'ls-tree', '-r', 'HEAD').split('\n');
-  const ignored = /\t((test|\.ci|\.github|src\/simulation\/checkers|docs)\/|[^/]*\.md$)/;
-  const code = entries.filter(entry => !ignored.test(entry));
+  const ignored =
+    /\t((test|\.ci|\.github|src\/simulation\/checkers|docs)\/|[^/]*\.md$|package(-lock)?\.json$)/;
+  const code = [
+    ...entries.filter(entry => !ignored.test(entry)),
+    ...manifestPaths.map(path => withVersion(git(root, 'show', `HEAD:${path}`), '')),
+  ];
   return createHash('sha256').update(code.join('\n')).digest('hex').slice(0, 12);
 }
 
@@ -154,7 +155,13 @@ function commit(root: string, version: string, subject: string): void {
   git(root, 'commit', '--allow-empty', '--message', subject);
 }
 
-function runStep(name: string, run: () => void): void {
+/** Fails if the source changes during the step, whose result would then not hold for the tag. */
+function runStep(
+  { root, version }: Pick<ReleaseOptions, 'root' | 'version'>,
+  name: string,
+  run: () => void,
+): void {
+  const head = git(root, 'rev-parse', 'HEAD');
   try {
     run();
   } catch (cause) {
@@ -164,6 +171,9 @@ function runStep(name: string, run: () => void): void {
       { cause },
     );
   }
+  checkWorkingTree(root, version);
+  if (git(root, 'rev-parse', 'HEAD') === head) return;
+  throw new ReleaseError(`HEAD moved from ${head} during the release. Run the command again.`);
 }
 
 function git(cwd: string, ...args: readonly string[]): string {

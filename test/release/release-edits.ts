@@ -7,21 +7,21 @@ import { join } from 'node:path';
 export class ReleaseError extends Error {}
 
 export const tablePath = 'test/compatibility/release-table.ts';
+export const manifestPaths = ['package.json', 'package-lock.json'];
 const changelogPath = 'CHANGELOG.md';
 const unreleased = '\n## Unreleased\n';
 
 export const toPinsPath = (version: string): string => `test/compatibility/releases/${version}`;
-const toUpgradeTestPath = (version: string): string =>
-  `test/compatibility/rolling-upgrade.${version}.extended.test.ts`;
 
 /** The files and directories that the two commits of a release change. */
 export const listEditedPaths = (version: string): string[] => [
   ...sharedPaths,
-  ...[tablePath, toPinsPath(version), toUpgradeTestPath(version)],
+  tablePath,
+  toPinsPath(version),
 ];
 
 /** The files in which a release changes only lines that match `editedLinePattern`. */
-export const sharedPaths = ['package.json', 'package-lock.json', changelogPath];
+export const sharedPaths = [...manifestPaths, changelogPath];
 export const editedLinePattern = /^(\s*"version": |## |Commit `|$)/;
 
 export const readVersion = (root: string): string =>
@@ -31,23 +31,26 @@ export const readVersion = (root: string): string =>
 export const listTableVersions = (table: string): string[] =>
   [...table.matchAll(/^ {2}'([\d.]+)':/gm)].map(([, version = '']) => version);
 
+/** Throws unless the changelog describes the release in one section. */
+export function checkChangelog(root: string, version: string): void {
+  const text = readFileSync(join(root, changelogPath), 'utf8');
+  const heading = `\n## ${version}\n`;
+  if (text.includes(heading) && text.includes(unreleased)) {
+    throw new ReleaseError(
+      `${changelogPath} has both "## Unreleased" and "## ${version}". Move the notes to "## ${version}", delete the other heading, and commit.`,
+    );
+  }
+  if (text.includes(heading)) return;
+  if (!/\n## Unreleased\n\s*(?!## )\S/.test(text)) {
+    throw new ReleaseError(
+      `${changelogPath} lists no changes under "## Unreleased". Describe the release there, and commit.`,
+    );
+  }
+}
+
 /** Names the changelog's top section after the release, and sets the package's version. */
 export function nameRelease(root: string, version: string): void {
-  edit(root, changelogPath, text => {
-    const heading = `\n## ${version}\n`;
-    if (text.includes(heading) && text.includes(unreleased)) {
-      throw new ReleaseError(
-        `${changelogPath} has both "## Unreleased" and "## ${version}". Move the notes to "## ${version}", delete the other heading, and commit.`,
-      );
-    }
-    if (text.includes(heading)) return text;
-    if (!/\n## Unreleased\n\s*(?!## )\S/.test(text)) {
-      throw new ReleaseError(
-        `${changelogPath} lists no changes under "## Unreleased". Describe the release there, and commit.`,
-      );
-    }
-    return text.replace(unreleased, heading);
-  });
+  edit(root, changelogPath, text => text.replace(unreleased, `\n## ${version}\n`));
   setVersion(root, version);
 }
 
@@ -71,20 +74,17 @@ export function startNextVersion(root: string, release: PastRelease, next: strin
     const row = `  '${version}': { commit: '${commit}', featureLevel: ${featureLevel} },\n`;
     return text.replace('} as const;', `${row}$&`);
   });
-  writeFileSync(
-    join(root, toUpgradeTestPath(version)),
-    `import { testRollingUpgrade } from './rolling-upgrade.ts';\n\ntestRollingUpgrade('${version}');\n`,
-  );
 }
 
 function setVersion(root: string, version: string): void {
-  for (const path of ['package.json', 'package-lock.json']) {
-    edit(root, path, text => {
-      const manifest = { ...JSON.parse(text), version };
-      if (manifest.packages !== undefined) manifest.packages[''].version = version;
-      return `${JSON.stringify(manifest, undefined, 2)}\n`;
-    });
-  }
+  for (const path of manifestPaths) edit(root, path, text => withVersion(text, version));
+}
+
+/** Replaces the package's own version in the text of a manifest. */
+export function withVersion(text: string, version: string): string {
+  const manifest = { ...JSON.parse(text), version };
+  if (manifest.packages !== undefined) manifest.packages[''].version = version;
+  return `${JSON.stringify(manifest, undefined, 2)}\n`;
 }
 
 function edit(root: string, path: string, change: (text: string) => string): void {

@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { findStage, hasPrefix, listTestFiles } from '../stages/stages.ts';
 import { checkTypes } from './check-types.ts';
-import { makeRelease, type ReleaseSteps } from './make-release.ts';
+import { makeRelease, type ReleaseSteps, testCandidate } from './make-release.ts';
 import { ReleaseError } from './release-edits.ts';
 
 function run(program: string, ...args: readonly string[]): void {
@@ -17,13 +17,15 @@ function run(program: string, ...args: readonly string[]): void {
 }
 
 const steps: ReleaseSteps = {
-  record: () => run(process.execPath, 'dist/test/compatibility/record-release.js'),
   test(codeId) {
     const name = `passed-${codeId}.txt`;
     const [record, committed] = [resolve('results', name), resolve('test/release', name)];
     if (existsSync(committed)) cpSync(committed, record, { force: false });
     run('env', `PASSED_STEPS=${record}`, '.ci/run', 'full');
-    // A stage may have passed on an earlier commit with the same code, but other pins and documents.
+  },
+  record() {
+    run(process.execPath, 'dist/test/compatibility/record-release.js');
+    // The tests passed on the same code, but without these pins and perhaps with other documents.
     const files = listTestFiles().filter(
       file => findStage(file) === 'fast' && hasPrefix(file, ['compatibility/', 'docs/']),
     );
@@ -37,22 +39,25 @@ const steps: ReleaseSteps = {
   },
 };
 
-const [version, ...others] = process.argv.slice(2);
-if (version === undefined || others.length > 0) {
-  console.error('usage: npm run release -- VERSION');
-  process.exit(2);
-}
-
-try {
+function release(version: string): void {
   const tarball = makeRelease({ root: '.', version, featureLevel: supportedFeatureLevel, steps });
   // Without "./", npm would take the path for a GitHub repository.
   console.log(`
 Release ${version} is tagged. Nothing was published or pushed. To do so, run:
 
   npm publish ./${tarball}
-  git push --follow-tags
+  git push --follow-tags`);
+}
 
-The gate fails until you add test/compatibility/programs/release-${version}.extended.test.ts.`);
+const [version, ...others] = process.argv.slice(2);
+if (version === undefined || others.length > 0) {
+  console.error('usage: npm run release -- VERSION | --test');
+  process.exit(2);
+}
+
+try {
+  if (version === '--test') testCandidate('.', steps);
+  else release(version);
 } catch (error) {
   if (!(error instanceof ReleaseError)) throw error;
   console.error(`cannot release: ${error.message}`);
