@@ -12,3 +12,6 @@ export type Release = keyof typeof releases;
 
 export const isPastRelease = (version: string): version is Release =>
   Object.hasOwn(releases, version);
+
+/** Oldest first. */
+export const pastReleases: readonly Release[] = Object.keys(releases).filter(isPastRelease);

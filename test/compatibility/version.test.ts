@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { version } from '../../src/common/platform/package.ts';
 import { listRecordedReleases } from './release-files.ts';
@@ -25,20 +25,5 @@ test('the release table has every recorded release before this version, and the 
   );
   for (const [release, { commit }] of Object.entries(releases)) {
     t.true(changelog.includes(`\n## ${release}\n\nCommit \`${commit.slice(0, 7)}`), release);
-  }
-});
-
-test('every recorded release before this version has a rolling upgrade test and a programs test', t => {
-  for (const release of recorded.filter(isPastRelease)) {
-    const calls = {
-      [`rolling-upgrade.${release}`]: ['testRollingUpgrade'],
-      [`programs/release-${release}`]: ['testManualPrograms', 'testManualRequests', 'testOwnTests'],
-    };
-    for (const [name, functions] of Object.entries(calls)) {
-      const path = `test/compatibility/${name}.extended.test.ts`;
-      const source = existsSync(path) ? readFileSync(path, 'utf8').replaceAll(/\s/g, '') : '';
-      const missing = functions.filter(call => !source.includes(`${call}('${release}'`));
-      t.deepEqual(missing, [], `${path} lacks calls; see "Releasing" in CONTRIBUTING.md`);
-    }
   }
 });

@@ -1,6 +1,4 @@
 import { readdirSync } from 'node:fs';
-import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
-import { releases } from '../compatibility/release-table.ts';
 import { readDurations } from './durations.ts';
 
 /* Assigns each test file to one stage. The lists hold path prefixes, relative to `test`. */
@@ -35,7 +33,7 @@ const exclusive = [
   ...packaging,
   'cli/startup/unbundled-cli.',
   'compatibility/programs/',
-  'compatibility/rolling-upgrade.',
+  'compatibility/upgrades/',
   'e2e/benchmark.',
   'e2e/clocks.',
   'e2e/console/',
@@ -78,11 +76,6 @@ const exclusive = [
   'sdk/jobs/workers.',
 ];
 
-/** Only an upgrade from a lower feature level raises the level under load. */
-const upgradedRelease = Object.entries(releases).findLast(
-  ([, { featureLevel }]) => featureLevel < supportedFeatureLevel,
-)?.[0];
-
 /**
  * The slow tests that the gate runs: one for each feature, usually its quickest. They must fit the
  * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
@@ -91,7 +84,7 @@ const upgradedRelease = Object.entries(releases).findLast(
 const gate: Readonly<Record<string, readonly string[]>> = {
   simulation: ['simulation/gate-seeds.'],
   failover: ['sdk/client/failover.'],
-  upgrade: [`compatibility/rolling-upgrade.${upgradedRelease}.`],
+  upgrade: ['compatibility/upgrades/previous-level.'],
   security: ['server/access/enforcement.'],
   startScripts: ['e2e/scripts.'],
   storage: ['e2e/corrupt-files.'],

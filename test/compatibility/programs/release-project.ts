@@ -2,7 +2,6 @@ import { execFile } from 'node:child_process';
 import {
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   realpathSync,
   symlinkSync,
@@ -13,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { freePorts } from '../../fixtures/free-ports.ts';
-import { extractRelease, type Release } from '../../fixtures/release-build.ts';
+import { cacheRelease, extractRelease, type Release } from '../../fixtures/release-build.ts';
 
 export type Exit = {
   readonly isSuccess: boolean;
@@ -28,15 +27,23 @@ const fixedPortPattern =
 const gatewayUrlPattern = /http:\/\/127\.0\.0\.1:8[01]00/g;
 const runTimeoutMs = 280_000;
 
+/** Returns a shared, read-only directory with the manual and the tests of a release. */
+export const extractSources = (release: Release): string =>
+  cacheRelease(release, 'sources', directory =>
+    extractRelease(release, ['README.md', 'docs', 'test'], directory),
+  );
+
 /**
  * A temporary directory with the manual and the tests of a release, in which the package
  * `gossip-raft` and the directory `dist` are the current build.
  */
 export class ReleaseProject {
+  readonly release: Release;
   readonly root: string;
   readonly #unusedPort: number;
 
-  private constructor(root: string, unusedPort: number) {
+  private constructor(release: Release, root: string, unusedPort: number) {
+    this.release = release;
     this.root = root;
     this.#unusedPort = unusedPort;
   }
@@ -54,7 +61,7 @@ export class ReleaseProject {
     symlinkSync(resolve('.'), join(parent, 'node_modules/gossip-raft'));
     symlinkSync(resolve('dist'), join(root, 'dist'));
     const [port = 0] = await freePorts(1);
-    const project = new ReleaseProject(root, port);
+    const project = new ReleaseProject(release, root, port);
     // Tests read the release's entry points here. Without a `name`, no import resolves to them.
     const { exports } = JSON.parse(project.read('package.json'));
     const manifest = { type: 'module', exports, ava: { cache: false } };
@@ -62,13 +69,6 @@ export class ReleaseProject {
     const nodes = { n0: { host: '127.0.0.1', port } };
     project.write('cluster-configuration.json', JSON.stringify({ nodes }));
     return project;
-  }
-
-  /** The README and the pages of the manual. */
-  listPages(): string[] {
-    const names = readdirSync(join(this.root, 'docs'), { recursive: true, encoding: 'utf8' });
-    const manual = names.filter(name => name.endsWith('.md')).map(name => `docs/${name}`);
-    return ['README.md', ...manual.sort((a, b) => a.localeCompare(b))];
   }
 
   read(path: string): string {

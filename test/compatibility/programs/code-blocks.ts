@@ -1,0 +1,29 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Release } from '../release-table.ts';
+import { extractSources } from './release-project.ts';
+
+export type CodeBlock = {
+  readonly page: string;
+  readonly language: string;
+  /** The file name that follows the language, or else the block's number among the page's programs. */
+  readonly name: string;
+  readonly text: string;
+};
+
+/** Lists the code blocks in the README and the manual of a release. */
+export function listCodeBlocks(release: Release): CodeBlock[] {
+  const root = extractSources(release);
+  const names = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' });
+  const manual = names.filter(name => name.endsWith('.md')).map(name => `docs/${name}`);
+  return ['README.md', ...manual.sort((a, b) => a.localeCompare(b))].flatMap(page => {
+    let programCount = 0;
+    const matches = [
+      ...readFileSync(join(root, page), 'utf8').matchAll(/^```(\w+) ?(\S*)\n(.*?)^```/gms),
+    ];
+    return matches.map(([, language = '', fileName, text = '']) => {
+      if (language === 'js' && !fileName) programCount += 1;
+      return { page, language, name: fileName || String(programCount), text };
+    });
+  });
+}

@@ -1,0 +1,4 @@
+import { testRollingUpgrade } from './rolling-upgrade.ts';
+import { previousLevelRelease } from './upgraded-releases.ts';
+
+testRollingUpgrade(previousLevelRelease);
