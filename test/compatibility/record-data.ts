@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { killAgent } from '../../src/orchestrator/daemon/state-files.ts';
+import { SteppedClock } from '../fixtures/clock-step.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -18,6 +19,14 @@ import {
 } from './level-13-scenario.ts';
 import { writeLevel14 } from './level-14-scenario.ts';
 import { writeLevel15 } from './level-15-scenario.ts';
+import {
+  checkLevel16,
+  openQuietConsumer,
+  redateEntry,
+  retentionSettings,
+  writeOldEntries,
+} from './level-16-retention.ts';
+import { writeLevel16 } from './level-16-scenario.ts';
 import { createPattern } from './patterns.ts';
 import type { ReleaseFiles } from './release-files.ts';
 import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
@@ -105,9 +114,10 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     labels: { disk: 'fast' },
   };
   const tokens = { admin: cluster.security.adminToken };
+  const clock = new SteppedClock(join(cluster.folder, 'clock'));
   const runServer = async (settings: object, write: () => Promise<void>): Promise<void> => {
     writeFileSync(config, JSON.stringify({ ...base, ...settings }));
-    cluster.startServer('n0');
+    cluster.startServer('n0', clock.execArgv);
     await sleep(settleMs);
     await cluster.leader();
     await write();
@@ -116,38 +126,19 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     await cluster.waitForExit('n0');
   };
   const writeAll = async (name: Round): Promise<void> => {
-    await importKey(cluster, name);
-    await trimJournal(http);
-    await writeRound(http, name);
-    await writeExtensions(cluster, name);
-    Object.assign(tokens, await writeAccess(http, name));
-    await writeEtcdAccess(cluster, name);
-    await writeJobRules(cluster, name);
-    await writeBullmq(cluster, name);
-    await writeLevel14(cluster, name);
-    await writeLevel15(cluster, name);
-    const revision = importRevisions[name] + 2;
-    await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
-    await writeTimedOperations(http, name);
-    await writeVolume(http, name);
-    await writeKeptVolume(http, name);
-    await writeServices(http, name);
+    await redateEntry(cluster, clock);
+    Object.assign(tokens, await writeScenarios(cluster, name));
   };
   writeFileSync(join(cluster.folder, 'client.json'), JSON.stringify({ ...base, workloads }));
   cluster.startGateway();
-  await runServer({ workloads, limits: { snapshotIntervalBytes: 50_000 } }, async () => {
+  await runServer({}, () => writeOldEntries(http));
+  await runServer({ workloads, retention: retentionSettings.snapshot }, async () => {
     await writeAll('snapshot');
-    // Each filler transaction triggers a snapshot without changing the state.
-    for (const filler of ['x', 'y']) {
-      await http.send('POST /v1/txn', {
-        compare: [{ key: 'filler', value: filler.repeat(50_000) }],
-        else: [{ op: 'delete', key: 'filler' }],
-      });
-      await sleep(settleMs);
-    }
+    await openQuietConsumer(http, 'tail', 2);
+    await http.send('POST /v1/snapshots', {});
   });
   const limits = { historyMaxRevisions: 5000, jobsMaxBytes: 50_000_000 };
-  await runServer({ workloads, limits }, () => writeAll('tail'));
+  await runServer({ workloads, limits, retention: retentionSettings.tail }, () => writeAll('tail'));
   // Run the server without an agent, so that the state of the services stops changing.
   killAgent(join(cluster.folder, 'data', 'services', 'n0'));
   await runServer({}, async () => {
@@ -165,11 +156,35 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
       cluster.security.tokenFile,
     );
   });
+  await checkLevel16(cluster);
   release.writeJsonLines('tokens.jsonl', [tokens]);
   const directory = dataDirectory(cluster);
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   const files = names.filter(name => statSync(join(directory, name)).isFile());
   release.packDataDirectory(directory, files);
+}
+
+/** Returns the access tokens that the round has created. */
+async function writeScenarios(cluster: TestCluster, name: Round) {
+  const http = new RecordingClient(cluster);
+  await importKey(cluster, name);
+  await trimJournal(http);
+  await writeRound(http, name);
+  await writeExtensions(cluster, name);
+  const tokens = await writeAccess(http, name);
+  await writeEtcdAccess(cluster, name);
+  await writeJobRules(cluster, name);
+  await writeBullmq(cluster, name);
+  await writeLevel14(cluster, name);
+  await writeLevel15(cluster, name);
+  await writeLevel16(cluster, name);
+  const revision = importRevisions[name] + 2;
+  await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
+  await writeTimedOperations(http, name);
+  await writeVolume(http, name);
+  await writeKeptVolume(http, name);
+  await writeServices(http, name);
+  return tokens;
 }
 
 /** Causes the operations that only a timer proposes: expiry, a schedule's run, a lock timeout. */

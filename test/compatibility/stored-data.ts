@@ -8,6 +8,7 @@ import { probeExtensions, toExtensionFlags } from './extension-scenario.ts';
 import { probeLevel13 } from './level-13-scenario.ts';
 import { probeLevel14 } from './level-14-scenario.ts';
 import { probeLevel15 } from './level-15-scenario.ts';
+import { probeLevel16 } from './level-16-scenario.ts';
 import { programPath, type ReleaseFiles } from './release-files.ts';
 import { type Exchange, probe } from './scenario.ts';
 
@@ -62,6 +63,7 @@ export async function probeRelease(
   if (release.featureLevel >= 13) exchanges.push(...(await probeLevel13(cluster)));
   if (release.featureLevel >= 14) exchanges.push(...(await probeLevel14(cluster)));
   if (release.featureLevel >= 15) exchanges.push(...(await probeLevel15(cluster)));
+  if (release.featureLevel >= 16) exchanges.push(...(await probeLevel16(cluster)));
   return exchanges;
 }
 

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inspectDirectory } from '../../src/cli/backup/inspect-directory.ts';
+import { isHole } from '../../src/formats/journal-batch.ts';
+import { getJournalState, readLogEntries } from '../../src/host/journal/journal-reader.ts';
+import { timeToleranceMs } from '../../src/host/retention/journal-limits.ts';
+import { decodeCommand } from '../../src/machines/runtime/command.ts';
+import type { SteppedClock } from '../fixtures/clock-step.ts';
+import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
+import type { Round } from './level-13-scenario.ts';
+import { writeTrimmedStreams } from './level-16-scenario.ts';
+import { RecordingClient } from './scenario.ts';
+import { dataDirectory } from './stored-data.ts';
+
+/* Makes the leader expire, redate and purge entries while a release's data is recorded. */
+
+const fileBytes = 100_000;
+
+/** Each round's limit expires one of the large files that `writeOldEntries` leaves. */
+export const retentionSettings = {
+  snapshot: { entriesMaxBytes: 2 * fileBytes },
+  tail: { entriesMaxBytes: fileBytes },
+};
+
+const inspect = (cluster: TestCluster) => inspectDirectory(dataDirectory(cluster));
+
+/** Writes the first three archive files: entry 1, entry 2, and the streams that are trimmed. */
+export async function writeOldEntries(http: RecordingClient): Promise<void> {
+  for (const name of Object.keys(retentionSettings)) {
+    await http.send(`POST /put_all?stream=expired-${name}`, [{ text: 'x'.repeat(fileBytes) }]);
+    await http.send('POST /v1/snapshots', {});
+  }
+  await writeTrimmedStreams(http);
+  await openQuietConsumer(http, 'snapshot', 1);
+  await http.send('POST /v1/snapshots', {});
+}
+
+/** The leader marks this consumer as quiet when entry `next`, of another stream, expires. */
+export async function openQuietConsumer(http: RecordingClient, name: Round, next: number) {
+  const then = [{ op: 'open_consumer', name: `${name}-quiet`, stream: `quiet-${name}`, next }];
+  await http.send('POST /v1/txn', { then });
+}
+
+/** Appends entries around a step of the server's clock, until the leader redates one. */
+export async function redateEntry(cluster: TestCluster, clock: SteppedClock): Promise<void> {
+  const countRanges = async () =>
+    getJournalState((await inspect(cluster)).sources.state).redated.length;
+  const http = new RecordingClient(cluster);
+  const countBefore = await countRanges();
+  const isRedated = async (): Promise<boolean> => {
+    clock.setOffset(-2 * timeToleranceMs);
+    await sleep(500);
+    // For a moment, entries still get the wrong time.
+    clock.setOffset(0);
+    await sleep(40);
+    await http.send('POST /put_all?stream=redated', [{}]);
+    await sleep(1000);
+    return (await countRanges()) > countBefore;
+  };
+  await until('a redated entry', isRedated, 120_000);
+}
+
+/** Throws unless the archive has a hole, and the log after the snapshot every name of level 16. */
+export async function checkLevel16(cluster: TestCluster): Promise<void> {
+  const { sources, archive, snapshot, position } = await inspect(cluster);
+  let commands = '';
+  for await (const { kind, payload } of readLogEntries(sources, snapshot.index + 1, position.index))
+    if (kind !== 'noop') commands += JSON.stringify(decodeCommand(payload));
+  const operations = 'trimStreams setRule expire redate markQuiet endGroup failConsumer'.split(' ');
+  const names = [...operations.map(name => `journal.${name}`), 'keys.number'];
+  const missing = names.filter(name => !commands.includes(`"${name}"`));
+  assert.ok(missing.length === 0, `the log after the snapshot lacks ${missing.join(', ')}`);
+  for await (const batch of archive.read(archive.firstSeq ?? 1)) if (isHole(batch)) return;
+  assert.fail('no archive file has a hole');
+}
