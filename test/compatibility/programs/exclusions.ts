@@ -4,7 +4,7 @@ import type { Release } from '../../fixtures/release-build.ts';
 export type Reasons = Readonly<Record<string, string>>;
 type ByRelease<Value> = Readonly<Partial<Record<Release, Value>>>;
 
-const internals = 'uses only modules that the package does not export';
+const internals = 'needs a module that the package does not export';
 const wording = 'asserts the wording of an error message';
 const singleAttempt = 'expects a started job with maxAttempts 1 to run again; it is now dead';
 const smallOutput = 'expects a result or progress to be refused that is now within the limit';
@@ -36,6 +36,7 @@ export const excludedFiles: ByRelease<Reasons> = {
     'test/sdk/endpoints/wrong-path.test.ts': wording,
   },
   '0.6.0': { 'test/sdk/endpoints/wrong-path.test.ts': wording },
+  '0.7.0': { 'test/sdk/client/safety.test.ts': internals },
 };
 
 /**
@@ -63,6 +64,10 @@ export const exclusions: ByRelease<Readonly<Record<string, Reasons>>> = {
     'test/client/arguments.test.ts': {
       'read() throws InvalidArgumentError for a bad argument, with a message containing: "prefix" is undefined':
         undefinedSelector,
+    },
+    'test/sdk/embedding.test.ts': {
+      "an embedded server's default fatal error handler exits the process with code 1, even if the calling code catches exceptions":
+        internals,
     },
     'test/sdk/jobs/claims.test.ts': {
       'a worker sends one claim and one settle request for all slots, and announces the settle':

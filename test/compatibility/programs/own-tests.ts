@@ -15,7 +15,7 @@ import { extractSources, ReleaseProject } from './release-project.ts';
 import { addsCoverage, listPublicTests, readTestParts } from './test-selection.ts';
 
 /** Each area has a test file, so that none takes long. */
-const areas = ['endpoints', 'jobs', 'others'] as const;
+const areas = ['client', 'endpoints', 'jobs', 'others'] as const;
 type Area = (typeof areas)[number];
 const findArea = (file: string): Area => areas.find(area => file.includes(`/${area}/`)) ?? 'others';
 

@@ -23,6 +23,7 @@ import {
 import { checkStoredKeys, storedPrefix, writeStoredKeys } from './stored-keys.ts';
 
 const readLedger = 'GET /v1/machines/ledger/queries/read';
+const startTimeoutMs = 120_000;
 type Rows = Record<string, unknown>[];
 
 /** A cluster whose processes change their version while clients use it. No SDK call may fail. */
@@ -41,6 +42,11 @@ export class LoadedCluster {
     this.#t = t;
     this.cluster = cluster;
     this.#http = new RecordingClient(cluster);
+    t.teardown(() => {
+      const lines = [...cluster.ids, 'client'].flatMap(id => cluster.output(id).split('\n'));
+      // Each line starts with its time.
+      if (!t.passed) t.log(lines.sort((a, b) => (a < b ? -1 : 1)).join('\n'));
+    });
   }
 
   /** Starts every process on a release, writes data, and starts the clients. */
@@ -61,7 +67,7 @@ export class LoadedCluster {
     cluster.startGateway(main);
     await cluster.waitForHealth('GREEN');
     const loaded = new LoadedCluster(t, cluster);
-await loaded.#startLoad(release);
+    await loaded.#startLoad(release);
     return loaded;
   }
 
@@ -94,8 +100,22 @@ await loaded.#startLoad(release);
   async restart(id: string, release?: Release): Promise<void> {
     await this.#stop(id);
     await this.#expectProgress(`${id} is down`);
+    const { length } = this.cluster.output(id);
     this.cluster.startServer(id, [], release && buildRelease(release).main);
+    // A server joins the cluster before it has started its APIs, but handles SIGTERM only after that.
+    const lastMessage = this.hasExtensions ? 'serves the etcd API' : 'listens on';
+    await until(
+      `${id} to start`,
+      () => this.cluster.output(id).includes(lastMessage, length),
+      startTimeoutMs,
+    );
     await this.cluster.waitForHealth('GREEN');
+    await until(`${id} to respond`, async () => {
+      const { status } = await this.#http.attempt(
+        `GET /v1/kv?consistency=local&server=${id}&limit=1`,
+      );
+      return status === 200;
+    });
     await this.#expectProgress(`${id} is back`);
   }
 
