@@ -15,7 +15,8 @@ import { dataDirectory } from './stored-data.ts';
 
 /* Makes the leader expire, redate and purge entries while a release's data is recorded. */
 
-const fileBytes = 100_000;
+/** Above 1 MiB, or a purge would merge such a file with the trimmed streams after it. */
+const fileBytes = 1_100_000;
 
 /** Each round's limit expires one of the large files that `writeOldEntries` leaves. */
 export const retentionSettings = {

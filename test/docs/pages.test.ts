@@ -54,8 +54,8 @@ test('every repository path mentioned in the documentation exists', t => {
 });
 
 test('every documentation file mentioned in the source or tests exists', t => {
-  // These tests name the pages of earlier releases, and fail themselves if one is missing.
-  const current = sourcesAndTests.filter(({ path }) => !path.includes('/programs/release-'));
+  // This table names the pages of earlier releases, and its test fails if one is missing.
+  const current = sourcesAndTests.filter(({ path }) => !path.includes('/programs/manual-outputs'));
   const missing = current.flatMap(({ path, text }) =>
     captureAll(text, /\b(docs\/[\w/-]+\.md)/g)
       .filter(page => !existsSync(page))
