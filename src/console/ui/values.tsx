@@ -12,7 +12,17 @@ export const Badge = (props: { readonly tone: Tone; readonly children: Component
 
 const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
   good: ['done', 'healthy', 'open', 'put', 'live', 'used', 'completed'],
-  warn: ['failed', 'paused', 'pending', 'unhealthy', 'draining', 'cordoned', 'overdue', 'degraded'],
+  warn: [
+    'failed',
+    'failing',
+    'paused',
+    'pending',
+    'unhealthy',
+    'draining',
+    'cordoned',
+    'overdue',
+    'degraded',
+  ],
   bad: ['dead', 'lost', 'delete', 'stopped', 'crashing', 'unplaced', 'overtaken', 'stuck'],
   accent: ['claimed', 'busy', 'starting', 'running', 'moving', 'deleting', 'updating'],
   neutral: [],

@@ -10,10 +10,11 @@ import { Count, Name, StateBadge } from '../../ui/values.tsx';
 
 type Consumer = ResponseBody<'GET /v1/consumers'>['consumers'][number];
 
-function describeState({ holder, overtaken, stuck }: Consumer): string {
+function describeState({ holder, overtaken, stuck, error }: Consumer): string {
   if (overtaken) return 'overtaken';
   if (holder === undefined) return 'stopped';
-  return stuck ? 'stuck' : 'running';
+  if (stuck) return 'stuck';
+  return error === undefined ? 'running' : 'failing';
 }
 
 const consumerColumns: Column<Consumer>[] = [
