@@ -194,8 +194,7 @@ const limitsSchema = z.strictObject(
     jobsMaxBytes: positiveInteger('bytes').default(512 * mebibyte),
     /**
      * Keys, jobs and other items that one transaction may touch, which bounds how long other writes
-     * wait for it. The leader's value applies. Unlimited by default; at least 2,000, and 20,000 is
-     * recommended.
+     * wait for it. The leader's value applies. Unlimited by default; at least 2,000.
      */
     transactionMaxCost: z
       .int({ error: 'expected an integer without quotes, such as 20000' })

@@ -3,10 +3,11 @@ import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import test from 'ava';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { startProgram } from '../fixtures/programs.ts';
-import type { ClusterBody } from '../fixtures/test-cluster.ts';
+import { type ClusterBody, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { readCodeBlocks, readPage } from './pages.ts';
 
@@ -63,5 +64,45 @@ testUnless(missingProgram('curl'))(
     t.regex(await run(check), /n3 .*\{"hello":"world"\}.*\{"answer":42\}/s);
     const copy = await fetch(`http://127.0.0.1:${httpPort}/v1/entries?server=n3`);
     t.like(await copy.json(), { entries: [{ seq: 1 }, { seq: 2 }] });
+  },
+);
+
+test.serial(
+  "the README's consumer commits a key and a job, and its restore undoes a deletion",
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const { folder: cwd, url } = cluster;
+    const runExample = async (heading: string): Promise<string> => {
+      const code = readCodeBlocks('README.md', heading)[0].replace('http://127.0.0.1:8000', url);
+      return (await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', code]))
+        .stdout;
+    };
+    symlinkSync(resolve('dist'), join(cwd, 'dist'));
+    const options = { cwd, env: { ...process.env, GOSSIP_RAFT_CONFIG: 'n0.json' } };
+    const run = async (script: string) =>
+      (await promisify(execFile)('sh', ['-ec', script], options)).stdout;
+    const [backUp, commands = ''] = readCodeBlocks('README.md', 'Restore to a point in time');
+    const [list = '', restore = ''] = commands.split('\n');
+    const backup = startProgram(t, backUp.trim().split(' '), options);
+    await backup.waitFor(/following/);
+
+    t.regex(await runExample('Append to named streams'), /'placed'.*'paid'/);
+    t.is(await runExample('Consume each entry exactly once'), 'orders to ship: 1\n');
+    await runExample('Keys and locks');
+    await cluster.send('DELETE', '/v1/kv/paid-orders');
+    const findDeletion = async () => /^.*DEL.*paid-orders.*$/m.exec(await run(list))?.[0];
+    await until('the upload of the deletion', async () => Boolean(await findDeletion()), 120_000);
+    const [deletedAt = ''] = /\d{4}-\S+Z/.exec(`${await findDeletion()}`) ?? [];
+    await run(restore.replace(/2027\S+/, new Date(Date.parse(deletedAt) - 1).toISOString()));
+
+    await backup.stop();
+    await cluster.kill(...cluster.ids);
+    await run('mv data data.old; mv restored data');
+    for (const id of cluster.ids) cluster.startServer(id);
+    await cluster.waitForHealth('GREEN');
+    const get = async (path: string) => (await fetch(`${url}${path}`)).json();
+    t.is(await get('/v1/kv/paid-orders'), 1);
+    t.like(await get('/v1/jobs'), { jobs: [{ queue: 'ship' }, undefined] });
+    t.like(await get('/v1/consumers'), { consumers: [{ name: 'shipping', next: 3 }] });
   },
 );

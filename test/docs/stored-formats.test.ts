@@ -23,7 +23,8 @@ const sortNames = (names: string[]): string[] => names.sort((a, b) => a.localeCo
 const countTo = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
 
 test('the upgrade guide has one row for every feature level', t => {
-  t.deepEqual(listVersions('Feature level'), countTo(supportedFeatureLevel));
+  const levels = captureAll(page, /^\| (\d+) \| (?:[\d.]+|Unreleased) \| [^|]+ \|$/gm);
+  t.deepEqual(levels.map(Number), countTo(supportedFeatureLevel));
 });
 
 test('the upgrade guide has one row for every version of every stored format', t => {
