@@ -19,6 +19,7 @@ async function generateOpenApiPage(folder) {
 rmSync(pages, { recursive: true, force: true });
 copyManual(pages);
 cpSync('src/console/icon.svg', `${pages}/public/icon.svg`);
+cpSync('site/tables.css', `${pages}/public/tables.css`);
 await generateSdkReference(`${pages}/sdk`);
 await generateOpenApiPage(`${pages}/public/openapi`);
 await build('site');

@@ -9,4 +9,6 @@ export const entryPoints = Object.entries(manifest.exports)
   .map(([path, { types }]) => ({
     name: join(manifest.name, path),
     source: types.default.replace('./dist/', '').replace('.d.ts', '.ts'),
-  }));
+  }))
+  // Most readers need a client, so the root, which embeds servers, comes last.
+  .sort((a, b) => (a.name === manifest.name) - (b.name === manifest.name));

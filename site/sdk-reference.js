@@ -1,9 +1,33 @@
-import { Application, Converter, ReflectionKind } from 'typedoc';
+import { Application, Comment, CommentTag, Converter, ReflectionKind } from 'typedoc';
 import * as markdown from 'typedoc-plugin-markdown';
 import * as missingExports from 'typedoc-plugin-missing-exports';
 import { entryPoints } from './entry-points.js';
+import { collapseOptionTypes, expandOptions } from './sdk-options.js';
 
-const unexportedModule = 'unexported';
+const unexportedModule = 'supporting-types';
+const mainExports = [
+  'createClient',
+  'Queue',
+  'Worker',
+  'createBackendFactory',
+  'defineMachine',
+  'startCluster',
+  'runServer',
+];
+
+/** Puts an entry point's main exports first on its page, and its errors after the other classes. */
+function assignGroups({ project }) {
+  for (const member of project.children.flatMap(({ children }) => children)) {
+    const isError =
+      member.kindOf(ReflectionKind.Class) && /(Error|Problem|Ended)$/.test(member.name);
+    if (!isError && !mainExports.includes(member.name)) continue;
+    const documented = member.signatures?.[0] ?? member;
+    documented.comment ??= new Comment();
+    documented.comment.blockTags.push(
+      new CommentTag('@group', [{ kind: 'text', text: isError ? 'Errors' : 'Start here' }]),
+    );
+  }
+}
 
 /**
  * Keeps the unexported types that a public declaration names, and those that they name in turn.
@@ -36,7 +60,21 @@ export async function generateSdkReference(folder) {
     tsconfig: 'site/tsconfig.sdk.json',
     entryPoints: entryPoints.map(({ source }) => source),
     out: folder,
-    readme: 'none',
+    readme: 'site/sdk-index.md',
+    mergeReadme: true,
+    sortEntryPoints: false,
+    groupOrder: [
+      'Start here',
+      'Constructors',
+      'Properties',
+      'Classes',
+      'Interfaces',
+      'Functions',
+      'Errors',
+      '*',
+      'References',
+      'Modules',
+    ],
     // The package's build has checked the types.
     skipErrorChecking: true,
     disableSources: true,
@@ -52,6 +90,7 @@ export async function generateSdkReference(folder) {
     hidePageHeader: true,
     sanitizeComments: true,
     expandObjects: true,
+    tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
     parametersFormat: 'table',
     classPropertiesFormat: 'table',
     typeAliasPropertiesFormat: 'table',
@@ -63,6 +102,9 @@ export async function generateSdkReference(folder) {
     const entryPoint = entryPoints.find(({ source }) => files.includes(source));
     if (entryPoint !== undefined) reflection.name = entryPoint.name;
   });
+  app.converter.on(Converter.EVENT_CREATE_SIGNATURE, expandOptions);
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, assignGroups);
+  app.renderer.on(markdown.MarkdownPageEvent.END, collapseOptionTypes);
   const project = await app.convert();
   if (project !== undefined) {
     pruneUnexported(app, project);

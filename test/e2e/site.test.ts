@@ -1,18 +1,78 @@
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
+import type { Page } from 'playwright-core';
+import { pages } from '../docs/pages.ts';
+import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
+import { launchChromium } from './console/console-tab.ts';
 
 const run = promisify(execFile);
 const readPage = (path: string): string => readFileSync(`site/dist/${path}`, 'utf8');
+const browserTest = testUnless(missingProgram('chromium'));
+
+/** Opens a tab of a laptop's width, whose requests are answered from the built files. */
+async function openTab(t: ExecutionContext, javaScriptEnabled: boolean): Promise<Page> {
+  t.timeout(10 * 60_000);
+  const browser = await launchChromium();
+  t.teardown(() => browser.close());
+  const viewport = { width: 1280, height: 800 };
+  const page = await browser.newPage({ baseURL: 'http://site.test', viewport, javaScriptEnabled });
+  page.setDefaultTimeout(120_000);
+  await page.route('**', route =>
+    route
+      .fulfill({ path: `site/dist${new URL(route.request().url()).pathname}` })
+      .catch(() => route.abort()),
+  );
+  return page;
+}
 
 // The build also fails on a dead link.
-test('npm run site builds the manual, the SDK reference and the OpenAPI page', async t => {
+test.serial('npm run site builds the manual, the SDK reference and the OpenAPI page', async t => {
   t.timeout(15 * 60_000);
   await run('npm', ['run', 'site']);
   t.true(readPage('docs/quick-start.html').includes('put_all'));
-  t.true(readPage('sdk/gossip-raft/client/index.html').includes('createClient'));
   t.true(readPage('index.html').includes('href="/icon.svg"'));
   t.regex(readPage('icon.svg'), /<svg/);
   t.true('/put_all' in JSON.parse(readPage('openapi/openapi.json')).paths);
+});
+
+test.serial("the SDK reference begins with createClient and lists each method's options", t => {
+  const [, firstItem] =
+    /<main.*?<li><a [^>]+>(\w+)/s.exec(readPage('sdk/gossip-raft/client/index.html')) ?? [];
+  t.is(firstItem, 'createClient');
+  const journal = readPage('sdk/gossip-raft/client/interfaces/Journal.html').replaceAll(
+    '<wbr>',
+    '',
+  );
+  for (const name of ['after', 'idempotencyKey', 'handlerTimeoutMs'])
+    t.true(journal.includes(`options.${name}`), name);
+});
+
+browserTest('no table of a guide or reference page is clipped on a laptop', async t => {
+  const page = await openTab(t, false);
+  const clipped: string[] = [];
+  for (const { path } of pages.filter(({ path }) =>
+    /^docs\/(guides|operations|reference)/.test(path),
+  )) {
+    await page.goto(path.replace(/md$/, 'html'));
+    const firstCells = await page.evaluate<string[]>(`[...document.querySelectorAll('main table')]
+      .filter(table => table.scrollWidth > table.clientWidth + 1)
+      .map(table => table.querySelector('td').textContent)`);
+    clipped.push(...firstCells.map(text => `${path}: ${text}`));
+  }
+  t.deepEqual(clipped, []);
+});
+
+browserTest('the first search result for put_all is its reference', async t => {
+  const page = await openTab(t, true);
+  await page.goto('index.html');
+  // The button does nothing until Vue has mounted the page.
+  await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined');
+  await page.getByRole('button', { name: 'Search' }).click();
+  await page.locator('#localsearch-input').fill('put_all');
+  t.is(
+    await page.locator('a.result').first().getAttribute('href'),
+    '/docs/reference/http-api.html#post-put_all',
+  );
 });
