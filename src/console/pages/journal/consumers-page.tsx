@@ -33,13 +33,8 @@ const consumerColumns: Column<Consumer>[] = [
   },
   { title: 'State', cell: consumer => <StateBadge state={describeState(consumer)} /> },
   { title: 'Next entry', kind: 'number', isOptional: true, cell: ({ next }) => next || 'oldest' },
-  { title: 'Lag', kind: 'number', cell: ({ lag }) => <Count value={lag} /> },
-  {
-    title: 'Age',
-    kind: 'number',
-    isOptional: true,
-    cell: ({ age_ms: ageMs }) => formatDuration(ageMs),
-  },
+  { title: 'Lag', kind: 'number', isOptional: true, cell: ({ lag }) => <Count value={lag} /> },
+  { title: 'Age', kind: 'number', cell: ({ age_ms: ageMs }) => formatDuration(ageMs) },
   { title: 'Last error', kind: 'text', cell: ({ error = none }) => <Name text={error} /> },
 ];
 
@@ -59,7 +54,7 @@ function Consumers() {
   return (
     <Panel
       title="Consumers"
-      note="The lag counts the waiting entries, and the age is that of the first."
+      note="The age is that of the first waiting entry."
     >
       <Loaded resource={list}>
         {({ consumers }) => (

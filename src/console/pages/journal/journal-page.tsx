@@ -52,7 +52,7 @@ function renderEntry({ data }: FeedEvent) {
   return (
     <>
       <span class="muted">{entry.seq}</span>
-      <span class="muted optional">
+      <span class="muted">
         <EntryTime {...entry} />
       </span>
       <StreamLink stream={entry.stream} />
