@@ -52,10 +52,7 @@ function Consumers() {
     </Empty>
   );
   return (
-    <Panel
-      title="Consumers"
-      note="The age is that of the first waiting entry."
-    >
+    <Panel title="Consumers" note="The age is that of the first waiting entry.">
       <Loaded resource={list}>
         {({ consumers }) => (
           <Table
