@@ -22,7 +22,7 @@ const miniSearch = {
 /** Lets long paths, queries and names wrap between their parts, so that tables fit the page. */
 function wrapInlineCode({ renderer: { rules } }) {
   const render = rules.code_inline;
-  const boundary = /(?<=[\w}=])(?=[/?.][a-z{]|&amp;)|(?<=\w_)/g;
+  const boundary = /(?<=[\w}=])(?=[/?.][a-z{]|&amp;)|(?<=\w_|,)/g;
   rules.code_inline = (tokens, index, ...rest) => {
     const html = render(tokens, index, ...rest);
     return /\S{20}/.test(tokens[index].content) ? html.replaceAll(boundary, '<wbr>') : html;

@@ -56,6 +56,7 @@ browserTest('no table of a guide or reference page is clipped on a laptop', asyn
     /^docs\/(guides|operations|reference)/.test(path),
   )) {
     await page.goto(path.replace(/md$/, 'html'));
+    await page.evaluate('document.fonts.ready.then(() => true)');
     const firstCells = await page.evaluate<string[]>(`[...document.querySelectorAll('main table')]
       .filter(table => table.scrollWidth > table.clientWidth + 1)
       .map(table => table.querySelector('td').textContent)`);
