@@ -12,6 +12,7 @@ import {
   writeInputFiles,
 } from '../cli/url-commands.ts';
 import { allowOnly, type CliResult, runCli } from '../fixtures/cli-runner.ts';
+import { CliSession } from '../fixtures/cli-session.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -26,6 +27,7 @@ type Target = {
   readonly cluster: TestCluster;
   readonly flags: readonly string[];
   readonly env: object;
+  readonly session: CliSession;
   readonly values: Record<string, string>;
 };
 
@@ -45,10 +47,14 @@ async function startTarget(usesUrl: boolean): Promise<Target> {
   writeInputFiles(folder);
   const config = join(folder, 'client.json');
   const [port] = await freePorts(1);
+  const env = { GOSSIP_RAFT_TOKEN: security.adminToken, ...(usesUrl && allowOnly(url)) };
+  const session = new CliSession(folder, env);
+  scope.teardown(() => session.close());
   return {
     cluster,
     flags: usesUrl ? ['--url', url, '--ca', security.caFile] : ['--config', config],
-    env: { GOSSIP_RAFT_TOKEN: security.adminToken, ...(usesUrl && allowOnly(url)) },
+    env,
+    session,
     values: { ADDRESS: `localhost:${port}`, CONFIG: config },
   };
 }
@@ -78,6 +84,8 @@ const toText = ({ stdout, stderr }: Omit<CliResult, 'code'>): string => stdout +
 
 async function runRow(t: ExecutionContext, target: Target, row: Row, ...flags: readonly string[]) {
   const args = toArguments(row, target.values, [...target.flags, ...flags]);
+  // Each of `grpcRows` waits for a timeout, so they run at the same time.
+  if (!row.runsForever && !grpcRows.includes(row)) return await target.session.run(args);
   const { child, ended, waitFor } = start(t, target, args);
   if (row.runsForever) await waitFor(row.output).then(() => child.kill('SIGTERM'));
   return await ended;
