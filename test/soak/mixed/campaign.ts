@@ -7,6 +7,8 @@ import { until } from '../../fixtures/until.ts';
 import { followWithBackup } from './continuous-backup.ts';
 import { type FaultContext, faults } from './faults.ts';
 import { fillTables } from './fill-tables.ts';
+import { JournalModel } from './journal-model.ts';
+import { checkJournal } from './journal-workload.ts';
 import { Recorder } from './recorder.ts';
 import { ResourceTracker } from './resources.ts';
 import { checkpointMaxMs, members, SoakCluster } from './soak-cluster.ts';
@@ -15,7 +17,7 @@ import { workloads } from './workloads.ts';
 /*
  * `npm run soak -- mixed [MINUTES] [SEED] [PATTERN]`: runs all workloads on a secured cluster while
  * faults follow each other in an order that the seed chooses. PATTERN selects faults by name. It
- * needs root, to mount a small disk for each server.
+ * needs root, to mount a small disk for each server and to limit its CPU.
  */
 
 const [minutes = 45, seed = 1] = process.argv.slice(3, 5).map(Number);
@@ -53,7 +55,9 @@ async function injectFaults(context: FaultContext, resources: ResourceTracker): 
     await inject(context).catch(error => recorder.check(false, `${name}: ${error.message}`));
     await awaitGreen(soak);
     for (let second = 0; second < quietSeconds; second += 1) {
-      resources.sample();
+      resources.sampleDisks();
+      // A collection pauses the process, so these samples are fewer.
+      if (second % 5 === 4) await resources.sampleMemory();
       await wait(1000);
     }
     recorder.log(`GREEN; MiB: ${resources.formatLatest()}`);
@@ -78,12 +82,12 @@ async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promis
 async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void> {
   const client = soak.createClient();
   if (requiresFlatness) await fillTables(client);
-  const checkBackup = await followWithBackup(scope, soak, recorder);
+  const journal = new JournalModel((await client.log.read({ order: 'descend', limit: 1 })).last);
   const stopper = new AbortController();
+  const context = { soak, client, recorder, journal, signal: stopper.signal };
+  const checkBackup = await followWithBackup(scope, context);
   const running = workloads.map(run =>
-    run({ soak, client, recorder, signal: stopper.signal }).catch(error =>
-      recorder.check(false, `${run.name} stopped: ${error.stack}`),
-    ),
+    run(context).catch(error => recorder.check(false, `${run.name} stopped: ${error.stack}`)),
   );
   const resources = new ResourceTracker(soak);
   await wait(quietSeconds * 1000);
@@ -93,6 +97,7 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   await client.close();
   resources.report(recorder, requiresFlatness);
   await checkHashes(soak, recorder);
+  for (const id of members) await checkJournal(context, soak.cluster, id);
   await checkBackup();
 }
 

@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ConsumerHandler } from '../../../src/sdk/client/consumer.ts';
 import { until } from '../../fixtures/until.ts';
+import { consumedPrefix } from './journal-model.ts';
 import { repeat, type WorkloadContext } from './workload.ts';
 
 const key = 'consumed';
@@ -8,19 +9,23 @@ const key = 'consumed';
 const activeMs = [47_000, 71_000];
 
 /**
- * Starts two contenders for a consumer, which counts the entries after `start` in a key. That key
- * must always equal the last number consumed. Returns a function that awaits a last number.
+ * Starts two contenders for a consumer, which counts its entries in a key. That key must always
+ * agree with the model. Returns a function that awaits a last count.
  */
-export async function startConsumers(
-  { client, recorder }: WorkloadContext,
-  start: number,
-): Promise<(last: number) => Promise<void>> {
+export async function startConsumers({
+  client,
+  recorder,
+  journal,
+}: WorkloadContext): Promise<(last: number) => Promise<void>> {
   const keys = client.kv.text();
-  await keys.put(key, String(start));
+  await keys.put(key, '0');
   const handle: ConsumerHandler = async (entries, { commit }) => {
     const { results } = await commit({ success: [{ op: 'increment', key, by: entries.length }] });
-    const seq = entries.at(-1)?.seq;
-    recorder.check(results[0] === seq, `the consumer has counted ${results[0]} at entry ${seq}`);
+    const seq = entries.at(-1)?.seq ?? 0;
+    recorder.check(
+      results[0] === journal.countConsumed(seq),
+      `the consumer has counted ${results[0]} at entry ${seq}`,
+    );
     recorder.count('consumed batches');
     await wait(200);
   };
@@ -29,7 +34,12 @@ export async function startConsumers(
   const contend = async (durationMs: number): Promise<void> => {
     const signal = AbortSignal.timeout(durationMs);
     await client.log
-      .consume('counter', handle, { prefix: 'events/', from: start + 1, signal, onError })
+      .consume('counter', handle, {
+        prefix: consumedPrefix,
+        from: journal.start + 1,
+        signal,
+        onError,
+      })
       .catch(error => recorder.check(signal.aborted, `the consumer ended: ${error}`));
   };
   // They end when the campaign closes the client.

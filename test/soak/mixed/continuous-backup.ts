@@ -6,15 +6,16 @@ import { startBackup } from '../../fixtures/backup-process.ts';
 import { runCli } from '../../fixtures/cli-runner.ts';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
-import type { Recorder } from './recorder.ts';
-import { machineFile, type SoakCluster } from './soak-cluster.ts';
+import { checkJournal } from './journal-workload.ts';
+import { machineFile } from './soak-cluster.ts';
+import type { WorkloadContext } from './workload.ts';
 
 /** Starts a continuous backup. Returns a function that ends it, restores it and compares the data. */
 export async function followWithBackup(
   scope: TeardownScope,
-  soak: SoakCluster,
-  recorder: Recorder,
+  context: WorkloadContext,
 ): Promise<() => Promise<void>> {
+  const { soak, recorder } = context;
   const { folder, url, security } = soak.cluster;
   const target = join(folder, 'backups/');
   const access = ['--url', url, '--ca', security.caFile, '--token-file', security.tokenFile];
@@ -25,14 +26,16 @@ export async function followWithBackup(
     recorder.check((await backup.stop()) === 0, `the backup failed: ${backup.output()}`);
     recorder.log(`the backup had ${backup.output().match(/^.*\bgap\b/gm)?.length ?? 0} gaps`);
     const expected = await readData(soak.createClient());
-    const restored = await readData(await restore(scope, target));
+    const copy = await restore(scope, target);
+    const restored = await readData(createClient({ endpoints: [copy.url] }));
+    await checkJournal(context, copy);
     for (const [name, data] of Object.entries(expected))
       recorder.check(isDeepStrictEqual(restored[name], data), `the restored ${name} differ`);
     recorder.log('the backup is restored and compared');
   };
 }
 
-async function restore(scope: TeardownScope, target: string): Promise<Client> {
+async function restore(scope: TeardownScope, target: string): Promise<TestCluster> {
   const copy = await TestCluster.create(scope, { count: 1 });
   await copy.setSecurityMode('off');
   for (const flags of [['--dry-run'], []]) {
@@ -44,7 +47,7 @@ async function restore(scope: TeardownScope, target: string): Promise<Client> {
   copy.startServer('n0');
   copy.startGateway();
   await copy.leader();
-  return createClient({ endpoints: [copy.url] });
+  return copy;
 }
 
 /** Reads the data that no timer changes, and closes the client. */

@@ -3,8 +3,10 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Random } from '../../../src/simulation/core/random.ts';
+import { limitCpu } from '../../bench/slow/cpu-limit.ts';
 import { plantDivergence } from '../../fixtures/plant-divergence.ts';
 import { fillDisk } from '../../fixtures/small-disk.ts';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 import type { Recorder } from './recorder.ts';
 import { checkpointMaxMs, members, restartable, type SoakCluster, voters } from './soak-cluster.ts';
@@ -22,6 +24,8 @@ const pick = ({ random }: FaultContext, ids: readonly string[]): string =>
   ids[random.below(ids.length)] ?? '';
 
 const hourMs = 3_600_000;
+const slownessMs = 25_000;
+const limitedCores = 0.25;
 const waitMaxMs = 90_000;
 
 async function killFor({ soak }: FaultContext, ids: readonly string[], ms: number): Promise<void> {
@@ -82,6 +86,22 @@ async function fillDisks(context: FaultContext, ids: readonly string[]): Promise
     await soak.call('DELETE', `/v1/auth/tokens/${tokenId}`);
   } finally {
     for (const filler of fillers) rmSync(filler);
+  }
+}
+
+async function slowDisks({ soak }: FaultContext, ids: readonly string[]): Promise<void> {
+  for (const id of ids) soak.cluster.signal(id, 'SIGUSR2');
+  await wait(slownessMs);
+  for (const id of ids) soak.cluster.signal(id, 'SIGUSR2');
+}
+
+async function limitCpus({ soak }: FaultContext, ids: readonly string[]): Promise<void> {
+  const scope = new TeardownScope();
+  try {
+    for (const id of ids) limitCpu(scope, Number(soak.cluster.process(id).pid), limitedCores);
+    await wait(slownessMs);
+  } finally {
+    await scope.end();
   }
 }
 
@@ -179,6 +199,12 @@ export const faults: Readonly<Record<string, Fault>> = {
   "step the leader's clock forward": context => stepLeaderClock(context, 2 * hourMs),
   "step the leader's clock back": context => stepLeaderClock(context, -2 * hourMs),
   'plant a divergence': context => plantWrongValue(context, pick(context, restartable)),
+  "slow the leader's disk": async context =>
+    slowDisks(context, [await context.soak.cluster.leader()]),
+  'slow all disks': context => slowDisks(context, members),
+  "limit the leader's CPU": async context =>
+    limitCpus(context, [await context.soak.cluster.leader()]),
+  "limit every voter's CPU": context => limitCpus(context, voters),
   'fill one disk': context => fillDisks(context, [pick(context, voters)]),
   'fill all disks': context => fillDisks(context, members),
 };

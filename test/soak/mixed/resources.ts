@@ -2,11 +2,19 @@ import { readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { mebibyte } from '../../../src/common/types.ts';
 import { median } from '../../bench/measure.ts';
-import { processMemoryMiB } from '../../bench/processes.ts';
+import { until } from '../../fixtures/until.ts';
+import { lowerQuartile, measureGrowth } from './growth.ts';
 import type { Recorder } from './recorder.ts';
 import { longLived, type SoakCluster } from './soak-cluster.ts';
 
-const growthMax = 1.1;
+/** A log preallocates 1 MiB beyond its last write. Trims keep it within a few such steps. */
+const logStepMiB = 1.1;
+
+/** Finds a report of memory-probe.ts in the output of a process. */
+export function parseLiveBytes(output: string): number | undefined {
+  const match = /live bytes: (\d+) in the heap, (\d+) in buffers/.exec(output);
+  return match ? Number(match[1]) + Number(match[2]) : undefined;
+}
 
 /** Returns the disk space of a server's log segments. */
 const measureLogBytes = (directory: string): number =>
@@ -28,9 +36,19 @@ export class ResourceTracker {
     this.#soak = soak;
   }
 
-  sample(): void {
-    const { cluster, disks } = this.#soak;
-    for (const id of longLived) this.#add(`memory of ${id}`, processMemoryMiB(cluster, id));
+  async sampleMemory(): Promise<void> {
+    const { cluster } = this.#soak;
+    for (const id of longLived) {
+      const { length } = cluster.output(id);
+      cluster.signal(id, 'SIGURG');
+      const readReport = () => parseLiveBytes(cluster.output(id).slice(length));
+      const liveBytes = await until(`${id} to report its memory`, readReport);
+      this.#add(`live memory of ${id}`, liveBytes / mebibyte);
+    }
+  }
+
+  sampleDisks(): void {
+    const { disks } = this.#soak;
     let largestLogBytes = 0;
     for (const [id, disk] of disks) {
       const { blocks, bfree, bsize } = statfsSync(disk);
@@ -45,17 +63,14 @@ export class ResourceTracker {
     return [...this.#samplesMiB].map(([, samples]) => samples.at(-1)?.toFixed(0)).join(' ');
   }
 
-  /** Compares the medians of the middle and last thirds. The first third is the warm-up. */
   report(recorder: Recorder, requiresFlatness: boolean): void {
     for (const [name, samples] of this.#samplesMiB) {
-      const third = Math.floor(samples.length / 3);
-      const [earlyMiB, lateMiB] = [
-        median(samples.slice(third, -third)),
-        median(samples.slice(-third)),
-      ];
-      const text = `${name}: ${earlyMiB.toFixed(1)} MiB, then ${lateMiB.toFixed(1)} MiB`;
+      const summarize = name.startsWith('live memory') ? lowerQuartile : median;
+      const stepMiB = name === 'largest log' ? logStepMiB : 0;
+      const { early, late, isFlat } = measureGrowth(samples, summarize, stepMiB);
+      const text = `${name}: ${early.toFixed(1)} MiB, then ${late.toFixed(1)} MiB`;
       recorder.log(text);
-      if (requiresFlatness) recorder.check(lateMiB <= growthMax * earlyMiB, `growing ${text}`);
+      if (requiresFlatness) recorder.check(isFlat, `growing ${text}`);
     }
   }
 

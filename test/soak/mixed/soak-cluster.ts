@@ -16,6 +16,8 @@ export const members = [...voters, 'n3', 'n4'];
 /** A checkpoint waits for the end of a period, which grows to minutes on busy cores. */
 export const checkpointMaxMs = 600_000;
 
+const memoryProbe = `--import=${new URL('memory-probe.js', import.meta.url)}`;
+const slowWrites = `--import=${new URL('../../fixtures/slow-writes.js', import.meta.url)}`;
 const diskMiB = 192;
 export const machineFile = resolve('dist/test/compatibility/ledger-machine.js');
 
@@ -55,7 +57,7 @@ export class SoakCluster {
       soak.clocks.set(id, new SteppedClock(join(cluster.folder, 'clocks', id)));
       soak.startServer(id);
     }
-    cluster.startGateway();
+    cluster.startGateway(undefined, [memoryProbe]);
     await cluster.waitForHealth('GREEN');
     return soak;
   }
@@ -68,7 +70,11 @@ export class SoakCluster {
     const port = this.#embeddedPorts[restartable.indexOf(id)];
     const gatewayFlags = port === undefined ? [] : ['--http', String(port)];
     this.cluster.extraFlags.set(id, ['--machine', machineFile, ...gatewayFlags]);
-    this.cluster.startServer(id, this.clocks.get(id)?.execArgv);
+    this.cluster.startServer(id, [
+      ...(this.clocks.get(id)?.execArgv ?? []),
+      memoryProbe,
+      slowWrites,
+    ]);
   }
 
   createClient(): Client {

@@ -1,5 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Client } from '../../../src/sdk/client.ts';
+import { until } from '../../fixtures/until.ts';
+import type { JournalModel } from './journal-model.ts';
 import type { Recorder } from './recorder.ts';
 import type { SoakCluster } from './soak-cluster.ts';
 
@@ -7,6 +9,7 @@ export type WorkloadContext = {
   readonly soak: SoakCluster;
   readonly client: Client;
   readonly recorder: Recorder;
+  readonly journal: JournalModel;
   readonly signal: AbortSignal;
 };
 /** Runs until `signal` aborts, and checks every result against what it has written. */
@@ -21,4 +24,31 @@ export async function repeat(
     await step(round);
     await wait(pauseMs);
   }
+}
+
+export const padding = 'x'.repeat(500);
+
+/** Checks the order of a stream's numbers. Returns a function that awaits a last number. */
+export function followNumbers<Item>(
+  name: string,
+  stream: AsyncIterable<Item> & { close(): unknown },
+  toNumber: (item: Item) => number,
+  recorder: Recorder,
+  order = { start: 0, mayFollow: (previous: number, next: number) => next === previous + 1 },
+): (last: number) => Promise<void> {
+  let seen = order.start;
+  const reading = (async () => {
+    for await (const item of stream) {
+      recorder.check(
+        order.mayFollow(seen, toNumber(item)),
+        `${name} gave ${toNumber(item)} after ${seen}`,
+      );
+      recorder.count(name);
+      seen = toNumber(item);
+    }
+  })().catch(error => recorder.check(false, `${name} ended: ${error}`));
+  return async last => {
+    await until(`${name} to reach ${last}`, () => seen === last).finally(() => stream.close());
+    await reading;
+  };
 }

@@ -2,35 +2,10 @@ import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import ledger from '../../compatibility/ledger-machine.ts';
-import { until } from '../../fixtures/until.ts';
-import { startConsumers } from './consumers.ts';
 import { runBullJobs, runJobs, runSteps } from './job-workloads.ts';
-import { ExactCounter, type Recorder } from './recorder.ts';
-import { repeat, type Workload } from './workload.ts';
-
-const padding = 'x'.repeat(500);
-
-/** Checks that a stream counts up from `start` + 1. Returns a function that awaits a last number. */
-function followNumbers<Item>(
-  name: string,
-  stream: AsyncIterable<Item> & { close(): unknown },
-  toNumber: (item: Item) => number,
-  recorder: Recorder,
-  start = 0,
-): (last: number) => Promise<void> {
-  let seen = start;
-  const reading = (async () => {
-    for await (const item of stream) {
-      recorder.check(toNumber(item) === seen + 1, `${name} gave ${toNumber(item)} after ${seen}`);
-      recorder.count(name);
-      seen = toNumber(item);
-    }
-  })().catch(error => recorder.check(false, `${name} ended: ${error}`));
-  return async last => {
-    await until(`${name} to reach ${last}`, () => seen === last).finally(() => stream.close());
-    await reading;
-  };
-}
+import { appendAndTail, trimPrefixes } from './journal-workload.ts';
+import { ExactCounter } from './recorder.ts';
+import { followNumbers, padding, repeat, type Workload } from './workload.ts';
 
 const incrementAndWatch: Workload = async ({ client, recorder, signal }) => {
   const counter = new ExactCounter('key increments', recorder);
@@ -52,26 +27,6 @@ const overwriteKeys: Workload = async ({ client, recorder, signal }) => {
     written.set(key, `${round} ${padding}`);
     await recorder.persist('key puts', () => keys.put(key, `${round} ${padding}`));
   });
-};
-
-const appendAndTail: Workload = async context => {
-  const { client, recorder, signal } = context;
-  const counter = new ExactCounter('journal appends', recorder);
-  counter.value = (await client.log.read({ limit: 1 })).last;
-  const tail = client.log.tail({ from: counter.value + 1 });
-  const awaitLast = followNumbers(
-    'tailed entries',
-    tail,
-    ({ seq }) => seq,
-    recorder,
-    counter.value,
-  );
-  const awaitConsumed = await startConsumers(context, counter.value);
-  const append = async () =>
-    (await client.log.append([{ padding }], { stream: `events/${counter.value % 10}` })).last;
-  await repeat(signal, 25, () => counter.increment(append));
-  await awaitLast(counter.value);
-  await awaitConsumed(counter.value);
 };
 
 const callMachine: Workload = async ({ client, recorder, signal }) => {
@@ -150,6 +105,7 @@ export const workloads: readonly Workload[] = [
   incrementAndWatch,
   overwriteKeys,
   appendAndTail,
+  trimPrefixes,
   callMachine,
   contendForLock,
   abandonLeases,
