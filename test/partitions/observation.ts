@@ -2,8 +2,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { ServerStatus, System } from './systems.ts';
 
 const writeDeadlineMs = 1000;
-const writePauseMs = 25;
-const sampleIntervalMs = 100;
+/** On shared cores, one of the first writes of new servers can take long enough to count as a gap. */
+export const warmUpWrites = 400;
+/** A higher rate saturates two cores, and the gaps then show the wait for CPU time. */
+const writePauseMs = 100;
+const sampleIntervalMs = 500;
 
 export type StatusSample = { readonly atMs: number; readonly statuses: readonly ServerStatus[] };
 
@@ -28,6 +31,7 @@ export class Observation {
       if (await this.system.put(client, signal)) {
         this.acknowledgedAtMs.push(performance.now());
         this.acknowledgedByClient[client]?.push(performance.now());
+        if (this.acknowledgedAtMs.length < warmUpWrites) continue;
       }
       await wait(writePauseMs);
     }

@@ -32,7 +32,7 @@ export function renderReport(results: readonly Result[], run: string, seconds: s
 
 ${run}
 
-A gossip-raft cluster and an etcd cluster with the same timing (200 ms heartbeats, 1 s election timeout) are partitioned in the same way at the same time. For ${seconds} s, packets on the links in each row are silently dropped: "and" means both directions, and "to" means one. One client per server writes continuously, and only to that server. A write times out after 1 s, and the client then sends the next.
+A gossip-raft cluster and an etcd cluster with the same timing (200 ms heartbeats, 1 s election timeout) are partitioned in the same way at the same time. For ${seconds} s, packets on the links in each row are silently dropped: "and" means both directions, and "to" means one. One client per server writes only to that server, and pauses for 100 ms after each write. A write times out after 1 s, and the client then sends the next.
 
 - **Clients served**: of the clients whose server has a path to a majority, those that never waited more than 3 s between two acknowledged writes. The longest wait is in parentheses. Each of our clients also holds a lock.
 - **Write downtime**: the sum of all gaps of at least 0.5 s between acknowledged writes during the partition. If there were several, the longest is in parentheses.

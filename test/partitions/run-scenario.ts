@@ -10,13 +10,11 @@ import {
   recoveredSince,
 } from './metrics.ts';
 import { type Link, setBlockedLinks } from './network.ts';
-import { Observation } from './observation.ts';
+import { Observation, warmUpWrites } from './observation.ts';
 import { parseLinks, type Scenario } from './scenarios.ts';
 import type { System } from './systems.ts';
 
 const startMaxMs = 180_000;
-/** On shared cores, one of the first writes of new servers can take long enough to count as a gap. */
-const warmUpWrites = 400;
 const flapIntervalMs = 2000;
 /**
  * How long links are blocked to make a server's log fall behind. Shorter than an election timeout.
@@ -66,7 +64,7 @@ function findSteadyLeader({
   const now = performance.now();
   const recent = { partitionedAtMs: now - stableMs, healedAtMs: now };
   const isSteady =
-    acknowledgedAtMs.length >= warmUpWrites &&
+    (acknowledgedAtMs[warmUpWrites] ?? now) < recent.partitionedAtMs &&
     acknowledgedByClient.every(times => findWriteGaps(times, recent).length === 0);
   return isSteady ? agreedLeader(samples.at(-1)?.statuses ?? [], system.ids.length) : undefined;
 }
