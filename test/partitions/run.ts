@@ -3,6 +3,7 @@ import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { drawCharts } from '../../src/cli/tools/evaluation/plots.ts';
+import { commit, recordRun } from '../bench/record-run.ts';
 import { missingEtcd, readEtcdVersion } from '../fixtures/installed-programs.ts';
 import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
 import { buildChart } from './chart.ts';
@@ -80,8 +81,9 @@ async function findProblem(): Promise<string | undefined> {
 
 const problem = await findProblem();
 if (problem === undefined) {
+  recordRun('cuts');
   const results = await measureAll();
-  const machine = `etcd ${readEtcdVersion()}, Node.js ${process.version}, ${cpus().length} cores`;
+  const machine = `commit ${commit}, etcd ${readEtcdVersion()}, Node.js ${process.version}, ${cpus().length} cores`;
   const today = new Date().toISOString().slice(0, 10);
   process.stdout.write(renderReport(results, `\`npm run cuts\`, ${machine}, ${today}`, seconds));
 } else {
