@@ -1,0 +1,3 @@
+import { testChangedTests } from './own-tests.ts';
+
+testChangedTests('client');
