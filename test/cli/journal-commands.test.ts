@@ -1,7 +1,7 @@
 import test from 'ava';
 import { abortProblem } from '../../src/api/abort-problem.ts';
 import { runOperations } from '../../src/cli/journal/journal.ts';
-import { confirmTrim } from '../../src/cli/journal/trim.ts';
+import { previewLoss } from '../../src/cli/journal/trim.ts';
 import { Api } from '../../src/cli/support/api.ts';
 import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 
@@ -14,20 +14,15 @@ test('the error of a journal command names no position in its transaction', asyn
   });
 });
 
-test('trim asks first, and only if a dry run finds a consumer that needs the entries', async t => {
+test('trim warns first, and only if a dry run finds a consumer that needs the entries', async t => {
   const withConsumers = (...consumers: string[]) =>
     new Api({} as never, ({ body }) => {
       t.is(body, '{"before":3,"dryRun":true}');
       return Promise.resolve(JSON.stringify({ trimmed: 2, first_kept: 3, consumers }));
     });
-  const trim = (api: Api, isAccepted: boolean) =>
-    confirmTrim(api, { before: 3 }, question => {
-      t.regex(question, /would trim 2 entries.*"billing"/s);
-      return Promise.resolve(isAccepted);
-    });
-  await t.throwsAsync(trim(withConsumers('billing'), false), { message: /nothing was changed/ });
-  await trim(withConsumers('billing'), true);
-  await trim(withConsumers(), false);
-  await trim(failWith(new ClusterError('level', '')), false);
-  await t.throwsAsync(trim(failWith(new ClusterError('noLeader', '')), true), { code: 'noLeader' });
+  const preview = (api: Api) => previewLoss(api, { before: 3 });
+  t.regex((await preview(withConsumers('billing'))) ?? '', /would trim 2 entries.*"billing"/s);
+  t.is(await preview(withConsumers()), undefined);
+  t.is(await preview(failWith(new ClusterError('level', ''))), undefined);
+  await t.throwsAsync(preview(failWith(new ClusterError('noLeader', ''))), { code: 'noLeader' });
 });

@@ -76,7 +76,6 @@ function addTrimCommands(program: Command): void {
         .argParser(parseTrimTarget)
         .conflicts('stream'),
     )
-    .option('--yes', 'do not ask on a terminal if a consumer still needs the entries')
     .option('--dry-run', 'show what would be deleted, and which consumers still need it')
     .option('--before <seq>', 'delete the entries before this sequence number', integerParser(1))
     .addOption(

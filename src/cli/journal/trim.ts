@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises';
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { TrimBody, TrimRequest } from '../../api/journal/trim.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -5,13 +6,14 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { isFiltered, type StreamFilter } from '../../common/journal-filter.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
-import { confirm } from '../support/confirm.ts';
 import { printNotice, printResult } from '../support/print.ts';
 import { readConsumers } from './consumers.ts';
 import { withJournal } from './journal.ts';
 
 type TrimOptions = ClientOptions &
-  Omit<TrimRequest, 'olderThanMs'> & { readonly olderThan?: number; readonly yes?: boolean };
+  Omit<TrimRequest, 'olderThanMs'> & { readonly olderThan?: number };
+
+const graceMs = 5000;
 
 /** `gossip-raft trim`: deletes streams or the oldest journal entries on every server. */
 export function trimJournal(options: TrimOptions): Promise<void> {
@@ -23,7 +25,12 @@ export function trimJournal(options: TrimOptions): Promise<void> {
   return withJournal(options, async api => {
     const request = { stream, prefix, before, olderThanMs };
     const isInteractive = process.stdin.isTTY && process.stdout.isTTY && !options.json;
-    if (isInteractive && !dryRun && !options.yes) await confirmTrim(api, request, confirm);
+    const warning = isInteractive && !dryRun && (await previewLoss(api, request));
+    if (warning) {
+      // A question would stop the scripts that run on a terminal.
+      printNotice(`${warning}\ntrimming in ${graceMs / 1000} s; press Ctrl-C to cancel`);
+      await wait(graceMs);
+    }
     const { leader: _, ...result } = await api.call('POST /v1/entries/trim', {
       body: { ...request, dryRun },
       expects: 'trimmed',
@@ -38,20 +45,14 @@ export function trimJournal(options: TrimOptions): Promise<void> {
 const formatWarning = (consumer: string): string =>
   `warning: the consumer "${consumer}" has not processed all of these entries`;
 
-/** Asks before a trim of entries that a consumer still needs. Throws if the user declines. */
-export async function confirmTrim(
-  api: Api,
-  request: TrimRequest,
-  ask: typeof confirm,
-): Promise<void> {
+/** Describes a trim if it would delete entries that a consumer still needs. */
+export async function previewLoss(api: Api, request: TrimRequest): Promise<string | undefined> {
   const body = { ...request, dryRun: true };
   const preview = await api
     .call('POST /v1/entries/trim', { body, expects: 'trimmed' })
     .catch((error: unknown) => (lacksDryRuns(error) ? undefined : Promise.reject(error)));
-  if (!preview?.consumers?.length) return;
-  const lines = [describeTrim(body, preview), ...preview.consumers.map(formatWarning)];
-  if (!(await ask(`${lines.join('\n')}\nTrim them anyway?`)))
-    throw new StartupError('trim cancelled; nothing was changed');
+  if (!preview?.consumers?.length) return undefined;
+  return [describeTrim(body, preview), ...preview.consumers.map(formatWarning)].join('\n');
 }
 
 /** Servers and gateways up to 0.7.0 refuse a dry run. */
