@@ -70,6 +70,7 @@ function volatilePaths({ request, status }: Exchange): RegExp {
   if (request === 'GET /v1/cluster') return /^\.body/;
   if (status >= 400) return /\.(title|detail|hint|msg)$/;
   if (request.startsWith('POST /v3/')) return /(raft_term|cluster_id|member_id|body\.(TTL|token))$/;
+  if (request.startsWith('GET /v1/consumers')) return /\.(stuck|age_ms)$/;
   if (/^GET \/v1\/(entries|batches)/.test(request)) return /(applied|commit)_index$/;
   return /(body\.term|index|remaining_?ms|in_?ms|left_?ms)$/i;
 }

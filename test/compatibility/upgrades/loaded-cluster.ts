@@ -110,12 +110,7 @@ export class LoadedCluster {
       startTimeoutMs,
     );
     await this.cluster.waitForHealth('GREEN');
-    await until(`${id} to respond`, async () => {
-      const { status } = await this.#http.attempt(
-        `GET /v1/kv?consistency=local&server=${id}&limit=1`,
-      );
-      return status === 200;
-    });
+    await this.#waitForReplay(id);
     await this.#expectProgress(`${id} is back`);
   }
 
@@ -196,6 +191,14 @@ export class LoadedCluster {
     await until(`progress of all clients while ${state}`, () =>
       this.#countCalls().every((count, index) => count >= (countsBefore[index] ?? 0) + 5),
     );
+  }
+
+  /** Up to 0.7.0, health is GREEN while a server replays its log, and a leader hands over to it. */
+  async #waitForReplay(id: string): Promise<void> {
+    const { commit_index: index } = await this.cluster.view();
+    const read = `GET /v1/kv?consistency=local&server=${id}&minIndex=${index}&limit=1`;
+    const hasReplayed = async () => (await this.#http.attempt(read)).status === 200;
+    await until(`${id} to replay its log`, hasReplayed, startTimeoutMs);
   }
 
   async #stop(id: string): Promise<void> {
