@@ -86,7 +86,7 @@ test.serial(
     const backup = startProgram(t, backUp.trim().split(' '), options);
     await backup.waitFor(/following/);
 
-    t.regex(await runExample('Append to named streams'), /'placed'.*'paid'/);
+    t.regex(await runExample('Append to named streams'), /'placed'.*'confirmed'/);
     t.is(await runExample('Consume each entry exactly once'), 'orders to ship: 1\n');
     await runExample('Keys and locks');
     await cluster.send('DELETE', '/v1/kv/paid-orders');
@@ -103,6 +103,6 @@ test.serial(
     const get = async (path: string) => (await fetch(`${url}${path}`)).json();
     t.is(await get('/v1/kv/paid-orders'), 1);
     t.like(await get('/v1/jobs'), { jobs: [{ queue: 'ship' }, undefined] });
-    t.like(await get('/v1/consumers'), { consumers: [{ name: 'shipping', next: 3 }] });
+    t.like(await get('/v1/consumers'), { consumers: [{ name: 'shipping', next: 4 }] });
   },
 );
