@@ -101,7 +101,7 @@ const gate: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** `npm test` leaves out the files of the fast stage that need more CPU time than this. */
-const quickMaxCpuSeconds = 3.2;
+const quickMaxCpuSeconds = 3;
 const durations = readDurations();
 
 /** Every prefix above, so that a test can find those that match no file. */
