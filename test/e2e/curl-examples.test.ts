@@ -24,7 +24,10 @@ function extractExamples(document: string): Example[] {
   const blocks = [...readFileSync(document, 'utf8').matchAll(/```(\w+)\n([\s\S]*?)```/g)];
   return blocks.flatMap(([, language, text = ''], index) => {
     if (language !== 'sh') return [];
-    const lines = text.split('\n').filter(line => line.startsWith('curl '));
+    const lines = text
+      .replaceAll('\\\n', '')
+      .split('\n')
+      .filter(line => line.startsWith('curl '));
     const [, nextLanguage, nextText] = blocks[index + 1] ?? [];
     const documented = nextLanguage === 'json' ? nextText : undefined;
     return lines.map((line, lineIndex) => ({
