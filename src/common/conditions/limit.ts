@@ -17,11 +17,15 @@ const tableLimits = [
   'authLimit',
   'tooManySchedules',
   'Schedules',
-  'Users; custom roles',
-  'Valid tokens; unexpired member and revoked certificates',
+  'Users',
+  'Custom roles',
+  'Valid tokens',
+  'Unexpired member and revoked certificates',
   'Open invitations',
-  'State of a custom state machine',
-  'Deployments; instances; published ports',
+  'State',
+  'Deployments',
+  'Instances',
+  'Published ports',
 ];
 const connectionsRemedy = 'Close unused connections, add gateways, or raise the named limit.';
 const tableRemedy = 'Delete the entries that are no longer needed.';
@@ -52,7 +56,7 @@ export const limitConditions = {
     limits: [
       'limits.uncommittedMaxBytes',
       'overloaded',
-      'Its commands waiting on the leader',
+      'Commands waiting on the leader',
       'Waiting expensive reads per server',
       'Waiting expensive writes on the leader',
       'Waiting password checks per server',

@@ -27,20 +27,20 @@ export const retryConditions = {
     summary:
       'The records of SDK writes are evicted early, so retries can end with an unknown outcome',
     remedy: 'Have the caller reuse one client instead of creating one for each write.',
-    limits: ['Client sessions; records of SDK writes'],
+    limits: ['Records for retries'],
   },
   sessionsNearlyFull: {
     check: 'limits',
     severity: 'warning',
     summary: 'New sessions nearly fill the session table within a minute',
     remedy: sessionsRemedy,
-    limits: ['Client sessions; records of SDK writes'],
+    limits: ['Records for retries'],
   },
   sessionsFull: {
     check: 'limits',
     severity: 'error',
     summary: 'Sessions are evicted within a minute, so retries can end with an unknown outcome',
     remedy: sessionsRemedy,
-    limits: ['Client sessions; records of SDK writes'],
+    limits: ['Records for retries'],
   },
 } as const satisfies ConditionDefinitions;
