@@ -88,6 +88,14 @@ export const slownessCases: readonly Case[] = [
     },
   },
   {
+    title: 'a leader whose disk stalls is replaced without waiting for the ranking',
+    run: async () => {
+      const { cluster, n0 } = await startWriting();
+      slowDown([n0], { syncMs: 1e6 });
+      assert.ok(await cluster.run(1800, () => !n0.isLeader));
+    },
+  },
+  {
     title: 'followers wait for a leader that is up to five times as slow, and no longer',
     run: async () => {
       const { cluster, n0 } = await startWriting();
