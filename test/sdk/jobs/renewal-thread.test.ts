@@ -1,7 +1,10 @@
 import { once } from 'node:events';
 import type { Worker as Thread } from 'node:worker_threads';
 import test from 'ava';
+import { Worker } from '../../../src/sdk/jobs/index.ts';
 import { openRenewalChannel } from '../../../src/sdk/jobs/renewal/renewal-thread.ts';
+import { until } from '../../fixtures/until.ts';
+import { withMockGateway } from './mock-gateway.ts';
 
 test('closing the last channel lets a starting renewal thread exit instead of terminating it', async t => {
   const started = once(process, 'worker') as Promise<[Thread]>;
@@ -12,4 +15,21 @@ test('closing the last channel lets a starting renewal thread exit instead of te
   const [thread] = await started;
   const [[code]] = await Promise.all([once(thread, 'exit'), channel.close()]);
   t.is(code, 0);
+});
+
+test.serial('a worker claims no job before the renewal thread is ready', async t => {
+  const events: string[] = [];
+  process.once('worker', thread => thread.once('message', () => events.push('ready')));
+  await withMockGateway(
+    (_, response) => {
+      events.push('claim');
+      response.writeHead(200, { 'content-type': 'application/json' }).end('{"jobs":[]}');
+    },
+    async url => {
+      const worker = new Worker(url, 'q', () => undefined);
+      await until('a claim', () => events.includes('claim'));
+      await worker.close();
+    },
+  );
+  t.deepEqual(events.slice(0, 2), ['ready', 'claim']);
 });

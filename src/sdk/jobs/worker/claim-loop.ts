@@ -90,6 +90,8 @@ export class ClaimLoop {
 
   async #run(): Promise<void> {
     const { pool, reporter, closed } = this.#options;
+    // With little CPU, the renewal thread can take longer to start than a lease lasts.
+    await pool.started;
     while (!this.#isStopped) {
       const mayClaim = !this.isPaused && (pool.hasFreeSlot || this.#hasBacklog);
       const max = mayClaim ? Math.min(pool.countWanted(), jobsPerClaimMax) : 0;
