@@ -7,7 +7,7 @@ import { linkKey } from './link-key.ts';
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
+import { ClusterError } from '../common/errors/cluster-error.ts';
 import { assertSecrets } from '../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../common/errors/share-identity.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
@@ -23,6 +23,7 @@ import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts
 import { getMalformedReason } from '../transport/wire/validate.ts';
 import { clientArgumentChecks } from './arguments/client-arguments.ts';
 import type { Sparse } from './arguments/sparse.ts';
+import { pollMajority } from './cluster/poll-majority.ts';
 import { type ClusterClientOptions, type ClusterLink, ClusterLinks } from './cluster-links.ts';
 import { unreachableError } from './connection/server-calls.ts';
 import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';
@@ -337,17 +338,14 @@ export class ClusterClient {
     );
   }
 
-  /** Returns the newest membership configuration that any server knows. */
+  /** Returns the newest membership configuration of the servers that respond. */
   async currentConfig(timeoutMs: number): Promise<Config> {
     this.#argumentChecks?.currentConfig(timeoutMs);
-    const responses = await Promise.allSettled(
+    await pollMajority(
       this.servers.map(({ id }) => this.describe(id, timeoutMs)),
+      () => this.#selectedLink.directory.config,
+      Math.min(describeTimeoutMs, timeoutMs / 10),
     );
-    for (const response of responses) {
-      if (response.status === 'rejected' && isAccessError(response.reason)) throw response.reason;
-      const config = response.status === 'fulfilled' ? response.value.config : undefined;
-      if (config !== undefined) this.#selectedLink.directory.updateConfig(config);
-    }
     const { config } = this.#selectedLink.directory;
     if (config !== undefined) return config;
     throw new ClusterError('noLeader', 'no cluster member is reachable');

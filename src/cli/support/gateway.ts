@@ -191,13 +191,18 @@ export class Gateway {
     }
     if (error.message.includes('does not come from a gateway'))
       return new NotGatewayError(error.code, this.#wrongUrlMessage);
-    const caAdvice = ': pass it with --ca FILE';
-    const needsCa =
-      ca === undefined && error.message.includes('trusted CA') && !error.message.endsWith(caAdvice);
+    const advice = findAdvice(error, ca !== undefined);
     // The message may quote the error page of a proxy.
-    error.message = `${error.message.replace(/\s*[\r\n]\s*/g, ' ')}${needsCa ? caAdvice : ''}`;
+    const message = error.message.replace(/\s*[\r\n]\s*/g, ' ');
+    error.message = message.endsWith(advice) ? message : `${message}${advice}`;
     return error;
   }
+}
+
+function findAdvice({ code, message }: ClusterError, hasCa: boolean): string {
+  if (!hasCa && message.includes('trusted CA')) return ': pass it with --ca FILE';
+  const isUnanswered = code === 'outcomeUnknown' && message.startsWith('no response');
+  return isUnanswered ? '; the request may still take effect' : '';
 }
 
 function parseObject(text: string): object | undefined {

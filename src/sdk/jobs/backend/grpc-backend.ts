@@ -28,6 +28,7 @@ import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completio
 import { readStoredJson } from '../../../common/codec/stored-json.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
 import { Backoff } from '../../../common/platform/backoff.ts';
+import { waitAtMost } from '../../../common/platform/time-limit.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
 import { runToEnd } from '../../../common/steps.ts';
 import { timerMaxMs } from '../../../common/types.ts';
@@ -48,7 +49,6 @@ import { sendToCluster } from '../../../requests/send-transaction.ts';
 import { GrpcTransport } from '../../client/grpc-transport.ts';
 import type { ClientSession } from '../../client/transport.ts';
 import { Session } from '../../session/session.ts';
-import { waitAtMost } from '../time-limit.ts';
 import type { AdminBackend } from './admin-backend.ts';
 import {
   type AddedJob,

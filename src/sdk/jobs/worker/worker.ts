@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { assertArgument, functionSchema } from '../../../common/errors/arguments.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
 import { checkSurplus, guardMethods } from '../../../common/errors/surplus-arguments.ts';
+import { waitAtMost } from '../../../common/platform/time-limit.ts';
 import { selectOptions } from '../../listener-arguments.ts';
 import type { Untyped } from '../../untyped.ts';
 import {
@@ -17,7 +18,6 @@ import { unsupportedWorkerEvents, unsupportedWorkerMembers } from '../bullmq/adv
 import { renameOptions } from '../bullmq/options.ts';
 import { rejectMembers, warnAboutEvents } from '../bullmq/unsupported.ts';
 import { canUseSteps } from '../steps/handler-scope.ts';
-import { waitAtMost } from '../time-limit.ts';
 import { closeAbortGraceMs } from './await-handler.ts';
 import { ClaimLoop } from './claim-loop.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';

@@ -1,4 +1,4 @@
-import { timerMaxMs } from '../../common/types.ts';
+import { timerMaxMs } from '../types.ts';
 
 /** Settles like `promise`, or resolves with undefined after `limitMs`. Does not cancel the work. */
 export async function waitAtMost<Value>(
