@@ -15,7 +15,8 @@ import {
   toArguments,
   writeInputFiles,
 } from '../cli/url-commands.ts';
-import { allowOnly, runCli } from '../fixtures/cli-runner.ts';
+import { allowOnly } from '../fixtures/cli-runner.ts';
+import { CliSession } from '../fixtures/cli-session.ts';
 import { TestSecurity } from '../fixtures/test-security.ts';
 
 /** Most of these processes only wait for their deadline. */
@@ -65,9 +66,13 @@ for (const [response, listener] of Object.entries(endpoints)) {
       ID: '0'.repeat(16),
     };
     const flags = ['--url', url, '--ca', security.caFile, '--token-file', security.tokenFile];
+    const idleSessions: CliSession[] = [];
     await pLimit(concurrency).map(rows, async row => {
       const args = toArguments(row, values, flags);
-      const { code, stdout, stderr } = await runCli(args, { cwd: folder, env: allowOnly(url) });
+      const session = idleSessions.pop() ?? new CliSession(folder, allowOnly(url));
+      t.teardown(() => session.close());
+      const { code, stdout, stderr } = await session.run(args);
+      idleSessions.push(session);
       const label = `${row.line.slice(0, 80)}: ${stdout}${stderr}`;
       // `doctor` reports the failure as its finding.
       const isFinding = row.line === 'doctor' && stderr === '';
