@@ -83,7 +83,7 @@ export function encodeChanges<Change>(
 ): WatchMessage {
   if (changes.length === 0) {
     // A progress event lets a reconnecting client skip revisions that did not match its filter.
-    const bytes = Buffer.from(formatProgress(through) + formatResumeId(through, history));
+    const bytes = encodeUnpooled([formatProgress(through), formatResumeId(through, history)]);
     return {
       before,
       through,
@@ -92,7 +92,7 @@ export function encodeChanges<Change>(
       isProgress: true,
     };
   }
-  const eventBuffers: Buffer[] = [];
+  const texts: string[] = [];
   const revisionOffsets: { revision: number; byteOffset: number }[] = [];
   let byteOffset = 0;
   let seenRevision = before;
@@ -102,19 +102,25 @@ export function encodeChanges<Change>(
     // Only the last event of a revision carries that revision as its ID. A client that disconnects
     // partway through a revision therefore receives all of it again.
     if (events[index + 1]?.[2] !== revision) seenRevision = revision;
-    const eventBuffer = Buffer.from(
-      formatEvent(event, seenRevision, body) + formatResumeId(seenRevision, history),
-    );
-    eventBuffers.push(eventBuffer);
-    byteOffset += eventBuffer.length;
+    const text = formatEvent(event, seenRevision, body) + formatResumeId(seenRevision, history);
+    texts.push(text);
+    byteOffset += Buffer.byteLength(text);
   }
   return {
     before,
     through,
-    bytes: Buffer.concat(eventBuffers),
+    bytes: encodeUnpooled(texts),
     revisionOffsets,
     isProgress: false,
   };
+}
+
+/** Messages are kept for replays. A slice of Node's pool would keep a whole block of 8 KiB alive. */
+function encodeUnpooled(texts: readonly string[]): Buffer {
+  const text = texts.join('');
+  const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(text));
+  bytes.write(text);
+  return bytes;
 }
 
 /** Formats the event that confirms delivery of all changes up to revision `through`. */

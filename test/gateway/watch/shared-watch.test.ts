@@ -1,6 +1,10 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import test from 'ava';
-import { createKeySerializer, type KeyChange } from '../../../src/api/watch-events.ts';
+import {
+  createKeySerializer,
+  encodeChanges,
+  type KeyChange,
+} from '../../../src/api/watch-events.ts';
 import { encodeUtf8, endOfPrefix } from '../../../src/common/codec/byte-string.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import type { OpenWatch, WatchSubject } from '../../../src/gateway/watch/paced-watch.ts';
@@ -415,3 +419,10 @@ test.serial(
     t.is(cluster.watchCount, 0);
   },
 );
+
+test('a message in the replay buffer holds no more memory than its length', t => {
+  for (const changes of [[], [createChange(1, 10), createChange(2, 10)]]) {
+    const { bytes } = encodeChanges(changes, { before: 0, through: 2 }, subject.serialize);
+    t.is(bytes.buffer.byteLength, bytes.length);
+  }
+});
