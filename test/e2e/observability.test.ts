@@ -154,3 +154,11 @@ test.serial(
     );
   },
 );
+
+test.serial("a continuous backup's wait for new entries is not a slow request", async t => {
+  const idle = await TestCluster.start(t, { count: 1, limits: { slowRequestMs: 900 } });
+  const after = (await idle.view()).members?.[0]?.applied_index;
+  t.is((await idle.send('GET', `/v1/backup/log?after=${after}`)).status, 200);
+  await idle.view();
+  t.notRegex(idle.output('client'), /slow request .*backup/);
+});

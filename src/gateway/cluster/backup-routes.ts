@@ -9,7 +9,9 @@ import {
 import { linkKey } from '../../client/link-key.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
+import { logPageWaitMs } from '../../formats/log-page.ts';
 import { encodeBackup } from '../../storage/snapshot/backup-file.ts';
+import { markLongPoll } from '../http/long-poll.ts';
 import { holdForRequest } from '../http/request-buffers.ts';
 import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { streamHeaders } from '../http/sse.ts';
@@ -46,6 +48,7 @@ export const backupRoutes: readonly Route[] = [
     clusterGroup,
     'GET /v1/backup/log',
     async (ctx, { client }, { query, deadlineMs }) => {
+      markLongPoll(ctx, logPageWaitMs);
       ctx.body = await readBackupLog(client[linkKey], query.after, deadlineMs);
     },
   ),
