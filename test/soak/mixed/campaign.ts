@@ -69,7 +69,8 @@ async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promis
   const { members: views = [] } = await cluster.view();
   const lastIndex = Math.max(...views.map(member => member.applied_index ?? 0));
   const haveAgreed = async (): Promise<boolean> =>
-    (await readHashFigure(cluster, 'verified_index')).every(index => index >= lastIndex);
+    (await readHashFigure(cluster, 'verified_index')).every(index => index >= lastIndex) ||
+    wait(2000, false);
   await until('equal state hashes', haveAgreed, checkpointMaxMs);
   recorder.log(`the state hashes are equal at or after index ${lastIndex}`);
   const repairCount = members
@@ -84,7 +85,8 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   if (requiresFlatness) await fillTables(client);
   const journal = new JournalModel((await client.log.read({ order: 'descend', limit: 1 })).last);
   const stopper = new AbortController();
-  const context = { soak, client, recorder, journal, signal: stopper.signal };
+  const pinnedClient = soak.createClient([]);
+  const context = { soak, client, pinnedClient, recorder, journal, signal: stopper.signal };
   const checkBackup = await followWithBackup(scope, context);
   const running = workloads.map(run =>
     run(context).catch(error => recorder.check(false, `${run.name} stopped: ${error.stack}`)),
@@ -94,7 +96,7 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   await injectFaults({ soak, random: new Random(seed), recorder }, resources);
   stopper.abort();
   await Promise.all(running);
-  await client.close();
+  await Promise.all([client.close(), pinnedClient.close()]);
   resources.report(recorder, requiresFlatness);
   await checkHashes(soak, recorder);
   for (const id of members) await checkJournal(context, soak.cluster, id);

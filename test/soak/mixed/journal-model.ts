@@ -4,7 +4,10 @@ export const expiringPrefix = 'expiring/';
 export const ruleAgeMs = 30_000;
 /** The servers estimate each other's clocks from messages, which can be late. */
 const clockErrorMaxMs = 5000;
-/** The newest entries that the limit on the whole journal must keep. They fill half of it. */
+/**
+ * The newest entries that the limit on the whole journal must keep. They fill 1 of its 3 MiB. It drops
+ * whole files, and trims merge files until they exceed 1 MiB.
+ */
 const keptCount = 1800;
 
 export type Entry = { readonly seq: number; readonly stream?: string | null | undefined };

@@ -23,11 +23,12 @@ const trimPauseMs = 20_000;
 const expiryMaxMs = ruleAgeMs + 90_000;
 
 export const appendAndTail: Workload = async context => {
-  const { client, recorder, journal, signal } = context;
+  const { client, pinnedClient, recorder, journal, signal } = context;
   const counter = new ExactCounter('journal appends', recorder);
   counter.value = journal.start;
-  const tail = client.log.tail({ from: journal.start + 1 });
-  const awaitLast = followNumbers('tailed entries', tail, ({ seq }) => seq, recorder, journal);
+  const followers = [client, pinnedClient]
+    .map(({ log }) => log.tail({ from: journal.start + 1 }))
+    .map(tail => followNumbers('tailed entries', tail, ({ seq }) => seq, recorder, journal));
   const awaitConsumed = await startConsumers(context);
   const append = (stream = ''): Promise<void> =>
     journal.append(stream, async () => {
@@ -39,7 +40,7 @@ export const appendAndTail: Workload = async context => {
   await repeat(signal, 25, round => append(streams[round % streams.length]));
   // The tail could skip a last entry that is trimmed.
   await append(streams[0]);
-  await awaitLast(journal.last);
+  for (const awaitLast of followers) await awaitLast(journal.last);
   await awaitConsumed(journal.countConsumed(journal.last));
 };
 

@@ -46,7 +46,7 @@ export class SoakCluster {
         tailMaxBytes: mebibyte,
         historyMaxRevisions: 5000,
       },
-      retention: { entriesMaxBytes: 2 * mebibyte },
+      retention: { entriesMaxBytes: 3 * mebibyte },
     });
     const soak = new SoakCluster(cluster, await freePorts(restartable.length));
     mkdirSync(join(cluster.folder, 'data'));
@@ -77,13 +77,10 @@ export class SoakCluster {
     ]);
   }
 
-  createClient(): Client {
+  createClient(embeddedPorts = this.#embeddedPorts): Client {
     const { url, security } = this.cluster;
     return createClient({
-      endpoints: [
-        ...this.#embeddedPorts.toReversed().map(port => `https://127.0.0.1:${port}`),
-        url,
-      ],
+      endpoints: [...embeddedPorts.toReversed().map(port => `https://127.0.0.1:${port}`), url],
       token: security.adminToken,
       ca: security.ca,
       timeoutMs: 120_000,

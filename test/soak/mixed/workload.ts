@@ -8,6 +8,11 @@ import type { SoakCluster } from './soak-cluster.ts';
 export type WorkloadContext = {
   readonly soak: SoakCluster;
   readonly client: Client;
+  /**
+   * Uses only the standalone gateway. Its watches fill that gateway's replay buffers from the start,
+   * which would otherwise look like a leak whenever `client` fails over to it.
+   */
+  readonly pinnedClient: Client;
   readonly recorder: Recorder;
   readonly journal: JournalModel;
   readonly signal: AbortSignal;

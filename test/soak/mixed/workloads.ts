@@ -7,13 +7,15 @@ import { appendAndTail, trimPrefixes } from './journal-workload.ts';
 import { ExactCounter } from './recorder.ts';
 import { followNumbers, padding, repeat, type Workload } from './workload.ts';
 
-const incrementAndWatch: Workload = async ({ client, recorder, signal }) => {
+const incrementAndWatch: Workload = async ({ client, pinnedClient, recorder, signal }) => {
   const counter = new ExactCounter('key increments', recorder);
-  const watch = client.kv.text().watch({ key: 'counter' });
-  await watch.ready;
-  const awaitLast = followNumbers('watch events', watch, ({ value }) => Number(value), recorder);
+  const watches = [client, pinnedClient].map(({ kv }) => kv.text().watch({ key: 'counter' }));
+  await Promise.all(watches.map(({ ready }) => ready));
+  const followers = watches.map(watch =>
+    followNumbers('watch events', watch, ({ value }) => Number(value), recorder),
+  );
   await repeat(signal, 20, () => counter.increment(() => client.kv.increment('counter')));
-  await awaitLast(counter.value);
+  for (const awaitLast of followers) await awaitLast(counter.value);
 };
 
 /** Reads each of 500 keys before it overwrites it. */
