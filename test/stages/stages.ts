@@ -76,6 +76,9 @@ const exclusive = [
   'sdk/jobs/workers.',
 ];
 
+/** Files whose tests mostly wait, and do so side by side. Other cluster files run theirs in turn. */
+const concurrent = ['sdk/endpoints/'];
+
 /**
  * The slow tests that the gate runs: one for each feature, usually its quickest. They must fit the
  * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
@@ -108,6 +111,7 @@ const durations = readDurations();
 export const listedPrefixes: readonly string[] = [
   ...containers,
   ...exclusive,
+  ...concurrent,
   ...Object.values(gate).flat(),
 ];
 
@@ -129,6 +133,9 @@ export function findStage(file: string): Stage {
 }
 
 export const isExclusive = (file: string): boolean => hasPrefix(file, exclusive);
+
+export const isConcurrent = (file: string): boolean =>
+  findStage(file) === 'fast' || hasPrefix(file, concurrent);
 
 /** Whether `npm test` runs the file. A new file counts as quick until its duration is recorded. */
 export const isQuick = (file: string): boolean =>

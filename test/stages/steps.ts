@@ -3,7 +3,7 @@ import { mutants } from '../mutants/mutants.ts';
 import { groupMutants } from '../mutants/select-mutants.ts';
 import { groupFixedSeeds } from '../simulation/fixed-seeds.ts';
 import { isRecording, readDurations } from './durations.ts';
-import { findStage, isExclusive, listTestFiles, type Stage } from './stages.ts';
+import { findStage, isConcurrent, isExclusive, listTestFiles, type Stage } from './stages.ts';
 import type { Step } from './step-runner.ts';
 
 /* Turns stages and test files into the steps of the queue. */
@@ -22,7 +22,7 @@ export function createFileStep(file: string): Step {
   if (stage === 'mutants' || stage === 'simulation')
     return { name: file, mode: 'idle', command: [newestNode, ava, '--timeout', '12h', file] };
   // Clusters that start at the same time would use up each other's timeouts.
-  const flags = stage === 'fast' ? [] : ['--serial'];
+  const flags = isConcurrent(file) ? [] : ['--serial'];
   const mode = isExclusive(file) ? 'exclusive' : 'shared';
   return { name: file, mode, command: [process.execPath, ava, ...flags, file] };
 }
