@@ -286,7 +286,9 @@ if (isIsolated) {
       );
     await tag('localhost/notes');
     await deployFile(release('one'));
-    t.regex(await cli('service', 'show', 'live'), /^app\timage localhost\/live\tsha256:\w{64}$/m);
+    // The first host to start pins the image. Only the containerd store has a digest for a local one.
+    const pin = /^app\timage localhost\/live\t(localhost\/live@)?sha256:\w{64}$/m;
+    t.regex(await cli('service', 'show', 'live'), pin);
     // This image exits at once, because it has no configuration.
     await tag('localhost/nginx');
     await t.throwsAsync(deployFile(release('two')), { message: /failed and was rolled back/ });
