@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import {
   type ChannelCredentials,
-  type ChannelOptions,
   type Client,
+  type ClientOptions,
   credentials,
   type StatusObject,
   status,
@@ -14,6 +14,7 @@ import { getDialMaterial, type TlsMaterial } from '../../security/credentials.ts
 import { describeTlsError } from '../../security/tls-errors.ts';
 import { channelOptions } from './channel-options.ts';
 import { handshakeTimeoutMs, superviseHandshakes } from './handshakes.ts';
+import { repeatCancel } from './repeat-cancel.ts';
 import { tlsRequiredMessage } from './tls-required.ts';
 
 /**
@@ -22,6 +23,7 @@ import { tlsRequiredMessage } from './tls-required.ts';
  */
 export type DialCredentials = { readonly store: CredentialStore; readonly hasToken: boolean };
 
+const clientOptions = { ...channelOptions, interceptors: [repeatCancel] };
 const lastTlsMaterial = new WeakMap<DialCredentials, TlsMaterial>();
 
 /** Whether a channel that is created now uses TLS. */
@@ -53,9 +55,9 @@ export function prepareChannel(
   server: string,
   dial: DialCredentials | undefined,
   checkCertificate?: (certificate: CertificateInfo) => string | undefined,
-): [ChannelCredentials, ChannelOptions] {
+): [ChannelCredentials, ClientOptions] {
   const tlsMaterial = selectTls(dial);
-  if (tlsMaterial === undefined) return [credentials.createInsecure(), channelOptions];
+  if (tlsMaterial === undefined) return [credentials.createInsecure(), clientOptions];
   const options = clientTlsOptions(tlsMaterial, { kind: 'server', name: server });
   const tlsCredentials = credentials.createFromSecureContext(options.secureContext, {
     rejectUnauthorized: true,
@@ -69,7 +71,7 @@ export function prepareChannel(
   superviseHandshakes(tlsCredentials);
   return [
     tlsCredentials,
-    { ...channelOptions, 'grpc.ssl_target_name_override': options.servername },
+    { ...clientOptions, 'grpc.ssl_target_name_override': options.servername },
   ];
 }
 

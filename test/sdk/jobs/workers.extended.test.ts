@@ -126,6 +126,7 @@ testBackends(
     const worker = fixture.work(() => {
       for (const endsAt = Date.now() + 4500; Date.now() < endsAt; );
     });
+    await worker.waitUntilReady();
     const blockedEvent = once(worker, 'blocked') as Promise<[number]>;
     const { id } = await queue.add('busy', 1, { leaseMs: 3000 });
     t.like(await queue.finished(id), { state: 'done', attempt: 1 });
