@@ -76,7 +76,7 @@ async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promis
   const repairCount = members
     .map(id => cluster.output(id).split('repair finished').length - 1)
     .reduce((sum, count) => sum + count);
-  const plantedCount = recorder.counts['fault: plant a divergence'] ?? 0;
+  const plantedCount = recorder.counts['repairs'] ?? 0;
   recorder.check(repairCount === plantedCount, `${repairCount} repairs, ${plantedCount} planted`);
 }
 

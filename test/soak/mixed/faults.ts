@@ -123,18 +123,25 @@ async function plantWrongValue({ soak, recorder }: FaultContext, id: string): Pr
   const [from, to] = [`right ${mark}`, `wrong ${mark}`];
   const hasRightValue = async (): Promise<boolean> =>
     (await cluster.send('GET', `/v1/kv/planted?consistency=local&server=${id}`)).body === from;
+  const listEvidence = (): string[] =>
+    readdirSync(soak.directoryOf(id)).filter(name => name.startsWith('diverged-'));
   await cluster.send('PUT', '/v1/kv/planted', from);
   await until(`${id} to have the value`, hasRightValue);
   await cluster.kill(id);
   const planting = plantDivergence(soak.directoryOf(id), { from, to });
+  const { length } = cluster.output(id);
   await planting.finally(() => soak.startServer(id));
-  const countRepairs = (): number => cluster.output(id).split('repair finished').length;
-  const repairCount = countRepairs();
-  await until(`${id} to repair itself`, () => countRepairs() > repairCount, checkpointMaxMs);
+  const hasLogged = (text: string): boolean => cluster.output(id).includes(text, length);
+  // Trims compact the log, so the server may need a peer's snapshot before it compares any hash.
+  const isOverwritten = (): boolean =>
+    hasLogged('installed a snapshot') && listEvidence().length === 0;
+  const isCorrected = (): boolean => hasLogged('repair finished') || isOverwritten();
+  await until(`${id} to repair itself`, isCorrected, checkpointMaxMs);
   await until(`${id} to serve the right value`, hasRightValue);
+  if (!hasLogged('repair finished')) return recorder.count('divergences overwritten by a snapshot');
   recorder.count('repairs');
   // An operator deletes the evidence after examining it.
-  const evidence = readdirSync(soak.directoryOf(id)).filter(name => name.startsWith('diverged-'));
+  const evidence = listEvidence();
   recorder.check(evidence.length === 1, `${id} kept ${evidence.length} evidence directories`);
   for (const name of evidence) rmSync(join(soak.directoryOf(id), name), { recursive: true });
 }
