@@ -13,6 +13,11 @@ const outage = "expects a handler's call to reject during an outage; it now wait
 export const endlessWait = 'waits for the refusal of progress that is now within the limit';
 const undefinedSelector = 'expects a read to reject an undefined selector, which 0.3.0 accepts';
 
+const immediateClaim = {
+  'closing a worker releases a job with maxAttempts 1 whose handler has not started':
+    'expects a claim before leases can be renewed; a worker that is closed at once now makes none',
+};
+
 /** 0.6.0 expects the rejection only for a proxy's 404, which now counts as an outage too. */
 const handlerCalls = Object.fromEntries(
   [
@@ -73,6 +78,7 @@ export const exclusions: ByRelease<Readonly<Record<string, Reasons>>> = {
       'a worker sends one claim and one settle request for all slots, and announces the settle':
         'expects results and the next claim in two requests; they now share one',
     },
+    'test/sdk/jobs/worker-safety.test.ts': immediateClaim,
   },
   '0.5.0': {
     'test/sdk/bullmq/conformance.extended.test.ts': {
@@ -93,4 +99,5 @@ export const exclusions: ByRelease<Readonly<Record<string, Reasons>>> = {
   '0.6.0': {
     'test/sdk/endpoints/endpoints.extended.test.ts': handlerCalls,
   },
+  '0.7.0': { 'test/sdk/jobs/worker-safety.test.ts': immediateClaim },
 };

@@ -18,7 +18,9 @@ import { withMockGateway } from './mock-gateway.ts';
 async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): Promise<string[]> {
   const job = { id: 'a', token: 1, max_attempts: maxAttempts, lease_ms: 600_000, timeout_ms: null };
   const actions: string[] = [];
+  const requests = new EventEmitter();
   const gateway: RequestListener = async (request, response) => {
+    requests.emit(request.url ?? '');
     const { jobs = [] } = (await json(request).catch(() => ({}))) as { jobs?: SettleRequest[] };
     if (request.url === '/v1/jobs/settle') actions.push(...jobs.map(({ action }) => action));
     const result = request.url === '/v1/jobs/claim' ? job : { accepted: true, standing: 'held' };
@@ -30,6 +32,7 @@ async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): 
       hasStarted = true;
       return once(signal, 'abort');
     });
+    await once(requests, '/v1/jobs/claim');
     if (when === 'running') await until('the handler', () => hasStarted);
     await worker.close({ graceMs: 0 });
     assert.equal(hasStarted, when === 'running');
