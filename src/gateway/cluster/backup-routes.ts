@@ -9,7 +9,6 @@ import {
 import { linkKey } from '../../client/link-key.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
-import { logPageWaitMs } from '../../formats/log-page.ts';
 import { encodeBackup } from '../../storage/snapshot/backup-file.ts';
 import { markLongPoll } from '../http/long-poll.ts';
 import { holdForRequest } from '../http/request-buffers.ts';
@@ -48,7 +47,7 @@ export const backupRoutes: readonly Route[] = [
     clusterGroup,
     'GET /v1/backup/log',
     async (ctx, { client }, { query, deadlineMs }) => {
-      markLongPoll(ctx, logPageWaitMs);
+      markLongPoll(ctx, deadlineMs);
       ctx.body = await readBackupLog(client[linkKey], query.after, deadlineMs);
     },
   ),
