@@ -57,7 +57,7 @@ test('a cache from a CPU with other features is used, and one from other V8 flag
   renameSync(getCachePath(), getCachePath().replace(/\d+\.bin$/, '0.bin'));
   t.is(run(), '1');
   t.is(readdirSync(directory).length, 1);
-  t.is(run({ NODE_OPTIONS: '--max-old-space-size=500' }), '1');
+  t.is(run({ NODE_OPTIONS: '--stack-trace-limit=7' }), '1');
   t.is(readdirSync(directory).length, 2);
 });
 
