@@ -99,6 +99,10 @@ const scenarios: Readonly<
     { 'condition{code="backupOverdue",server="",severity="warning"}': constant(1) },
     { BackupOverdue: [{}] },
   ],
+  'a stuck consumer': [
+    { 'condition{code="consumerStuck",server="",severity="warning"}': constant(1) },
+    { ConsumerStuck: [{}] },
+  ],
   'a slow disk': [
     histogram('server_disk_sync_seconds', 0.25, 0.5),
     { SlowDisk: [{ server: 'n0' }] },
