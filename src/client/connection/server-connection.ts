@@ -27,6 +27,7 @@ import type { TransferLeadershipReply__Output as TransferReply } from '../../tra
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
+import { repeatCancel } from '../../transport/grpc/repeat-cancel.ts';
 import type { LocalServer } from '../../transport/local/local-server.ts';
 import {
   type ForwardedToken,
@@ -181,7 +182,8 @@ export class ServerConnection {
   ): ClientReadableStream<WatchReply> {
     const startField = after === undefined ? {} : { after };
     const request = { ...this.#getCluster(), machine, filter, ...startField, ...writeToken(token) };
-    const options = { interceptors: [receiveChangesInTurns] };
+    // A call's interceptors replace those of its channel.
+    const options = { interceptors: [receiveChangesInTurns, repeatCancel] };
     return this.#pool.openWatch(client => client.watch(request, this.#createMetadata(), options));
   }
 

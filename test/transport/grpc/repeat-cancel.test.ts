@@ -1,30 +1,34 @@
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { Client, Server, ServerCredentials, type ServerWritableStream } from '@grpc/grpc-js';
+import { Server, ServerCredentials, type ServerWritableStream } from '@grpc/grpc-js';
 import test from 'ava';
-import { prepareChannel } from '../../../src/transport/grpc/dialer.ts';
+import { ServerConnection } from '../../../src/client/connection/server-connection.ts';
+import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 import { until } from '../../fixtures/until.ts';
 
-const same = (bytes: Buffer): Buffer => bytes;
+/** A watch has its own interceptors. Every other call has those of its channel. */
+const streams = {
+  watch: (connection: ServerConnection) => connection.watch('keys', Buffer.alloc(0)),
+  backup: (connection: ServerConnection) => connection.backup(undefined, undefined),
+};
 
-test('a stream that is cancelled as soon as it is opened ends at the server', async t => {
-  const server = new Server();
-  t.teardown(() => server.forceShutdown());
-  const calls: ServerWritableStream<Buffer, Buffer>[] = [];
-  const serve = (call: (typeof calls)[number]) => calls.push(call) && call.write(call.request);
-  server.register('/Test/Watch', serve, same, same, 'serverStream');
-  const bind = promisify(server.bindAsync.bind(server));
-  const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
-  const client = new Client(`127.0.0.1:${port}`, ...prepareChannel('n0', undefined));
-  t.teardown(() => client.close());
-  const open = (name: string) =>
-    client
-      .makeServerStreamRequest('/Test/Watch', same, same, Buffer.from(name))
-      .on('error', () => undefined);
-  await once(open('first'), 'data');
-  open('cancelled').cancel();
-  await once(open('last'), 'data');
-  const listOpen = () => calls.flatMap(call => (call.cancelled ? [] : String(call.request)));
-  await until('the cancellation', () => listOpen().length === 2);
-  t.deepEqual(listOpen(), ['first', 'last']);
-});
+for (const [method, openStream] of Object.entries(streams)) {
+  test(`a ${method} that is cancelled as soon as it is opened ends at the server`, async t => {
+    const server = new Server();
+    t.teardown(() => server.forceShutdown());
+    const calls: ServerWritableStream<object, object>[] = [];
+    const serve = (call: (typeof calls)[number]) => calls.push(call) && call.write({});
+    server.addService(ClientToServer.service, { [method]: serve });
+    const bind = promisify(server.bindAsync.bind(server));
+    const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
+    const address = { id: 'n0', host: '127.0.0.1', port };
+    const connection = new ServerConnection(address, () => ({ clusterName: 'test' }) as never);
+    t.teardown(() => connection.close());
+    const open = () => openStream(connection).on('error', () => undefined);
+    await once(open(), 'data');
+    open().cancel();
+    await once(open(), 'data');
+    const countOpen = (): number => calls.filter(({ cancelled }) => !cancelled).length;
+    await t.notThrowsAsync(until('the cancellation', () => countOpen() === 2));
+  });
+}
