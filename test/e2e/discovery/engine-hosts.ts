@@ -69,9 +69,10 @@ export class EngineHosts {
       workloads: { agentPort, allow },
     };
     writeFileSync(this.#config, JSON.stringify(settings));
+    // The first Podman creates a lock file in /dev/shm that the others share.
+    for (const { engine } of this.hosts) await engine.start();
     await Promise.all(
       this.hosts.map(async host => {
-        await host.engine.start();
         await prepareEngine(host.engine);
         this.startServer(host);
       }),
