@@ -71,7 +71,10 @@ export async function checkLevel16(cluster: TestCluster): Promise<void> {
   const operations = 'trimStreams setRule expire redate markQuiet endGroup failConsumer'.split(' ');
   const names = [...operations.map(name => `journal.${name}`), 'keys.number'];
   const missing = names.filter(name => !commands.includes(`"${name}"`));
-  assert.ok(missing.length === 0, `the log after the snapshot lacks ${missing.join(', ')}`);
+  assert.ok(
+    missing.length === 0,
+    `the log after the snapshot lacks ${missing.join(', ')}. A slow server takes extra snapshots, so record on an idle machine.`,
+  );
   for await (const batch of archive.read(archive.firstSeq ?? 1)) if (isHole(batch)) return;
   assert.fail('no archive file has a hole');
 }
