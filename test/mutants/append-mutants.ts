@@ -37,6 +37,18 @@ export const appendMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'appends: a refused retry hides a lost attempt',
+    inFile('sdk/client/appends/group-sender.ts', 'predecessor?.isRejected', 'predecessor'),
+  ),
+  mutant(
+    'appends: a stored write is rejected because its retry is unsupported',
+    inFile('client/write/command-pipeline.ts', ' && isEmptyResult(result)', ''),
+  ),
+  mutant(
+    'appends: an empty retry passes for the write',
+    inFile('client/write/command-pipeline.ts', 'isEmptyResult(result)', 'false'),
+  ),
+  mutant(
     'appends: a replayed group vouches for its predecessor',
     inFile('sdk/client/appends/group-sender.ts', 'result.batch === link.batchId', 'true'),
   ),

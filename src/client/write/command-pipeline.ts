@@ -28,6 +28,9 @@ import {
   type CommandResponse,
   commandTimeoutError,
   type EncodedWrite,
+  getRequestToSend,
+  isEmptyResult,
+  needsEmptyRetry,
   type PendingCommand,
   rejectionError,
   unknownOutcomeError,
@@ -143,6 +146,7 @@ export class CommandPipeline {
         mayHaveEffect: false,
         attempt: undefined,
         blockedBy: 'noLeader',
+        rejection: undefined,
       };
       this.#queue.push(command);
       this.#scheduleFlush();
@@ -236,7 +240,10 @@ export class CommandPipeline {
   }
 
   #encodeEntry(entry: readonly PendingCommand[]): Uint8Array {
-    const items = entry.map(({ sequence = 0, request }) => ({ sequence, request }));
+    const items = entry.map(command => ({
+      sequence: command.sequence ?? 0,
+      request: getRequestToSend(command),
+    }));
     const ackedBelow = this.#oldestSequence(items[0]?.sequence ?? 0);
     return encodeTransact({ session: this.#sessionId ?? 0, ackedBelow }, items);
   }
@@ -275,15 +282,19 @@ export class CommandPipeline {
   #reject(commands: readonly PendingCommand[], refused: Refused | null | undefined): void {
     const rejectedIndexes = refused?.transactions ?? [];
     for (const command of commands) {
+      const index = command.attempt?.index ?? 0;
       // If the refusal names specific commands, the others are resent.
-      if (rejectedIndexes.length > 0 && !rejectedIndexes.includes(command.attempt?.index ?? 0))
+      if (rejectedIndexes.length > 0 && !rejectedIndexes.includes(index)) continue;
+      if (needsEmptyRetry(command, refused)) {
+        command.rejection = rejectionError(refused, index);
         continue;
+      }
       this.#remove(command);
       if (this.#divert && refused?.reason === 'REFUSAL_OVERLOADED' && !command.mayHaveEffect) {
         command.resolve(this.#divert(command));
         continue;
       }
-      const error = rejectionError(refused, command.attempt?.index ?? 0);
+      const error = rejectionError(refused, index);
       command.reject(command.mayHaveEffect ? unknownOutcomeError(error.message) : error);
     }
   }
@@ -314,7 +325,8 @@ export class CommandPipeline {
         return;
       }
       const { term, index } = position ?? { term: 0, index: 0 };
-      command.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
+      if (command.rejection && isEmptyResult(result)) command.reject(command.rejection);
+      else command.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       command.reject(unknownOutcomeError(error.message));

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { encodeRequest } from '../../machines/runtime/command.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { type ForwardedToken, isDenial } from '../../transport/wire/access.ts';
@@ -42,7 +43,31 @@ export type PendingCommand = EncodedWrite & {
   /** The most recent attempt to send the command. */
   attempt: SendAttempt | undefined;
   blockedBy: BlockReason;
+  /** Why a retry was refused. An empty transaction is then sent instead of the request. */
+  rejection: ClusterError | undefined;
 };
+
+export function getRequestToSend({ request, rejection }: PendingCommand): Uint8Array {
+  if (rejection === undefined) return request;
+  const transaction = { compare: [], success: [], failure: [] };
+  return encodeRequest({ transaction, idempotency: undefined });
+}
+
+/**
+ * A caller can send an unsupported write in an older form, but only if no earlier attempt has taken
+ * effect. An empty transaction with the same sequence number finds that out: it either gets the result
+ * of such an attempt, or uses up the number.
+ */
+export const needsEmptyRetry = (
+  { mayHaveEffect, rejection }: PendingCommand,
+  refused: Refused | null | undefined,
+): boolean =>
+  mayHaveEffect &&
+  rejection === undefined &&
+  (refused?.reason === 'REFUSAL_INVALID' || refused?.reason === 'REFUSAL_LEVEL');
+
+export const isEmptyResult = (result: Result): boolean =>
+  result.type === 'done' && result.answers.length === 0;
 
 /** The error for a command that may have committed, or still can. */
 export const unknownOutcomeError = (message: string): ClusterError =>

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import { encodeResult } from '../../../src/machines/runtime/result.ts';
+import { decodeCommand } from '../../../src/machines/runtime/command.ts';
+import { encodeResult, type Result } from '../../../src/machines/runtime/result.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { append, txn } from '../../fixtures/commands.ts';
 import { connectToFakeServers, type FakeServer } from '../../fixtures/fake-servers.ts';
@@ -13,9 +14,9 @@ type Streams = { acks?: Stream; replies?: Stream };
 /** The log index at which a put was acknowledged or, if the put failed, the error's `outcome`. */
 type Outcome = Promise<number | string>;
 
-const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
-const buildAck = (sequence: number, index: number) => ({
-  acks: [{ sequence, result, position: { term: 1, index } }],
+const emptyResult = { type: 'done', succeeded: true, answers: [] } as const;
+const buildAck = (sequence: number, index: number, result: Result = emptyResult) => ({
+  acks: [{ sequence, result: encodeResult(result), position: { term: 1, index } }],
 });
 
 /** Sends two puts in separate messages, then lets `run` act as the leader. */
@@ -88,7 +89,55 @@ async function putToSilentLeader({
   return opened;
 }
 
+/**
+ * Loses a put's first attempt and refuses its second as unsupported. The third gets `thirdResult`, or
+ * is refused too. Returns the put's log index or error code.
+ */
+async function refuseRetry(thirdResult: Result | undefined): Outcome {
+  const owner = new TeardownScope();
+  const attempts: [sequence: number, operationCount: number][] = [];
+  let acks: Stream | undefined;
+  const client = await connectToFakeServers(owner, [
+    {
+      AckEntries: call => {
+        acks = call;
+        call.write({ acks: [] });
+      },
+      PutEntries: call =>
+        call.on('data', ({ requestId, commands }) => {
+          const command = decodeCommand(commands[0]);
+          assert.ok(command.type === 'transact');
+          for (const { sequence, transaction } of command.items)
+            attempts.push([sequence, transaction.success.length]);
+          if (requestId === 1) acks?.write({ ended: { reason: 'REFUSAL_NOT_LEADER' } });
+          else if (requestId === 3 && thirdResult) acks?.write(buildAck(1, 20, thirdResult));
+          else call.write({ requestId, refused: { reason: 'REFUSAL_LEVEL' } });
+        }),
+    },
+  ]);
+  const outcome = await client.transact(txn(append('a', 1, '[{}]')), { timeoutMs: 30_000 }).then(
+    ({ index }) => index,
+    (error: ClusterError) => error.code,
+  );
+  await owner.end();
+  assert.deepEqual(attempts, [
+    [1, 1],
+    [1, 1],
+    [1, 0],
+  ]);
+  return outcome;
+}
+
 export const inFlightCases: readonly Case[] = [
+  {
+    title: 'after an unsupported retry, an empty transaction finds out whether the put took effect',
+    async run() {
+      const answers = [{ op: 'journal.append', batchId: 'a', first: 1, last: 1 }] as const;
+      assert.equal(await refuseRetry({ ...emptyResult, answers }), 20);
+      assert.equal(await refuseRetry(emptyResult), 'level');
+      assert.equal(await refuseRetry(undefined), 'outcomeUnknown');
+    },
+  },
   {
     title: 'acknowledgements that arrive out of order resolve the matching puts',
     run: () =>

@@ -10,6 +10,7 @@ import { respondWithResult, withMockGateways } from './mock-gateways.ts';
 import { range } from './streams.ts';
 
 const lost = new ClusterError('outcomeUnknown', 'lost');
+const unsupported = new ClusterError('level', 'old');
 const isGroup = ({ success }: Transaction): boolean => success.at(-1)?.op === 'journal.endGroup';
 const outcomes = (calls: readonly Promise<unknown>[]): Promise<string[]> =>
   Promise.all(
@@ -30,7 +31,8 @@ const createFaultyNetwork =
   (random: Random, oldShare: number): Network =>
   async (apply, transaction) => {
     await waitTurns(random.below(6));
-    if (isGroup(transaction) && random.chance(oldShare)) throw new ClusterError('level', 'old');
+    if (isGroup(transaction) && random.chance(oldShare))
+      throw random.chance(0.2) ? lost : unsupported;
     if (transaction.success.some(operation => Object(operation).stream === 'denied'))
       throw new ClusterError('permissionDenied', 'denied');
     if (random.chance(0.02)) throw new ClusterError('noLeader', 'none');
@@ -169,6 +171,37 @@ export const appendCases: readonly Case[] = [
       const first = cluster.log.append([{ n: 0 }], { idempotencyKey: 'k' });
       await Promise.all([first, cluster.log.append([{ n: 1 }])]);
       assert.throws(applyLate, /callExpired/);
+      assert.deepEqual(cluster.numbers, [0, 1]);
+    },
+  },
+  {
+    title: 'a lost group is sent again once an old cluster has refused its predecessor',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(async (apply, transaction) => {
+        if (isGroup(transaction)) throw cluster.requests.length === 3 ? lost : unsupported;
+        return apply();
+      });
+      await Promise.all(
+        range(3).map(n =>
+          cluster.log.append([{ n }], { idempotencyKey: `k${n}`, timeoutMs: 20_000 }),
+        ),
+      );
+      assert.deepEqual(cluster.numbers, range(3));
+    },
+  },
+  {
+    title: 'a lost group is stored once if an old gateway refuses its retry',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(async apply => {
+        const { length } = cluster.requests;
+        if (length === 3) throw unsupported;
+        const response = apply();
+        if (length === 2) throw lost;
+        while (cluster.requests.length < 3) await nextTurn();
+        return response;
+      });
+      const first = cluster.log.append([{ n: 0 }], { idempotencyKey: 'k' });
+      await Promise.all([first, cluster.log.append([{ n: 1 }])]);
       assert.deepEqual(cluster.numbers, [0, 1]);
     },
   },

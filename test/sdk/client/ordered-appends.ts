@@ -8,6 +8,7 @@ import { range } from './streams.ts';
 export function startOrderedAppends({ log }: Client, stream: string, pause = () => wait(50)) {
   const calls: Promise<number>[] = [];
   let [storedCount, isStopped] = [0, false];
+  let failure: unknown;
   const append = async (n: number): Promise<number> => {
     const entry = { n, text: 'x'.repeat(n % 17 === 2 ? 10_000 : 1) };
     const { first } = await log.append([entry], {
@@ -20,7 +21,8 @@ export function startOrderedAppends({ log }: Client, stream: string, pause = () 
   const burst = (count: number): void => {
     for (const n of range(count, calls.length)) {
       const call = append(n);
-      call.catch(() => {
+      call.catch(error => {
+        failure ??= error;
         isStopped = true;
       });
       calls.push(call);
@@ -39,5 +41,9 @@ export function startOrderedAppends({ log }: Client, stream: string, pause = () 
       [...seqs.entries()],
     );
   };
-  return { burst, count: () => storedCount, stop };
+  const count = (): number => {
+    assert.ifError(failure);
+    return storedCount;
+  };
+  return { burst, count, stop };
 }

@@ -39,18 +39,22 @@ export class GroupSender {
 
   /** Never rejects. The calls that have not ended afterwards must be sent again. */
   async send(group: AppendGroup): Promise<GroupOutcome> {
+    const { link, predecessor, calls } = group;
     try {
       const reply = await this.#write(group);
-      if (reply === 'overtook') return reply;
+      if (reply === 'overtook') {
+        link.isRejected = !calls[0].isInDoubt;
+        return reply;
+      }
       if (reply instanceof RequestProblem) throw reply;
       const result = reply.results[0] as AppendResult & { readonly batch: string };
-      const { link, predecessor } = group;
       // A repeated idempotency key returns an older batch, and says nothing about the predecessor.
       link.isStored = (predecessor?.isStored ?? true) || result.batch === link.batchId;
       this.lastError = undefined;
       group.succeed(result);
       return 'stored';
     } catch (error) {
+      link.isRejected = Object(error).outcome === 'rejected' && !calls[0].isInDoubt;
       failOrSplit(group, error);
       return 'failed';
     }
@@ -94,9 +98,9 @@ export class GroupSender {
     }
     this.#pipelinesFromMs = performance.now() + refusalPauseMs;
     if (follows === undefined) return transport.transact(body, attempt);
+    if (!isInDoubt || predecessor?.isRejected) return 'overtook';
     // Only a retry of this request can tell whether its earlier attempt was stored.
-    if (isInDoubt) throw new ClusterError('overloaded', 'an earlier append is still in flight');
-    return 'overtook';
+    throw new ClusterError('overloaded', 'an earlier append is still in flight');
   }
 }
 
