@@ -38,7 +38,11 @@ export const appendMutants: readonly Mutant[] = [
   ),
   mutant(
     'appends: a refused retry hides a lost attempt',
-    inFile('sdk/client/appends/group-sender.ts', 'predecessor?.isRejected', 'predecessor'),
+    inFile(
+      'sdk/client/appends/group-sender.ts',
+      "predecessor?.failure === 'rejected'",
+      'predecessor',
+    ),
   ),
   mutant(
     'appends: a stored write is rejected because its retry is unsupported',

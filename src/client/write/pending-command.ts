@@ -67,7 +67,7 @@ export const needsEmptyRetry = (
   (refused?.reason === 'REFUSAL_INVALID' || refused?.reason === 'REFUSAL_LEVEL');
 
 export const isEmptyResult = (result: Result): boolean =>
-  result.type === 'done' && result.answers.length === 0;
+  result.type === 'done' && result.succeeded && result.answers.length === 0;
 
 /** The error for a command that may have committed, or still can. */
 export const unknownOutcomeError = (message: string): ClusterError =>

@@ -134,6 +134,7 @@ export const inFlightCases: readonly Case[] = [
     async run() {
       const answers = [{ op: 'journal.append', batchId: 'a', first: 1, last: 1 }] as const;
       assert.equal(await refuseRetry({ ...emptyResult, answers }), 20);
+      assert.equal(await refuseRetry({ ...emptyResult, succeeded: false }), 20);
       assert.equal(await refuseRetry(emptyResult), 'level');
       assert.equal(await refuseRetry(undefined), 'outcomeUnknown');
     },

@@ -31,10 +31,11 @@ const createFaultyNetwork =
   (random: Random, oldShare: number): Network =>
   async (apply, transaction) => {
     await waitTurns(random.below(6));
+    const isDenied = transaction.success.some(operation => Object(operation).stream === 'denied');
+    // A denial after a lost attempt would be an unknown outcome.
     if (isGroup(transaction) && random.chance(oldShare))
-      throw random.chance(0.2) ? lost : unsupported;
-    if (transaction.success.some(operation => Object(operation).stream === 'denied'))
-      throw new ClusterError('permissionDenied', 'denied');
+      throw !isDenied && random.chance(0.2) ? lost : unsupported;
+    if (isDenied) throw new ClusterError('permissionDenied', 'denied');
     if (random.chance(0.02)) throw new ClusterError('noLeader', 'none');
     if (random.chance(0.04)) {
       waitTurns(random.pick([0, 20, 2000]))
@@ -203,6 +204,26 @@ export const appendCases: readonly Case[] = [
       const first = cluster.log.append([{ n: 0 }], { idempotencyKey: 'k' });
       await Promise.all([first, cluster.log.append([{ n: 1 }])]);
       assert.deepEqual(cluster.numbers, [0, 1]);
+    },
+  },
+  {
+    title:
+      'a lost group whose predecessor is cancelled does not block its stream on an old cluster',
+    async run() {
+      const controller = new AbortController();
+      const cluster: AppendCluster = new AppendCluster(async (apply, transaction) => {
+        if (cluster.requests.length === 2) controller.abort();
+        if (isGroup(transaction)) throw cluster.requests.length <= 2 ? lost : unsupported;
+        return apply();
+      });
+      const calls = [{ idempotencyKey: 'k', signal: controller.signal }, { timeoutMs: 20_000 }].map(
+        options => cluster.log.append([{ n: -1 }], options),
+      );
+      const ended = outcomes(calls);
+      await nextTurn();
+      await cluster.log.append([{ n: 0 }], { timeoutMs: 10_000 });
+      assert.deepEqual(await ended, ['outcomeUnknown', 'outcomeUnknown']);
+      assert.deepEqual(cluster.numbers, [0]);
     },
   },
   {

@@ -14,7 +14,7 @@ export class AppendGroup {
   /** The group in flight that must be stored before this one. */
   predecessor: GroupLink | undefined;
   /** Successors keep only this, so that a long chain of groups can be garbage collected. */
-  readonly link: GroupLink = { batchId: undefined, isStored: false, isRejected: false };
+  readonly link: GroupLink = { batchId: undefined, isStored: false, failure: undefined };
 
   constructor(call: AppendCall) {
     this.calls = [call];
@@ -79,8 +79,8 @@ export type GroupLink = {
   batchId: string | undefined;
   /** Whether the group and all that it follows are known to be stored. */
   isStored: boolean;
-  /** Whether no attempt can store the group, and hence none can store its successor. */
-  isRejected: boolean;
+  /** `rejected`: no attempt can store the group, and hence none can store its successor. */
+  failure: 'rejected' | 'unknown' | undefined;
 };
 
 function encodeBatch(calls: AppendGroup['calls']): string {

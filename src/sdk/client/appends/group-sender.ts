@@ -2,7 +2,12 @@ import { RequestProblem } from '../../../api/core/problem.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { onAbort } from '../../../common/platform/abort.ts';
 import type { Attempt } from '../../session/attempt.ts';
-import { abortedWriteError, isTransient, isUnknown } from '../../session/retry.ts';
+import {
+  abortedWriteError,
+  isTransient,
+  isUnknown,
+  UnrepeatableError,
+} from '../../session/retry.ts';
 import type { AppendResult } from '../operations.ts';
 import type { ClientSession, TransactionResponseBody, Transport } from '../transport.ts';
 import type { AppendGroup } from './append-group.ts';
@@ -20,6 +25,8 @@ const unsupportedCodes = ['badParameter', 'level', 'notUnderstood', 'invalidOper
 const commonCodes = ['unauthenticated', 'diskFull', 'staleToken', 'refused'];
 
 const getCode = (error: unknown): string => Object(error).code;
+const getRemainingMs = (endsAtMs: number): number =>
+  Math.max(1, Math.ceil(endsAtMs - performance.now()));
 
 /** Sends groups of appends, and ends each call whose outcome is then known. */
 export class GroupSender {
@@ -43,7 +50,7 @@ export class GroupSender {
     try {
       const reply = await this.#write(group);
       if (reply === 'overtook') {
-        link.isRejected = !calls[0].isInDoubt;
+        if (!calls[0].isInDoubt) link.failure = 'rejected';
         return reply;
       }
       if (reply instanceof RequestProblem) throw reply;
@@ -54,7 +61,8 @@ export class GroupSender {
       group.succeed(result);
       return 'stored';
     } catch (error) {
-      link.isRejected = Object(error).outcome === 'rejected' && !calls[0].isInDoubt;
+      const isRejected = Object(error).outcome === 'rejected' && !calls[0].isInDoubt;
+      link.failure = isRejected ? 'rejected' : 'unknown';
       failOrSplit(group, error);
       return 'failed';
     }
@@ -63,7 +71,7 @@ export class GroupSender {
   #write(group: AppendGroup): Promise<Reply> {
     const [first] = group.calls;
     const { idempotencyKey, deadlineMs } = first;
-    const timeoutMs = Math.max(1, Math.ceil(deadlineMs - performance.now()));
+    const timeoutMs = getRemainingMs(deadlineMs);
     const options = { idempotencyKey, timeoutMs, signal: watchSignals(group) };
     const body = group.encode();
     let isInDoubt = false;
@@ -91,14 +99,18 @@ export class GroupSender {
     const { link, predecessor } = group;
     if (link.batchId === undefined) return transport.transact(body, attempt);
     const follows = predecessor?.isStored ? undefined : predecessor?.batchId;
+    const endsAtMs = performance.now() + attempt.timeoutMs;
     try {
       return await transport.transact(body, attempt, { batch: link.batchId, follows });
     } catch (error) {
       if (!unsupportedCodes.includes(getCode(error))) throw error;
     }
     this.#pipelinesFromMs = performance.now() + refusalPauseMs;
-    if (follows === undefined) return transport.transact(body, attempt);
-    if (!isInDoubt || predecessor?.isRejected) return 'overtook';
+    const timeoutMs = getRemainingMs(endsAtMs);
+    if (follows === undefined) return transport.transact(body, { ...attempt, timeoutMs });
+    if (!isInDoubt || predecessor?.failure === 'rejected') return 'overtook';
+    if (predecessor?.failure === 'unknown')
+      throw new UnrepeatableError('outcomeUnknown', 'this append and an earlier one may be stored');
     // Only a retry of this request can tell whether its earlier attempt was stored.
     throw new ClusterError('overloaded', 'an earlier append is still in flight');
   }
