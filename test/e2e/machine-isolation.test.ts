@@ -161,7 +161,8 @@ test.serial('calls list a table of 300,000 keys, in pages or whole', async t => 
   // The gateway abandons its first attempt on each server after 1 s.
   for (const consistency of ['lease', 'local']) {
     const path = `queries/size?consistency=${consistency}&minIndex=${index}`;
-    t.like(await call(path, 1200), { result: 299_990 });
+    const reply = await call(path, 1200);
+    t.like(reply, { result: 299_990 }, `${path}: ${JSON.stringify(reply)}`);
   }
   const leader = await cluster.leader();
   const follower = cluster.ids.find(id => id !== leader);
