@@ -63,4 +63,9 @@ export const manualOutputs: Readonly<Partial<Record<Release, Readonly<Record<str
     'docs/guides/journal.md#3': /^added 1 job\n$/,
     'docs/operations/continuous-backup.md#undo-delete.mjs': /^$/,
   },
+  '0.8.0': {
+    'README.md#1': /^\[ 'placed', 'confirmed' \]\n$/,
+    'README.md#2': /^orders to ship: 1\n$/,
+    'docs/guides/journal.md#2': /^\[ 'placed', 'paid' \]\n$/,
+  },
 };
