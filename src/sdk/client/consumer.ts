@@ -17,6 +17,7 @@ import { callFields } from './call-options.ts';
 import { all, callback, integer, milliseconds, object, optional } from './checks.ts';
 import { getConsumerHub } from './consumer-hub.ts';
 import { EntryWaiter } from './entry-waiter.ts';
+import { runToCompletion } from './handler-stop.ts';
 import { hasOneStreamFilter, streamFilterFields } from './journal-checks.ts';
 import { type JsonObject, type LogEntry, type LogPage, readPage } from './journal-entries.ts';
 import { checkTtl, defaultTtlMs } from './lease-keeper.ts';
@@ -48,8 +49,8 @@ type ConsumerContext = {
 };
 
 /**
- * If it returns without calling `commit`, the position is stored then. If it throws, it is
- * retried with half as many entries.
+ * If it returns without calling `commit`, the position is stored then, unless its `signal` has
+ * aborted meanwhile. If it throws, it is retried with half as many entries.
  */
 export type ConsumerHandler<Data = JsonObject> = (
   entries: LogEntry<Data>[],
@@ -367,7 +368,6 @@ export class Consumer<Data> {
       const prepared = prepareCommit(args);
       prepared.catch(() => undefined);
       const call = Promise.allSettled(commits).then(async earlier => {
-        // A handler that returns because of its signal has not finished its entries.
         deadline?.throwIfAborted();
         if (!earlier.some(hasSucceeded)) return this.#commit(batch, await prepared, lock);
         const error = new InvalidArgumentError(
@@ -382,9 +382,13 @@ export class Consumer<Data> {
       commits.push(call);
       return call as never;
     };
+    const { signal } = lock;
+    signal.throwIfAborted();
+    // The handler may empty its array, which a retry needs.
+    const run = () => this.#handler([...batch.entries], { commit, signal });
     try {
-      // The handler may empty its array, which a retry needs.
-      await this.#handler([...batch.entries], { commit, signal: lock.signal });
+      const hasFinished = await runToCompletion(run, signal, this.#options.signal);
+      if (!hasFinished && commits.length === 0) throw signal.reason;
     } finally {
       await Promise.allSettled(commits);
     }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Client, ConsumeOptions, ConsumerHandler } from '../../../src/sdk/client.ts';
 import { until } from '../../fixtures/until.ts';
 import type { ConformanceCase } from './conformance.ts';
@@ -31,7 +32,76 @@ async function start(
 
 const readCount = async ({ kv }: Client, key: string) => Number((await kv.get(key))?.value ?? 0);
 
+type StoppedHandler = (context: Parameters<ConsumerHandler>[1], stop: AbortController) => unknown;
+
+/** Each handler gets one batch. One that waits for `signal` is stopped from outside. */
+const stops: readonly (readonly [what: string, isDone: boolean, handler: StoppedHandler])[] = [
+  ['returns because its signal has aborted', false, ({ signal }) => once(signal, 'abort')],
+  ["returns because the application's signal has", false, (_, stop) => once(stop.signal, 'abort')],
+  [
+    'commits after its signal has aborted',
+    true,
+    ({ signal, commit }) => once(signal, 'abort').then(() => commit()),
+  ],
+  ['stops the consumer itself', true, ({ signal }, stop) => signal.aborted || stop.abort()],
+  [
+    'stops the consumer itself and then awaits other work',
+    true,
+    async (_, stop) => {
+      await nextTurn();
+      stop.abort();
+      await nextTurn();
+    },
+  ],
+  [
+    'stops the consumer itself and then checks its signal',
+    false,
+    ({ signal }, stop) => [stop.abort(), signal.aborted],
+  ],
+  [
+    "stops the consumer itself and then checks the application's signal",
+    false,
+    (_, stop) => [stop.abort(), stop.signal.aborted],
+  ],
+];
+
+const stopCases = stops.map(
+  ([what, isDone, handler]): ConformanceCase => ({
+    title: `a stopped consumer ${isDone ? 'advances' : 'keeps its position'} if its handler ${what}`,
+    async run({ client: { log }, name: stream }) {
+      const { first, last } = await log.append([{}, {}], { stream });
+      const [name, stop, calls] = [randomUUID(), new AbortController(), new EventEmitter()];
+      void once(calls, 'waiting').then(() => stop.abort());
+      const run: ConsumerHandler = (_, context) => {
+        if (!what.includes('itself')) calls.emit('waiting');
+        return handler(context, stop);
+      };
+      await assert.rejects(log.consume(name, run, { stream, signal: stop.signal }), {
+        name: 'AbortError',
+      });
+      const status = (await log.consumers()).find(consumer => consumer.name === name);
+      assert.equal((status?.next ?? 0) > last ? 'done' : status?.next, isDone ? 'done' : first);
+    },
+  }),
+);
+
 export const consumerCases: readonly ConformanceCase[] = [
+  ...stopCases,
+  {
+    title: 'a consumer advances if the application stops it as soon as its handler has finished',
+    async run({ client: { log }, name: stream }) {
+      const { last } = await log.append([{}], { stream });
+      const [name, stop] = [randomUUID(), new AbortController()];
+      let running: Promise<void> | undefined;
+      await new Promise(resolve => {
+        running = log.consume(name, resolve, { stream, signal: stop.signal });
+      });
+      stop.abort();
+      await assert.rejects(running ?? Promise.resolve(), { name: 'AbortError' });
+      const status = (await log.consumers()).find(consumer => consumer.name === name);
+      assert.ok((status?.next ?? 0) > last);
+    },
+  },
   {
     title:
       "a consumer's commit refuses a promise and surplus options, and reads its request at once",
