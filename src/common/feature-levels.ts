@@ -124,6 +124,9 @@ export const featureLevels = {
   appendGroups: 16,
   /** Comparisons of a key's value with a number. */
   numberComparisons: 16,
+
+  /** A group of appends can follow one that repeats an idempotency key. */
+  repeatedGroups: 17,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -6,7 +6,11 @@ const mutant = withFocus('gateway');
 export const appendMutants: readonly Mutant[] = [
   mutant(
     'appends: a group is stored without its predecessor',
-    inFile('machines/journal/appends.ts', 'draft.require(isInOrder,', 'draft.require(true,'),
+    inFile('machines/journal/appends.ts', 'isInOrder(draft.get(journalSlot), follows)', 'true'),
+  ),
+  mutant(
+    'appends: a repeated group lets its successors pass its predecessor',
+    inFile('machines/journal/appends.ts', 'isInOrder(state, follows) &&', ''),
   ),
   mutant(
     'appends: a call passes a waiting one',

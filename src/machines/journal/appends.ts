@@ -9,6 +9,7 @@ import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
+import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
 import { findDivergence, historyCodec, type JournalState, journalSlot } from './state.ts';
 import { streamNameCodec, weighStream } from './streams.ts';
@@ -97,13 +98,28 @@ export const endGroup = operation({
   permission: () => needs.stream('write', undefined),
   whenFull: { ...refused, quotaFactor: () => unlimitedQuota },
   apply: (draft, { follows }) => {
-    const isInOrder =
-      follows === undefined || draft.get(journalSlot).byBatchId.get(follows) !== undefined;
-    draft.require(isInOrder, `batchMissing ${follows}`);
+    draft.require(isInOrder(draft.get(journalSlot), follows), `batchMissing ${follows}`);
     return {};
   },
   text: () => 'NO-OP',
 });
+
+/**
+ * Makes `batchId` another name of a stored batch, whose group a client has repeated with its
+ * idempotency key. The groups that follow the repetition can then be stored. If it has overtaken its
+ * own predecessor, it gets no name, so that they cannot pass that one either.
+ */
+export function nameRepeatedBatch(
+  state: JournalState,
+  { batchId, follows }: { readonly batchId: string; readonly follows: string | undefined },
+  batch: JournalBatch,
+): void {
+  if (isInOrder(state, follows) && state.byBatchId.get(batchId) === undefined)
+    state.byBatchId.set(batchId, batch);
+}
+
+const isInOrder = ({ byBatchId }: JournalState, follows: string | undefined): boolean =>
+  follows === undefined || byBatchId.get(follows) !== undefined;
 
 export const isAppend = <Operation extends { readonly op: string }>(
   operation: Operation,

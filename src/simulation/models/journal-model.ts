@@ -4,6 +4,7 @@ import type { JournalFilter } from '../../common/journal-filter.ts';
 import type { RetentionRule } from '../../machines/journal/retention-state.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import type { Result } from '../../machines/runtime/result.ts';
 import { Random } from '../core/random.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
@@ -15,6 +16,8 @@ type BatchData = {
   readonly last: number;
   readonly term: number;
   readonly index: number;
+  /** The log index at which a repeated group gave the batch this further ID. */
+  readonly namedAt?: number;
 };
 export type ModelJournalEntry = {
   readonly seq: number;
@@ -53,10 +56,28 @@ export const getJournalData = (draft: ModelDraft): JournalData => draft.get('jou
 
 function findBatch(draft: ModelDraft, batchId: string): Omit<BatchData, 'batchId'> | undefined {
   const { batches, lastSeq } = getJournalData(draft);
-  const { batchId: _, ...range } = batches.get(batchId) ?? { ...emptyRange, batchId };
-  return range.last > lastSeq || range.last === 0 ? undefined : range;
+  const batch = batches.get(batchId);
+  if (batch === undefined) return undefined;
+  const { batchId: _, namedAt = 0, ...range } = batch;
+  return range.last > lastSeq || namedAt > draft.at.index ? undefined : range;
 }
-const emptyRange = { first: 0, last: 0, term: 0, index: 0 };
+
+/** Gives a stored batch the ID of a group that repeats it, if that group is in order. */
+export function repeatGroup(
+  draft: ModelDraft,
+  operations: readonly Operation[],
+  replay: Result,
+): void {
+  const [[first], end] = [operations, operations.at(-1)];
+  if (first === undefined || !('batchId' in first) || end?.op !== 'journal.endGroup') return;
+  if (replay.type !== 'remembered' || replay.result.type !== 'done') return;
+  const [stored] = replay.result.answers;
+  const original = stored && 'batchId' in stored && findBatch(draft, stored.batchId);
+  const isEarly = end.follows !== undefined && findBatch(draft, end.follows) === undefined;
+  if (!original || isEarly || findBatch(draft, first.batchId) !== undefined) return;
+  const { batchId } = first;
+  getJournalData(draft).batches.set(batchId, { ...original, batchId, namedAt: draft.at.index });
+}
 
 /** The reference model of the journal. Batches are contiguous and follow log order. */
 export const journalModel: MachineModel<'journal'> = {

@@ -29,6 +29,7 @@ import { CallModel, type ModelCall } from './call-model.ts';
 import { toCanonicalJson } from './canonical.ts';
 import type { CustomData } from './custom/model.ts';
 import { shiftSchedules } from './jobs/schedules-model.ts';
+import { repeatGroup } from './journal-model.ts';
 import type { ModelDraft, ModelStates } from './model-draft.ts';
 import {
   commitDraft,
@@ -221,6 +222,8 @@ export class ModelLog {
     const replayedResult = call ? this.#calls.answer(call, this.#clock) : this.#findReplay(item);
     if (replayedResult !== undefined) {
       sessionState.results.set(item.sequence, replayedResult);
+      if (this.level >= featureLevels.repeatedGroups)
+        repeatGroup(this.#createDraft(entry), item.transaction.success, replayedResult);
       return { result: replayedResult, hadEffect: false };
     }
     const { result: outcome, steps } = this.#transact(entry, request, false);

@@ -145,6 +145,17 @@ export const appendCases: readonly Case[] = [
     },
   },
   {
+    title: 'a repeated idempotency key does not make the later appends travel twice',
+    async run() {
+      const cluster = new AppendCluster();
+      const append = (n: number) => cluster.log.append([{ n }], { idempotencyKey: `k${n}` });
+      await append(0);
+      const results = await Promise.all([1, 0, 2, 3].map(append));
+      assert.deepEqual(results[1], { first: 1, last: 1 });
+      assert.deepEqual([cluster.numbers, cluster.requests.length], [range(4), 5]);
+    },
+  },
+  {
     title: 'a condition sees the earlier appends of its client, even if its request arrives first',
     async run() {
       const cluster: AppendCluster = new AppendCluster(apply =>

@@ -3,6 +3,8 @@ import type { Steps } from '../../../common/steps.ts';
 import { formatDenial } from '../../auth/principal.ts';
 import type { TransactionEffects } from '../../contract/call-effects.ts';
 import { Aborted, type Draft } from '../../contract/draft.ts';
+import { isAppend, nameRepeatedBatch } from '../../journal/appends.ts';
+import { journalSlot } from '../../journal/state.ts';
 import { type AccessHooks, recheckAccess, unattributedHooks } from '../access/access-hooks.ts';
 import type { Command, CommandItem } from '../command.ts';
 import { quotaShareBytes } from '../quota/memory-usage.ts';
@@ -103,6 +105,7 @@ function* applyUnlessDuplicate(
     ? yield* transactAndRecord(state, draft, { transaction, plan }, access)
     : plan.result;
   if (isStale(result)) return { result, hadEffect: false };
+  if (!isNew) recordRepeatedGroup(draft, transaction, result);
   // A result decoded from a record is a full copy, so count its whole size.
   const valueBytes = isNew ? draft.resultBytes : plan.resultBytes;
   const cachedResult: CachedResult = { result, valueBytes };
@@ -111,6 +114,21 @@ function* applyUnlessDuplicate(
     result,
     hadEffect: isNew && result.type !== 'aborted' && result.type !== 'idempotencyFull',
   };
+}
+
+/** A group of appends that a record has answered still takes its place in its client's order. */
+function recordRepeatedGroup(draft: Draft, { success }: Transaction, replay: Result): void {
+  const [append, end] = [success[0], success.at(-1)];
+  if (draft.level < featureLevels.repeatedGroups || end?.op !== 'journal.endGroup') return;
+  if (replay.type !== 'remembered' || replay.result.type !== 'done') return;
+  const [stored] = replay.result.answers;
+  if (append === undefined || !isAppend(append) || stored === undefined || !isAppend(stored))
+    return;
+  nameRepeatedBatch(
+    draft.get(journalSlot),
+    { batchId: append.batchId, follows: end.follows },
+    { first: stored.first, last: stored.last, term: replay.term, index: replay.index },
+  );
 }
 
 /** Runs a transaction and records its result under its idempotency key, if it has one. */
