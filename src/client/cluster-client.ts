@@ -1,4 +1,5 @@
 import { guardMethods } from '../common/errors/surplus-arguments.ts';
+import { system, wait } from '../common/platform/system.ts';
 import { linkKey } from './link-key.ts';
 
 /*
@@ -6,7 +7,6 @@ import { linkKey } from './link-key.ts';
  * leader, batches writes and retries them. The entry point is `ClusterClient`.
  */
 
-import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../common/errors/cluster-error.ts';
 import { assertSecrets } from '../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../common/errors/share-identity.ts';
@@ -18,7 +18,6 @@ import type { QueryFields, QueryName, WatchName } from '../machines/runtime/regi
 import type { Transaction } from '../machines/runtime/transaction.ts';
 import type { CredentialStore } from '../security/credential-store.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
-import type { LocalServer } from '../transport/local/local-server.ts';
 import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts';
 import { getMalformedReason } from '../transport/wire/validate.ts';
 import { clientArgumentChecks } from './arguments/client-arguments.ts';
@@ -26,7 +25,7 @@ import type { Sparse } from './arguments/sparse.ts';
 import { pollMajority } from './cluster/poll-majority.ts';
 import { type ClusterClientOptions, type ClusterLink, ClusterLinks } from './cluster-links.ts';
 import { unreachableError } from './connection/server-calls.ts';
-import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';
+import type { ServerAddress, ServerConnection, Shortcuts } from './connection/server-connection.ts';
 import { parseDescription, type ServerDescription } from './connection/server-description.ts';
 import { type WorkListener, WorkStream } from './connection/work-stream.ts';
 import type { JournalPage } from './read/journal-page.ts';
@@ -58,12 +57,11 @@ export type InternalTransactOptions = TransactOptions & {
   readonly [onBulkKey]?: (() => void) | undefined;
 };
 
-type InternalOptions = {
+type InternalOptions = Shortcuts & {
   /** The client whose connections to share. */
   readonly shared?: ClusterClient;
   readonly token?: ForwardedToken;
   readonly isChecked?: boolean;
-  readonly localServer?: LocalServer | undefined;
 };
 
 const transferPollMs = 5;
@@ -88,11 +86,11 @@ export class ClusterClient {
 
   /** The `view` parameter is internal. */
   constructor(options: ClusterClientOptions, view?: InternalOptions) {
-    const { shared, token, isChecked = true, localServer } = view ?? {};
+    const { shared, token, isChecked = true, ...shortcuts } = view ?? {};
     if (shared === undefined) clientArgumentChecks.create(options);
     this.#argumentChecks = isChecked ? clientArgumentChecks : undefined;
     this.#options = options;
-    this.#links = shared === undefined ? new ClusterLinks(options, localServer) : shared.#links;
+    this.#links = shared === undefined ? new ClusterLinks(options, shortcuts) : shared.#links;
     this.#selectedLink = this.#links.select(token);
     this.#forwardedToken = token;
   }
@@ -294,7 +292,7 @@ export class ClusterClient {
   /** Transfers leadership to `to`, or to a voter that the leader picks. Returns the new leader. */
   async transferLeadership(to: string | undefined, timeoutMs: number): Promise<string> {
     this.#argumentChecks?.transferLeadership(to, timeoutMs);
-    const deadline = Date.now() + timeoutMs;
+    const deadline = system.now() + timeoutMs;
     if (to !== undefined) await this.member(to, timeoutMs);
     let previousLeader = '';
     const requestTransfer = (connection: ServerConnection, attemptMs: number) => {
@@ -304,7 +302,7 @@ export class ClusterClient {
     await this.#selectedLink.calls.callLeader(capTimeout(timeoutMs), requestTransfer, {
       isChange: true,
     });
-    while (Date.now() < deadline) {
+    while (system.now() < deadline) {
       const leader = this.leader ?? previousLeader;
       if (leader !== previousLeader) return leader;
       const newLeader = await this.#findNewLeader(previousLeader);

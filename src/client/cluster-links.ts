@@ -1,9 +1,8 @@
-import type { LocalServer } from '../transport/local/local-server.ts';
 import type { ForwardedToken } from '../transport/wire/access.ts';
 import { assertForwardable, type ClientSecurity } from './connection/client-credentials.ts';
 import { LeaderFinder } from './connection/leader-finder.ts';
 import { ServerCalls } from './connection/server-calls.ts';
-import type { ServerAddress } from './connection/server-connection.ts';
+import type { ServerAddress, Shortcuts } from './connection/server-connection.ts';
 import { ServerDirectory } from './connection/server-directory.ts';
 import { WriteLanes } from './write/write-lanes.ts';
 
@@ -48,11 +47,11 @@ export class ClusterLinks {
   readonly main: ClusterLink;
   readonly all: ClusterLink[] = [];
   readonly #options: ClusterClientOptions;
-  readonly #localServer: LocalServer | undefined;
+  readonly #shortcuts: Shortcuts;
   #forwardingLink: ClusterLink | undefined;
 
-  constructor(options: ClusterClientOptions, localServer?: LocalServer) {
-    this.#localServer = localServer;
+  constructor(options: ClusterClientOptions, shortcuts: Shortcuts = {}) {
+    this.#shortcuts = shortcuts;
     this.#options = options;
     this.main = this.#openLink(false);
     if (options.connectsAtOnce) this.main.writes.main.start();
@@ -98,7 +97,7 @@ export class ClusterLinks {
       seeds,
       security,
       credentialStore,
-      this.#localServer,
+      this.#shortcuts,
     );
     const finder = new LeaderFinder(directory);
     const writes = new WriteLanes({ directory, finder, pendingMaxBytes, stallMs });

@@ -2,6 +2,7 @@ import { isUnsupported } from '../api/jobs/job-notes.ts';
 import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
 import type { TransactResponse } from '../client/write/transact-response.ts';
 import { ClusterError } from '../common/errors/cluster-error.ts';
+import { system } from '../common/platform/system.ts';
 import { cheapMaxRows } from '../common/scheduling/cost-limiter.ts';
 import { GroupCommit } from '../common/scheduling/group-commit.ts';
 import { isAppend } from '../machines/journal/appends.ts';
@@ -56,7 +57,7 @@ export class AppendMerger {
   ): Promise<TransactResponse> | undefined {
     const operation = idempotency === undefined ? findPlainAppend(transaction) : undefined;
     if (operation === undefined || timeoutMs < timeoutMinMs) return undefined;
-    const nowMs = performance.now();
+    const nowMs = system.now();
     if (nowMs < this.#mergesFromMs) return undefined;
     return new Promise((resolve, reject) => {
       this.#add(client, { operation, endsAtMs: nowMs + timeoutMs, resolve, reject });
@@ -87,7 +88,7 @@ export class AppendMerger {
   #scheduleFlush(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    process.nextTick(() => {
+    system.nextTick(() => {
       this.#isFlushScheduled = false;
       this.#flush();
     });
@@ -119,7 +120,7 @@ export class AppendMerger {
         for (const { reject } of members) reject(error);
         return;
       }
-      if (isUnsupported(error)) this.#mergesFromMs = performance.now() + refusalPauseMs;
+      if (isUnsupported(error)) this.#mergesFromMs = system.now() + refusalPauseMs;
     }
     // The group had no effect, and only one of its members may be at fault.
     for (const member of members) member.resolve(sendAlone(client, member));
@@ -164,7 +165,7 @@ const sendAlone = (client: Client, { operation, endsAtMs }: Member): Promise<Tra
   client.transact(singleOperation(operation), toOptions(endsAtMs));
 
 const toOptions = (endsAtMs: number): TransactOptions => ({
-  timeoutMs: Math.max(1, Math.ceil(endsAtMs - performance.now())),
+  timeoutMs: Math.max(1, Math.ceil(endsAtMs - system.now())),
 });
 
 /** Without a leader or under overload, each member would get the same error. */

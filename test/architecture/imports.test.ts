@@ -110,6 +110,15 @@ test('the host gets its clock, timers, randomness and I/O only by injection', t 
   }
 });
 
+test('clients and RPC handlers get their clocks, timers and randomness only from `system`', t => {
+  const forbidden =
+    /(?<![\w.])(Math\.random|Date\.now|performance\.|process\.nextTick|(set|clear)(Timeout|Interval|Immediate)\(|randomUUID\b)|node:timers/;
+  for (const { path, text } of sources) {
+    if (['client', 'sdk', 'requests', 'server/rpc'].some(directory => isIn(path, directory)))
+      t.notRegex(stripComments(text), forbidden, path);
+  }
+});
+
 test('api sends no requests', t => {
   const users = sources.filter(
     ({ path, text }) => isIn(path, 'api') && /\bClusterClient\b/.test(text),

@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { system } from '../../common/platform/system.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { AppendTarget } from './fields.ts';
 
@@ -9,7 +9,7 @@ export function toAppendOperation(
   { count, data }: { readonly count: number; readonly data: Uint8Array },
   { stream, after, history }: AppendTarget,
 ): AppendOperation {
-  const batchId = randomUUID();
+  const batchId = system.randomUUID();
   return stream === undefined
     ? { op: 'journal.append', batchId, count, data }
     : { op: 'journal.appendToStream', batchId, count, data, stream, after, history };

@@ -1,6 +1,6 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { type ClientReadableStream, type ServiceError, status } from '@grpc/grpc-js';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { waitAtMost } from '../../common/platform/time-limit.ts';
 import type { Position } from '../../common/types.ts';
 import {
   assertTotalsMatch,
@@ -162,11 +162,7 @@ class BackupCall {
   }
 
   async next(timeoutMs: number): Promise<Reply> {
-    const cancelTimer = new AbortController();
-    const result = await Promise.race([
-      this.#replies?.next(),
-      wait(timeoutMs, undefined, { signal: cancelTimer.signal, ref: false }),
-    ]).finally(() => cancelTimer.abort());
+    const result = this.#replies && (await waitAtMost(timeoutMs, this.#replies.next()));
     if (result === undefined) throw new Error(`the server sent nothing for ${timeoutMs / 1000} s`);
     if (result.done === true) throw new Error('the stream ended before the backup was complete');
     return result.value;

@@ -4,6 +4,7 @@ import {
   toActiveCondition,
 } from '../../common/conditions/condition.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
 import type { Config } from '../../consensus/state/types.ts';
@@ -164,7 +165,7 @@ export function mergeViews(
   return addConditions(view, [
     ...listBrokenLinks(members, leader?.server),
     ...addLowQuota(reported, members),
-    ...compareMachineCode(descriptions, Date.now()),
+    ...compareMachineCode(descriptions, system.wallNow()),
   ]);
 }
 

@@ -1,6 +1,7 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
 import pLimit from 'p-limit';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ServerCalls } from '../connection/server-calls.ts';
@@ -70,14 +71,14 @@ async function takeSnapshot(
   id: string,
   request: SnapshotRequest,
 ): Promise<ServerReport | ServerFailure> {
-  const startedAtMs = performance.now();
+  const startedAtMs = system.now();
   try {
     await calls.callServer(id, server => server.describe(probeTimeoutMs, { isBrief: true }));
     const { failure, deletedDirectories } = await calls.callServer(id, server =>
       refuseIfOutdated(server.takeSnapshot(request, snapshotTimeoutMs)),
     );
     if (failure !== '') return { id, failure };
-    const tookMs = Math.round(performance.now() - startedAtMs);
+    const tookMs = Math.round(system.now() - startedAtMs);
     return { id, took_ms: tookMs, deleted_directories: deletedDirectories };
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;

@@ -9,6 +9,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { nameResolver } from '../../common/dns/lookup.ts';
+import { system } from '../../common/platform/system.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
 import { describeTlsFailure, isDialingTls, onDialChange } from '../../transport/grpc/dialer.ts';
 import { isHandshaking } from '../../transport/grpc/handshakes.ts';
@@ -190,8 +191,8 @@ export class ChannelPool {
       this.#disconnectedSinceMs = undefined;
       return;
     }
-    this.#disconnectedSinceMs ??= performance.now();
-    if (performance.now() - this.#disconnectedSinceMs < connectTimeoutMs) return;
+    this.#disconnectedSinceMs ??= system.now();
+    if (system.now() - this.#disconnectedSinceMs < connectTimeoutMs) return;
     if (isHandshaking(this.#channels[0].credentials)) return;
     this.#disconnectedSinceMs = undefined;
     this.#channels[0] = this.connect();

@@ -1,6 +1,7 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { computeBackoffMs } from '../../common/platform/backoff.ts';
+import { system, wait } from '../../common/platform/system.ts';
+import { waitAtMost } from '../../common/platform/time-limit.ts';
 import { chooseRelayPaths, type PathReport } from '../../common/relay-paths.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import { readFact } from '../../transport/wire/fact.ts';
@@ -82,7 +83,7 @@ export class LeaderFinder {
       this.#pendingSearch = undefined;
     });
     if (remainingMs === undefined) return this.#pendingSearch;
-    return Promise.race([this.#pendingSearch, wait(remainingMs, undefined, { ref: false })]);
+    return waitAtMost(remainingMs, this.#pendingSearch);
   }
 
   async #searchForLeader(): Promise<ServerConnection | undefined> {
@@ -143,7 +144,7 @@ export class LeaderFinder {
 
   /** Advances the backoff and returns the minimum duration of this search; 0 for the first. */
   #nextBackoffMs(): number {
-    const nowMs = performance.now();
+    const nowMs = system.now();
     if (nowMs - this.#searchedAtMs > backoffResetMs) this.#searchCount = 0;
     this.#searchCount += 1;
     this.#searchedAtMs = nowMs;
@@ -166,7 +167,7 @@ function probeAll(
   return new Promise(resolve => {
     const results: ProbeResult[] = [];
     const finish = (): void => resolve(results);
-    const timers = [setTimeout(finish, timeoutMs)];
+    const timers = [system.setTimeout(finish, timeoutMs)];
     const probes = connections.map(async connection => {
       const reply = await probe(connection, longPollMs);
       const leaderTerm = getLeaderTerm(reply);
@@ -179,11 +180,11 @@ function probeAll(
         leadsTerm: leaderTerm,
         isBootstrapped,
       });
-      if (leaderTerm !== undefined) timers.push(setTimeout(finish, successorWaitMs));
+      if (leaderTerm !== undefined) timers.push(system.setTimeout(finish, successorWaitMs));
     });
     Promise.allSettled([...probes, wait(minDurationMs)])
       .finally(() => {
-        for (const timer of timers) clearTimeout(timer);
+        for (const timer of timers) system.clearTimeout(timer);
       })
       .then(finish, finish);
   });

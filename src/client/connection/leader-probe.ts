@@ -1,4 +1,5 @@
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { system } from '../../common/platform/system.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { ServerConnection } from './server-connection.ts';
 
@@ -26,7 +27,7 @@ export class LeaderProbe {
   ask(longPollMs: number): Promise<DescribeReply> {
     const kept = this.#kept;
     this.#kept = undefined;
-    if (kept !== undefined && performance.now() < kept.untilMs) return Promise.resolve(kept.reply);
+    if (kept !== undefined && system.now() < kept.untilMs) return Promise.resolve(kept.reply);
     this.#pending ??= this.#send(longPollMs).finally(() => {
       this.#pending = undefined;
     });
@@ -44,7 +45,7 @@ export class LeaderProbe {
         if (path.probeReply === undefined || path.probeReply === earlierReply) throw error;
         return path.probeReply;
       });
-    if (this.#shouldKeep(reply)) this.#kept = { reply, untilMs: performance.now() + keptMs };
+    if (this.#shouldKeep(reply)) this.#kept = { reply, untilMs: system.now() + keptMs };
     return reply;
   }
 }

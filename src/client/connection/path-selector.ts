@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { Channel, ChannelPool } from './channel-pool.ts';
 import type { ChannelAccess, Relays } from './tunnel.ts';
@@ -24,7 +25,7 @@ export class PathSelector {
   /** The earliest time of the next probe of each path. */
   readonly #nextProbeMs = new Map<string, number>();
   readonly #probing = new Set<Channel>();
-  #returnTimer: NodeJS.Timeout | undefined;
+  #returnTimer: Timer | undefined;
   #isClosed = false;
 
   constructor(pool: ChannelPool, access: ChannelAccess) {
@@ -40,28 +41,30 @@ export class PathSelector {
   /** Changes to a path if the server responds there first. A server that is only slow keeps its path. */
   async tryPath(relays: Relays): Promise<void> {
     const key = relays.map(({ id }) => id).join();
-    if (performance.now() < (this.#nextProbeMs.get(key) ?? 0)) return;
+    if (system.now() < (this.#nextProbeMs.get(key) ?? 0)) return;
     this.#nextProbeMs.set(key, Number.POSITIVE_INFINITY);
     const { responseCount } = this.#pool;
     await this.#probe(relays, () => this.#pool.responseCount === responseCount);
-    this.#nextProbeMs.set(key, performance.now() + probeIntervalMs);
+    this.#nextProbeMs.set(key, system.now() + probeIntervalMs);
   }
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#returnTimer);
+    system.clearTimeout(this.#returnTimer);
     for (const { client } of this.#probing) client.close();
   }
 
   /** Each probe has a new connection, because TCP's backoff would hide a healed link for minutes. */
   #scheduleReturn(successCount: number): void {
-    clearTimeout(this.#returnTimer);
+    system.clearTimeout(this.#returnTimer);
     if (this.#isClosed || this.#pool.relays.length === 0) return;
-    this.#returnTimer = setTimeout(async () => {
-      const isDue = (): boolean =>
-        successCount + 1 >= returnProbes && !this.#pool.hasUnrepeatableCall;
-      this.#scheduleReturn((await this.#probe([], isDue)) ? successCount + 1 : 0);
-    }, returnIntervalMs).unref();
+    this.#returnTimer = system
+      .setTimeout(async () => {
+        const isDue = (): boolean =>
+          successCount + 1 >= returnProbes && !this.#pool.hasUnrepeatableCall;
+        this.#scheduleReturn((await this.#probe([], isDue)) ? successCount + 1 : 0);
+      }, returnIntervalMs)
+      .unref();
   }
 
   /** Resolves to whether the server responds on a path, which `shouldChange` can make the current one. */
@@ -91,7 +94,7 @@ export class PathSelector {
       client.describeServer(
         request,
         metadata,
-        { deadline: Date.now() + timeoutMs },
+        { deadline: system.wallNow() + timeoutMs },
         (error, reply) => (error ? reject(error) : resolve(reply)),
       ),
     );

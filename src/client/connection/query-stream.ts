@@ -1,5 +1,6 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { copyMap } from '../../common/collections/copy-map.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply__Output as NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
@@ -15,7 +16,7 @@ type Call = ClientDuplexStream<QueriesRequest, QueriesReply>;
 type PendingQuery = {
   readonly query: Query;
   readonly deadlineMs: number;
-  readonly timer: NodeJS.Timeout;
+  readonly timer: Timer;
   resolve(reply: QueryReply): void;
   reject(error: Error): void;
 };
@@ -49,10 +50,10 @@ export class QueryStream {
       this.#lastId += 1;
       const id = this.#lastId;
       const expire = (): void => this.#takePending(id)?.reject(new Error('the query timed out'));
-      const timer = setTimeout(expire, timeoutMs);
-      const deadlineMs = Date.now() + timeoutMs;
+      const timer = system.setTimeout(expire, timeoutMs);
+      const deadlineMs = system.now() + timeoutMs;
       this.#pendingQueries.set(id, { query, deadlineMs, timer, resolve, reject });
-      if (this.#unsentIds.push(id) === 1) setImmediate(() => this.#send());
+      if (this.#unsentIds.push(id) === 1) system.setImmediate(() => this.#send());
     });
   }
 
@@ -65,7 +66,7 @@ export class QueryStream {
   }
 
   #send(): void {
-    const nowMs = Date.now();
+    const nowMs = system.now();
     const queries: NumberedQuery[] = [];
     for (const id of this.#unsentIds) {
       const pending = this.#pendingQueries.get(id);
@@ -110,7 +111,7 @@ export class QueryStream {
 
   #takePending(id: number): PendingQuery | undefined {
     const pendingQuery = this.#pendingQueries.get(id);
-    clearTimeout(pendingQuery?.timer);
+    system.clearTimeout(pendingQuery?.timer);
     this.#pendingQueries.delete(id);
     if (this.#pendingQueries.size === 0) this.#pendingQueries = copyMap(this.#pendingQueries);
     return pendingQuery;

@@ -1,7 +1,7 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
+import { system, wait } from '../../common/platform/system.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { tlsRequiredMessage } from '../../transport/grpc/tls-required.ts';
 import { isDenial } from '../../transport/wire/access.ts';
@@ -26,7 +26,7 @@ export class ServerCalls {
   readonly #getLeaderHint: () => string | undefined;
   #roundRobinIndex = 0;
   /** Selects this client's read servers in a large cluster, as a fraction of the member list. */
-  readonly #readOffset = Math.random();
+  readonly #readOffset = system.random();
   /** For each unresponsive server, the time until which it is tried last. */
   readonly #unresponsiveUntil = new Map<string, number>();
 
@@ -65,21 +65,21 @@ export class ServerCalls {
     timeoutMs: number,
     send: (connection: ServerConnection, attemptLimitMs: number) => Promise<Reply>,
   ): Promise<Reply> {
-    const deadline = Date.now() + timeoutMs;
+    const deadline = getWholeMs() + timeoutMs;
     await this.#directory.identify();
     let refusal: Refused | undefined;
     const servers = this.#rotateServers();
     const attempts = [...servers];
     for (const [index, connection] of attempts.entries()) {
-      const remainingMs = deadline - Date.now();
+      const remainingMs = deadline - getWholeMs();
       if (remainingMs <= 0) break;
       const attemptLimitMs = limitAttempt(remainingMs, servers.length - 1 - index);
-      const sentAtMs = Date.now();
+      const sentAtMs = getWholeMs();
       const reply = await send(connection, attemptLimitMs).catch(() => undefined);
       const mayRepeat = attempts.length === servers.length;
       if (mayRepeat && hasWaitedSince(sentAtMs, attemptLimitMs)) attempts.push(connection);
       if (reply === undefined)
-        this.#unresponsiveUntil.set(connection.id, performance.now() + unresponsivePenaltyMs);
+        this.#unresponsiveUntil.set(connection.id, system.now() + unresponsivePenaltyMs);
       else this.#unresponsiveUntil.delete(connection.id);
       if (reply !== undefined && !reply.refused) return reply;
       refusal = reply?.refused ?? refusal;
@@ -101,7 +101,7 @@ export class ServerCalls {
     const first = (offset + this.#roundRobinIndex) % length;
     const rotatedServers = [...connections.slice(first), ...connections.slice(0, first)];
     if (this.#unresponsiveUntil.size === 0) return rotatedServers;
-    const nowMs = performance.now();
+    const nowMs = system.now();
     const isUnresponsive = ({ id }: ServerConnection): boolean =>
       (this.#unresponsiveUntil.get(id) ?? 0) > nowMs;
     return [
@@ -125,15 +125,15 @@ export class ServerCalls {
     let lastRefusal: Refused | undefined;
     const limits = new AttemptLimits(this.#leaderFinder);
     let leaderHint = this.#getLeaderHint() ?? this.#leader;
-    const deadline = Date.now() + timeoutMs;
+    const deadline = getWholeMs() + timeoutMs;
     if (!this.#directory.isIdentified) await this.#directory.identify();
-    for (let remainingMs = timeoutMs; remainingMs > 0; remainingMs = deadline - Date.now()) {
+    for (let remainingMs = timeoutMs; remainingMs > 0; remainingMs = deadline - getWholeMs()) {
       const connection =
         this.#directory.get(leaderHint) ?? (await this.#leaderFinder.find(undefined, remainingMs));
       if (this.#directory.isClosed) break;
-      const attemptMs = Math.min(limits.getMs(connection), deadline - Date.now());
+      const attemptMs = Math.min(limits.getMs(connection), deadline - getWholeMs());
       if (connection === undefined || attemptMs <= 0) break;
-      const sentAtMs = Date.now();
+      const sentAtMs = getWholeMs();
       const reply = await send(connection, attemptMs).catch((error: unknown) => {
         mayHaveEffect ||= isChange && wasSent(error);
         return undefined;
@@ -175,6 +175,9 @@ class AttemptLimits {
   }
 }
 
+/** Time limits are whole milliseconds, because they appear in errors. */
+const getWholeMs = (): number => Math.floor(system.now());
+
 /** Leaves time for the servers that follow. `laterCount` is negative for a repeated attempt. */
 function limitAttempt(remainingMs: number, laterCount: number): number {
   if (laterCount < 0) return remainingMs;
@@ -182,7 +185,7 @@ function limitAttempt(remainingMs: number, laterCount: number): number {
 }
 
 const hasWaitedSince = (sentAtMs: number, attemptMs: number): boolean =>
-  2 * (Date.now() - sentAtMs) >= attemptMs;
+  2 * (getWholeMs() - sentAtMs) >= attemptMs;
 
 const isFromLeader = (reply: { refused?: Refused | null } | undefined): boolean =>
   reply !== undefined &&

@@ -6,6 +6,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
+import { system } from '../../common/platform/system.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AuthorizeReply__Output as AuthorizeReply } from '../../transport/generated/gossipraft/AuthorizeReply.ts';
@@ -42,6 +43,7 @@ import type { NamedCluster } from './cluster-identity.ts';
 import { PathSelector } from './path-selector.ts';
 import { type Query, QueryStream } from './query-stream.ts';
 import { receiveChangesInTurns } from './receive-in-turns.ts';
+import type { ChannelFactory } from './tunnel.ts';
 
 export type ServerAddress = Endpoint & {
   readonly id: string;
@@ -49,6 +51,12 @@ export type ServerAddress = Endpoint & {
   readonly advertised?: Endpoint;
   /** Whether the server is a non-voter, which the client skips when it looks for the leader. */
   readonly isNonVoter?: boolean;
+};
+
+/** The ways to a server that need no socket. */
+export type Shortcuts = {
+  readonly localServer?: LocalServer | undefined;
+  readonly createChannel?: ChannelFactory | undefined;
 };
 
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
@@ -77,12 +85,13 @@ export class ServerConnection {
     address: ServerAddress,
     cluster: () => NamedCluster,
     credentials?: ClientCredentials,
-    localServer?: LocalServer,
+    { localServer, createChannel }: Shortcuts = {},
   ) {
     this.#credentials = credentials;
     this.id = address.id;
     this.#getCluster = cluster;
     const access = {
+      createChannel,
       dial: credentials,
       getCluster: cluster,
       createMetadata: () => this.#createMetadata(),
@@ -111,14 +120,14 @@ export class ServerConnection {
     // A joining server has no credentials yet, so it cannot open the query stream.
     const fitsStream =
       query.name !== 'auth.invitation' && (query.fields?.length ?? 0) <= streamedQueryMaxBytes;
-    if (fitsStream && performance.now() >= this.#unaryUntilMs) {
+    if (fitsStream && system.now() >= this.#unaryUntilMs) {
       try {
         return await this.#queryStream.query(query, timeoutMs);
       } catch (error) {
         const refused = readAccessStatus(error);
         if (refused !== undefined) return { refused };
         if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
-        this.#unaryUntilMs = performance.now() + unaryFallbackMs;
+        this.#unaryUntilMs = system.now() + unaryFallbackMs;
       }
     }
     const request = { ...this.#getCluster(), ...query };
@@ -314,7 +323,7 @@ export class ServerConnection {
     start: (options: { deadline: number }, done: Callback<Reply>) => void,
   ): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      start({ deadline: Date.now() + timeoutMs }, (error, reply) => {
+      start({ deadline: system.wallNow() + timeoutMs }, (error, reply) => {
         const refused = readAccessStatus(error);
         if (refused !== undefined) resolve({ refused } as Reply);
         else if (error !== null || reply === undefined)

@@ -1,16 +1,16 @@
 import { resolveMemberAddress } from '../../common/addresses.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { startPolling } from '../../common/platform/polling.ts';
+import { system } from '../../common/platform/system.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
-import type { LocalServer } from '../../transport/local/local-server.ts';
 import { readConfig } from '../../transport/wire/gossip.ts';
 import { ClientCredentials, type ClientSecurity } from './client-credentials.ts';
 import { ClusterIdentity, type NamedCluster } from './cluster-identity.ts';
 import { closedError } from './no-leader-error.ts';
-import { type ServerAddress, ServerConnection } from './server-connection.ts';
+import { type ServerAddress, ServerConnection, type Shortcuts } from './server-connection.ts';
 
 /** Interval between membership polls. Each poll goes to one server. */
 const pollIntervalMs = 1000;
@@ -32,7 +32,7 @@ type DirectoryEntry = {
 export class ServerDirectory {
   readonly credentials: ClientCredentials | undefined;
   readonly #clusterIdentity: ClusterIdentity;
-  readonly #localServer: LocalServer | undefined;
+  readonly #shortcuts: Shortcuts;
   #seedServers: readonly ServerAddress[];
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
@@ -53,9 +53,9 @@ export class ServerDirectory {
     seeds: readonly ServerAddress[],
     security?: ClientSecurity,
     forwardingStore?: CredentialStore,
-    localServer?: LocalServer,
+    shortcuts: Shortcuts = {},
   ) {
-    this.#localServer = localServer;
+    this.#shortcuts = shortcuts;
     this.credentials = security && new ClientCredentials(security, forwardingStore);
     this.#clusterIdentity = new ClusterIdentity(clusterName);
     this.#seedServers = seeds;
@@ -83,7 +83,10 @@ export class ServerDirectory {
   /** Returns the server in this process, or else a random one that is not known to be silent. */
   pickResponsive(): string | undefined {
     const responsive = this.connections.filter(connection => !this.#silent.has(connection));
-    return this.#localServer?.id ?? responsive[Math.floor(Math.random() * responsive.length)]?.id;
+    return (
+      this.#shortcuts.localServer?.id ??
+      responsive[Math.floor(system.random() * responsive.length)]?.id
+    );
   }
 
   /** The cluster name and ID to send with requests. */
@@ -177,7 +180,7 @@ export class ServerDirectory {
     });
     for (const entry of previousEntries) {
       if (this.get(entry.address.id) === entry.connection) continue;
-      setTimeout(() => entry.connection.close(), closeGraceMs).unref();
+      system.setTimeout(() => entry.connection.close(), closeGraceMs).unref();
     }
   }
 
@@ -198,7 +201,7 @@ export class ServerDirectory {
   }
 
   #agreesWithLocalServer(): boolean {
-    const [config, localConfig] = [this.#config, this.#localServer?.getConfig?.()];
+    const [config, localConfig] = [this.#config, this.#shortcuts.localServer?.getConfig?.()];
     if (config === undefined || localConfig === undefined) return false;
     return (
       config.clusterId === localConfig.clusterId &&
@@ -272,7 +275,7 @@ export class ServerDirectory {
         address,
         () => this.cluster,
         this.credentials,
-        this.#localServer,
+        this.#shortcuts,
       ),
     };
   }

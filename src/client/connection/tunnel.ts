@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type {
   ChannelCredentials,
+  ChannelInterface,
   ClientDuplexStream,
   ClientOptions,
   Metadata,
@@ -25,7 +26,11 @@ export type ServerEndpoint = Endpoint & { readonly id: string };
 /** The members that relay a connection, from the client on. Empty for a direct one. */
 export type Relays = readonly ServerEndpoint[];
 
+/** Replaces sockets, TLS and relays, as the simulator does. */
+export type ChannelFactory = (target: ServerEndpoint, relays: Relays) => ChannelInterface;
+
 export type ChannelAccess = {
+  readonly createChannel?: ChannelFactory | undefined;
   readonly dial: DialCredentials | undefined;
   readonly getCluster: () => NamedCluster;
   readonly createMetadata: () => Metadata;
@@ -51,6 +56,7 @@ export function openChannel(
   const client = new ClientToServer(toChannelTarget(relays[0] ?? target), credentials, {
     ...options,
     ...extraOptions,
+    ...(access.createChannel && { channelOverride: access.createChannel(target, relays) }),
   });
   return { client, credentials };
 }

@@ -1,9 +1,8 @@
-import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
-import { setTimeout as wait } from 'node:timers/promises';
 import { encode } from '../../common/codec/codec.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff } from '../../common/platform/backoff.ts';
+import { system, type Timer, wait } from '../../common/platform/system.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import {
   type ClaimRequest,
@@ -52,7 +51,7 @@ type PendingClaim = {
   isSettling: boolean;
   /** The request was resent after a reconnect, so an earlier response may have been lost. */
   wasResent: boolean;
-  timer: NodeJS.Timeout;
+  timer: Timer;
 };
 
 /**
@@ -162,12 +161,14 @@ class ClaimStream {
     write?: () => Promise<unknown>,
   ): Promise<Claim> {
     if (this.#isClosing) return Promise.reject(closedError());
-    const request = { ...options, id: randomUUID(), client };
+    const request = { ...options, id: system.randomUUID(), client };
     const cancel = (): void => this.#cancelClaim(request.id);
     const claimPromise = new Promise<Claim>((resolve, reject) => {
       const isSettling = write !== undefined && waitMs === 0;
       const abandon = (): void => this.#abandon(pendingClaim, claimTimeoutError());
-      const timer = isSettling ? setTimeout(abandon, cancelTimeoutMs) : setTimeout(cancel, waitMs);
+      const timer = isSettling
+        ? system.setTimeout(abandon, cancelTimeoutMs)
+        : system.setTimeout(cancel, waitMs);
       const pendingClaim = { request, resolve, reject, isSettling, wasResent: false, timer };
       this.#pendingClaims.set(request.id, pendingClaim);
       signal.addEventListener('abort', cancel);
@@ -250,8 +251,8 @@ class ClaimStream {
     const pendingClaim = this.#pendingClaims.get(id);
     if (pendingClaim === undefined || pendingClaim.isSettling) return;
     pendingClaim.isSettling = true;
-    clearTimeout(pendingClaim.timer);
-    pendingClaim.timer = setTimeout(
+    system.clearTimeout(pendingClaim.timer);
+    pendingClaim.timer = system.setTimeout(
       () => this.#abandon(pendingClaim, claimTimeoutError()),
       cancelTimeoutMs,
     );
@@ -259,7 +260,7 @@ class ClaimStream {
   }
 
   #abandon({ request, timer, reject }: PendingClaim, error: ClusterError): void {
-    clearTimeout(timer);
+    system.clearTimeout(timer);
     this.#pendingClaims.delete(request.id);
     // Remember the request, so that jobs granted to it later can be released. Beyond
     // `abandonedRequestsMax` requests, such jobs wait for their leases to expire.
@@ -284,7 +285,7 @@ class ClaimStream {
   #onReply(...[id, bytes, notes]: Parameters<WorkListener['replied']>): void {
     const pendingClaim = this.#pendingClaims.get(id);
     this.#pendingClaims.delete(id);
-    clearTimeout(pendingClaim?.timer);
+    system.clearTimeout(pendingClaim?.timer);
     try {
       const decodeClaim = (): QueryResult<'jobs.claimed'> =>
         attachJobNotes(decodeQueryResult('jobs.claimed', bytes ?? emptyBytes), notes);
@@ -332,7 +333,7 @@ class ClaimStream {
     backoff = new Backoff(),
   ): Promise<Claim> {
     if (claim.length === 0) return claim;
-    const deadlineMs = performance.now() + timeoutMs;
+    const deadlineMs = system.now() + timeoutMs;
     const requests = claim.map(job => ({ id: getJobId(job), token: job.run.token, ...action }));
     try {
       const transaction = singleOperation({ op: 'jobs.settle', words: requests });
@@ -346,12 +347,12 @@ class ClaimStream {
       // Right after a partition, queued writes may still fill the client's buffer.
       const isOverloaded = error instanceof ClusterError && error.code === 'overloaded';
       const delayMs = backoff.nextMs();
-      if (!isOverloaded || performance.now() + delayMs >= deadlineMs) throw error;
+      if (!isOverloaded || system.now() + delayMs >= deadlineMs) throw error;
       await wait(delayMs);
       return this.#applyAction(
         action,
         claim,
-        Math.max(1, Math.floor(deadlineMs - performance.now())),
+        Math.max(1, Math.floor(deadlineMs - system.now())),
         backoff,
       );
     }

@@ -1,5 +1,6 @@
 import pLimit from 'p-limit';
 import { Backoff } from '../../common/platform/backoff.ts';
+import { system } from '../../common/platform/system.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { getJobId, isTerminal } from '../../machines/jobs/job.ts';
 import type { QueryResult, WatchChange } from '../../machines/runtime/registry.ts';
@@ -108,7 +109,7 @@ class CompletionGroup {
         onChanges: changes => {
           for (const change of changes) this.#onChange(change);
         },
-        onEnd: () => setTimeout(() => this.#restartWatch(), this.#backoff.nextMs()),
+        onEnd: () => system.setTimeout(() => this.#restartWatch(), this.#backoff.nextMs()),
       });
       // All waiters may have left during the query.
       if (this.#waiters.size === 0) this.#closeWatch();

@@ -1,7 +1,8 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { type ByteString, encodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
+import { sleep } from '../../common/platform/abort.ts';
 import { Backoff } from '../../common/platform/backoff.ts';
+import { wait } from '../../common/platform/system.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import { type KeyRange, lockKey, lockKeyRange, parseLockName } from '../../machines/kv/reserved.ts';
 import type { WatchChange } from '../../machines/runtime/registry.ts';
@@ -233,7 +234,7 @@ class LockWaitGroup {
       Math.max(pollIntervalMinMs, entry.ttlMs / 3),
     );
     while (!signal.aborted) {
-      await wait(pollIntervalMs, undefined, { signal }).catch(() => undefined);
+      await sleep(pollIntervalMs, signal);
       if (signal.aborted) break;
       // Assume that the lease is alive: an unavailable cluster does not expire leases.
       if (!(await this.#isLeaseAlive(entry).catch(() => true))) return { type: 'lost' };

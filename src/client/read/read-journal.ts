@@ -1,5 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isFiltered } from '../../common/journal-filter.ts';
+import { system } from '../../common/platform/system.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import type { JournalPage } from './journal-page.ts';
@@ -22,8 +23,8 @@ export async function readJournal(
   range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> {
-  const deadline = Date.now() + timeoutMs;
-  const remainingMs = (): number => Math.max(1, deadline - Date.now());
+  const deadline = system.now() + timeoutMs;
+  const remainingMs = (): number => Math.max(1, Math.ceil(deadline - system.now()));
   const errors: string[] = [];
   try {
     return await readFromLeader(calls, range, timeoutMs);

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import { deliverChanges, type FeedSubscriber, WatchFeed } from './watch-feed.ts';
 import { watchRouting } from './watch-routing.ts';
@@ -32,8 +33,8 @@ export class WatchGroup {
   #stream: WatchControl | undefined;
   /** Undefined until the server has sent the revision at which the stream starts. */
   #feed: WatchFeed | undefined;
-  #progressTimer: NodeJS.Timeout | undefined;
-  #stallTimer: NodeJS.Timeout | undefined;
+  #progressTimer: Timer | undefined;
+  #stallTimer: Timer | undefined;
 
   constructor(openStream: OpenWatchStream, source: StreamSource, limits: WatchGroupLimits) {
     this.#openStream = openStream;
@@ -71,13 +72,15 @@ export class WatchGroup {
     const routing = watchRouting[this.#source.machine];
     const feed = new WatchFeed(routing, after, this.#limits.bufferMaxBytes);
     this.#feed = feed;
-    this.#progressTimer = setInterval(() => feed.reportProgress(), progressIntervalMs).unref();
+    this.#progressTimer = system
+      .setInterval(() => feed.reportProgress(), progressIntervalMs)
+      .unref();
     for (const subscriber of [...this.#subscribers]) this.#attachToFeed(subscriber);
   }
 
   #stop(): void {
     for (const subscriber of this.#subscribers) this.#feed?.leave(subscriber);
-    clearInterval(this.#progressTimer);
+    system.clearTimeout(this.#progressTimer);
     this.#stream?.close();
     this.#stream = undefined;
     this.#feed = undefined;
@@ -109,7 +112,7 @@ export class WatchGroup {
   #startCatchUps(): void {
     for (const subscriber of this.#catchUpQueue) {
       if (this.#catchUpStreams.size >= this.#limits.catchUpsMax) {
-        this.#stallTimer ??= setTimeout(
+        this.#stallTimer ??= system.setTimeout(
           () => this.#rejectQueuedWatches(),
           this.#limits.catchUpStallMs,
         );
@@ -128,7 +131,7 @@ export class WatchGroup {
       });
       this.#catchUpStreams.set(subscriber, stream);
     }
-    clearTimeout(this.#stallTimer);
+    system.clearTimeout(this.#stallTimer);
     this.#stallTimer = undefined;
   }
 

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import type { FeedSubscriber } from './watch-feed.ts';
@@ -140,9 +141,9 @@ export class WatchMultiplexer {
 
 function rejectWatch(onEnd: (error: ClusterError) => void, limit: string): WatchControl {
   const message = `this client has reached its limit of ${limit}; close some first`;
-  const rejectionTimer = setImmediate(() => onEnd(new ClusterError('overloaded', message)));
+  const rejectionTimer = system.setTimeout(() => onEnd(new ClusterError('overloaded', message)), 0);
   return {
-    close: () => clearImmediate(rejectionTimer),
+    close: () => system.clearTimeout(rejectionTimer),
     pause: () => undefined,
     resume: () => undefined,
   };

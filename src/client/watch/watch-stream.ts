@@ -3,6 +3,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { startTimer } from '../../common/platform/response-timer.ts';
+import { system } from '../../common/platform/system.ts';
 import { decodeChange, encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -80,7 +81,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     const { firstServerId = options.directory.pickResponsive() } = options;
     const firstIndex = connections.findIndex(({ id }) => id === firstServerId);
     this.#serverIndex =
-      firstIndex >= 0 ? firstIndex : Math.floor(Math.random() * connections.length);
+      firstIndex >= 0 ? firstIndex : Math.floor(system.random() * connections.length);
     // Without the cluster ID, a server of another cluster with the same name could serve the watch.
     options.directory.identify().then(
       () => {

@@ -1,8 +1,7 @@
-import { randomUUID } from 'node:crypto';
-import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { system, wait } from '../../common/platform/system.ts';
 import { GroupCommit } from '../../common/scheduling/group-commit.ts';
 import { mebibyte } from '../../common/types.ts';
 import { encodeTransact } from '../../machines/runtime/command.ts';
@@ -129,7 +128,7 @@ export class CommandPipeline {
   submit(write: EncodedWrite): Promise<CommandResponse> {
     const { request, token, kind, endsAtMs, waitsUntilMs, onBulk } = write;
     if (this.#closeController.signal.aborted) return Promise.reject(closedError());
-    const timeoutMs = Math.ceil(endsAtMs - performance.now());
+    const timeoutMs = Math.ceil(endsAtMs - system.now());
     this.#pendingBytes += request.length;
     return new Promise((resolve, reject) => {
       const command: PendingCommand = {
@@ -141,7 +140,7 @@ export class CommandPipeline {
         onBulk,
         resolve,
         reject,
-        timer: setTimeout(() => this.#failOnTimeout(command), Math.max(0, timeoutMs)),
+        timer: system.setTimeout(() => this.#failOnTimeout(command), Math.max(0, timeoutMs)),
         sequence: undefined,
         mayHaveEffect: false,
         attempt: undefined,
@@ -165,7 +164,7 @@ export class CommandPipeline {
   #scheduleFlush(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    setImmediate(() => {
+    system.setImmediate(() => {
       this.#isFlushScheduled = false;
       this.#flush();
     });
@@ -220,7 +219,7 @@ export class CommandPipeline {
   #getTurnWaitMs(batch: readonly PendingCommand[]): number | undefined {
     if (batch.some(({ mayHaveEffect }) => mayHaveEffect)) return undefined;
     if (!this.#isBulk) return 0;
-    return Math.max(1, Math.floor((batch[0]?.waitsUntilMs ?? 0) - performance.now()));
+    return Math.max(1, Math.floor((batch[0]?.waitsUntilMs ?? 0) - system.now()));
   }
 
   #takeBatch(): PendingCommand[] {
@@ -301,7 +300,7 @@ export class CommandPipeline {
 
   #pause(): void {
     this.#isPaused = true;
-    setTimeout(() => {
+    system.setTimeout(() => {
       this.#isPaused = false;
       this.#flush();
     }, this.#backoff.nextMs());
@@ -348,7 +347,7 @@ export class CommandPipeline {
   }
 
   #remove(command: PendingCommand): void {
-    clearTimeout(command.timer);
+    system.clearTimeout(command.timer);
     this.#pendingBytes -= command.request.length;
     // A command is either in flight or queued, so the linear search can usually be skipped.
     if (this.#inFlight.delete(command)) return;
@@ -440,7 +439,7 @@ export class CommandPipeline {
   async #tryConnect(connection: ServerConnection, timeoutMs: number): Promise<Refused | undefined> {
     const { clusterId } = this.#directory.cluster;
     if (this.#sessionId === undefined || this.#sessionClusterId !== clusterId) {
-      const reply = await connection.openSession(randomUUID(), timeoutMs);
+      const reply = await connection.openSession(system.randomUUID(), timeoutMs);
       if (reply.sessionId === undefined) return reply.refused ?? undefined;
       this.#beginSession(reply.sessionId);
       this.#sessionClusterId = clusterId;

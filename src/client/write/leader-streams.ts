@@ -1,4 +1,5 @@
 import type { ClientDuplexStream, ClientReadableStream } from '@grpc/grpc-js';
+import { system } from '../../common/platform/system.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
@@ -132,7 +133,7 @@ function awaitFirstReply(
 ): Promise<Refused | undefined> {
   return new Promise((resolve, reject) => {
     const cleanUp = (): void => {
-      clearTimeout(timer);
+      system.clearTimeout(timer);
       closed.removeEventListener('abort', cancel);
       ackStream.removeAllListeners('data');
     };
@@ -141,7 +142,7 @@ function awaitFirstReply(
       ackStream.cancel();
       reject(new Error('no response on the acknowledgement stream'));
     };
-    const timer = setTimeout(cancel, timeoutMs);
+    const timer = system.setTimeout(cancel, timeoutMs);
     closed.addEventListener('abort', cancel);
     ackStream.once('data', ({ ended }: AckReply) => {
       cleanUp();

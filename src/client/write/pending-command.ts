@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Timer } from '../../common/platform/system.ts';
 import { encodeRequest } from '../../machines/runtime/command.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -24,7 +25,7 @@ export type EncodedWrite = {
   readonly token: ForwardedToken;
   /** The name of its first operation. */
   readonly kind: string;
-  /** The deadline, as a `performance.now()` time. */
+  /** The deadline, as a `system.now()` time. */
   readonly endsAtMs: number;
   /** The time until which it may wait for a turn. It needs the rest to commit. */
   readonly waitsUntilMs: number;
@@ -35,7 +36,7 @@ export type EncodedWrite = {
 export type PendingCommand = EncodedWrite & {
   readonly resolve: (response: CommandResponse | Promise<CommandResponse>) => void;
   readonly reject: (error: ClusterError) => void;
-  readonly timer: NodeJS.Timeout;
+  readonly timer: Timer;
   /** Sequence number within the session, assigned on the first send. */
   sequence: number | undefined;
   /** The command was sent and not refused, so it may have committed. */

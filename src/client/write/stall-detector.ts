@@ -1,4 +1,5 @@
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 
 /**
@@ -12,8 +13,8 @@ export class StallDetector {
   readonly #stallMs: number;
   readonly #progressTimeout: GrowingTimeout;
   readonly #onStall: (successor: string | undefined) => void;
-  #progressTimer: NodeJS.Timeout | undefined;
-  #responseTimer: NodeJS.Timeout | undefined;
+  #progressTimer: Timer | undefined;
+  #responseTimer: Timer | undefined;
 
   constructor(
     { finder, stallMs }: { readonly finder: LeaderFinder; readonly stallMs: number },
@@ -27,7 +28,7 @@ export class StallDetector {
 
   /** Starts waiting for a response from `server`. Running timers are not reset. */
   expect(server: string): void {
-    this.#progressTimer ??= setTimeout(() => {
+    this.#progressTimer ??= system.setTimeout(() => {
       // Resending adds to the load of a leader that is only slow.
       this.#progressTimeout.expire();
       this.#onStall(undefined);
@@ -41,14 +42,14 @@ export class StallDetector {
   }
 
   stop(): void {
-    clearTimeout(this.#progressTimer);
-    clearTimeout(this.#responseTimer);
+    system.clearTimeout(this.#progressTimer);
+    system.clearTimeout(this.#responseTimer);
     this.#progressTimer = undefined;
     this.#responseTimer = undefined;
   }
 
-  #scheduleLeaderSearch(delayMs: number, server: string): NodeJS.Timeout {
-    const timer = setTimeout(async () => {
+  #scheduleLeaderSearch(delayMs: number, server: string): Timer {
+    const timer = system.setTimeout(async () => {
       await this.#leaderFinder.find();
       if (this.#responseTimer !== timer) return;
       const { leader } = this.#leaderFinder;

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import { CostLimiter, cheapMaxRows } from '../../common/scheduling/cost-limiter.ts';
 import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -24,7 +25,7 @@ const commitReserveMs = 2000;
 /** The bytes by which a remedy may exceed the limit on pending writes. */
 const spareBytes = mebibyte;
 
-const environment = { clock: { monotonicNow: () => performance.now() }, timers: systemTimers };
+const environment = { clock: { monotonicNow: () => system.now() }, timers: systemTimers };
 
 export type SubmitOptions = {
   readonly timeoutMs: number;
@@ -86,7 +87,7 @@ export class WriteLanes {
       const message = 'too many uncommitted writes are pending in this client or gateway';
       return Promise.reject(new ClusterError('overloaded', message));
     }
-    const endsAtMs = performance.now() + timeoutMs;
+    const endsAtMs = system.now() + timeoutMs;
     const waitsUntilMs = endsAtMs - Math.min(commitReserveMs, timeoutMs / 2);
     const kind = getWriteKind(transaction);
     const write = { request, token, kind, endsAtMs, waitsUntilMs, onBulk };
@@ -106,7 +107,7 @@ export class WriteLanes {
     const rows = Math.max(bytesToRows(request.length), cheapMaxRows + 1);
     onBulk?.();
     this.#bulkBytes += request.length;
-    const waitMaxMs = Math.max(0, waitsUntilMs - performance.now());
+    const waitMaxMs = Math.max(0, waitsUntilMs - system.now());
     const hasTurn =
       this.#window.tryStart(rows) ||
       (await this.#window.wait({ kind, caller: token ?? '', rows, waitMaxMs }));

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { isIP, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { realTimers } from '../platform/real-timers.ts';
+import { system } from '../platform/system.ts';
 import type { Addresses } from './name-resolver.ts';
 
 const processesMax = 64;
@@ -45,11 +45,11 @@ async function runGetent(name: string): Promise<{ exitCode: unknown; output: str
   await once(child, 'spawn');
   child.unref();
   (child.stdout as Partial<Socket>).unref?.();
-  const timer = realTimers.setTimeout(() => child.kill('SIGKILL'), processTimeoutMs).unref();
+  const timer = system.setTimeout(() => child.kill('SIGKILL'), processTimeoutMs).unref();
   try {
     const [output, [exitCode]] = await Promise.all([text(child.stdout), once(child, 'exit')]);
     return { exitCode, output };
   } finally {
-    realTimers.clearTimeout(timer);
+    system.clearTimeout(timer);
   }
 }

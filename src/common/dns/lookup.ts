@@ -1,6 +1,6 @@
 import dns from 'node:dns';
 import type { LookupFunction, Socket } from 'node:net';
-import { realTimers } from '../platform/real-timers.ts';
+import { system } from '../platform/system.ts';
 import { timerMaxMs } from '../types.ts';
 import { createNotFoundError, lookUpInProcess } from './lookup-process.ts';
 import { NameResolver } from './name-resolver.ts';
@@ -30,7 +30,7 @@ export const lookup: LookupFunction = (name, { all, family }, callback) => {
 
 /** Keeps the process alive during the `lookup` of a new socket whose owner has no timer. */
 export function refWhileConnecting(socket: Socket): Socket {
-  const timer = realTimers.setTimeout(() => undefined, timerMaxMs);
-  const release = (): void => realTimers.clearTimeout(timer);
+  const timer = system.setTimeout(() => undefined, timerMaxMs);
+  const release = (): void => system.clearTimeout(timer);
   return socket.once('connect', release).once('close', release);
 }

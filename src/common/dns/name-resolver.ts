@@ -1,5 +1,5 @@
 import type { LookupAddress } from 'node:dns';
-import { realTimers } from '../platform/real-timers.ts';
+import { system } from '../platform/system.ts';
 
 export type Addresses = readonly LookupAddress[];
 
@@ -121,10 +121,10 @@ export class NameResolver {
 function endsQuickly(work: Promise<unknown>): Promise<boolean> {
   return new Promise(resolve => {
     // Timers run before I/O, so a stalled event loop would make a quick lookup seem slow.
-    const expire = (): unknown => realTimers.setImmediate(() => resolve(false));
-    const timer = realTimers.setTimeout(expire, slowLookupMs);
+    const expire = (): unknown => system.setImmediate(() => resolve(false));
+    const timer = system.setTimeout(expire, slowLookupMs);
     const finish = (): void => {
-      realTimers.clearTimeout(timer);
+      system.clearTimeout(timer);
       resolve(true);
     };
     work.then(finish, finish);

@@ -1,4 +1,4 @@
-import { realTimers } from './real-timers.ts';
+import { system, type Timer } from './system.ts';
 
 /* AbortSignal helpers. `AbortSignal.any` is avoided: in Node.js 20, it leaks on long-lived signals. */
 
@@ -58,12 +58,12 @@ export function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSigna
 
 /** Resolves after `delayMs`, or as soon as `signal` aborts. */
 export async function sleep(delayMs: number, signal: AbortSignal): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
+  let timer: Timer | undefined;
   let unsubscribe: (() => void) | undefined;
   await new Promise<void>(resolve => {
-    timer = realTimers.setTimeout(resolve, Math.max(0, delayMs));
+    timer = system.setTimeout(resolve, Math.max(0, delayMs));
     unsubscribe = onAbort(signal, resolve);
   });
-  realTimers.clearTimeout(timer);
+  system.clearTimeout(timer);
   unsubscribe?.();
 }

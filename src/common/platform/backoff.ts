@@ -1,3 +1,5 @@
+import { system } from './system.ts';
+
 /** Delays in milliseconds before jitter, which shortens each by up to half. */
 export type BackoffLimits = {
   readonly firstMs: number;
@@ -19,7 +21,7 @@ const resetAfterMs = 5000;
  */
 export function computeBackoffMs(retries: number, limits = defaultLimits): number {
   const { firstMs, maxMs, growth = 2 } = limits;
-  return Math.min(maxMs, firstMs * growth ** retries) * (0.5 + Math.random() / 2);
+  return Math.min(maxMs, firstMs * growth ** retries) * (0.5 + system.random() / 2);
 }
 
 /** The delays of one reconnect loop. They start over after 5 s without a failure. */
@@ -34,7 +36,7 @@ export class Backoff {
 
   /** Records a failure, and returns the delay before the next attempt. */
   nextMs(): number {
-    const nowMs = performance.now();
+    const nowMs = system.now();
     this.#retries = nowMs - this.#failedAtMs > resetAfterMs ? 0 : this.#retries + 1;
     this.#failedAtMs = nowMs;
     return computeBackoffMs(this.#retries, this.#limits);

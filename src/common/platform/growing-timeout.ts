@@ -1,3 +1,5 @@
+import { system } from './system.ts';
+
 /** A timeout grows to at most this multiple of its first value. */
 const growthMax = 16;
 /** It starts over once it has not expired for this many times its current value. */
@@ -13,7 +15,7 @@ export class GrowingTimeout {
   #grownMs = 0;
   #expiredAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(firstMs: number, now = (): number => performance.now()) {
+  constructor(firstMs: number, now = (): number => system.now()) {
     this.#firstMs = firstMs;
     this.#now = now;
   }

@@ -1,4 +1,4 @@
-import { realTimers } from './real-timers.ts';
+import { system, type Timer } from './system.ts';
 
 /*
  * One timer for the periodic checks of a process. Waking an idle process costs more than most checks
@@ -8,12 +8,12 @@ import { realTimers } from './real-timers.ts';
 type Poll = { readonly intervalMs: number; readonly run: () => void; dueAtMs: number };
 
 const polls = new Set<Poll>();
-let timer: NodeJS.Timeout | undefined;
+let timer: Timer | undefined;
 let timerDueAtMs = Number.POSITIVE_INFINITY;
 
 /** A late run is followed by at least half an interval. */
 const findNextMultipleMs = (intervalMs: number): number =>
-  intervalMs * Math.ceil(performance.now() / intervalMs + 0.5);
+  intervalMs * Math.ceil(system.now() / intervalMs + 0.5);
 
 /**
  * Calls `run` every `intervalMs`, first after half to one and a half intervals. It does not keep the
@@ -23,20 +23,23 @@ export function startPolling(intervalMs: number, run: () => void): () => void {
   const poll = { intervalMs, run, dueAtMs: findNextMultipleMs(intervalMs) };
   polls.add(poll);
   if (poll.dueAtMs < timerDueAtMs) setTimer(poll.dueAtMs);
-  return () => void polls.delete(poll);
+  return () => {
+    polls.delete(poll);
+    if (polls.size === 0) setTimer(Number.POSITIVE_INFINITY);
+  };
 }
 
 function setTimer(dueAtMs: number): void {
-  realTimers.clearTimeout(timer);
+  system.clearTimeout(timer);
   timerDueAtMs = dueAtMs;
   if (dueAtMs === Number.POSITIVE_INFINITY) return;
-  const delayMs = Math.max(1, Math.ceil(dueAtMs - performance.now()));
-  timer = realTimers.setTimeout(runDuePolls, delayMs).unref();
+  const delayMs = Math.max(1, Math.ceil(dueAtMs - system.now()));
+  timer = system.setTimeout(runDuePolls, delayMs).unref();
 }
 
 function runDuePolls(): void {
   // A timer can fire a millisecond early.
-  const nowMs = Math.max(timerDueAtMs, performance.now());
+  const nowMs = Math.max(timerDueAtMs, system.now());
   let nextDueAtMs = Number.POSITIVE_INFINITY;
   const duePolls: Poll[] = [];
   for (const poll of polls) {

@@ -1,4 +1,4 @@
-import { realTimers } from './real-timers.ts';
+import { system } from './system.ts';
 
 /** Limits the extra time for reading a response that arrived while the event loop was blocked. */
 const lateTimerGraceMaxMs = 1000;
@@ -9,10 +9,10 @@ const lateTimerGraceMaxMs = 1000;
  * that has arrived, and blame the server.
  */
 export function startTimer(delayMs: number, onTimeout: () => void): () => void {
-  const dueAtMs = performance.now() + delayMs;
-  let timer = realTimers.setTimeout(() => {
-    const lateMs = Math.max(1, performance.now() - dueAtMs);
-    timer = realTimers.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));
+  const dueAtMs = system.now() + delayMs;
+  let timer = system.setTimeout(() => {
+    const lateMs = Math.max(1, system.now() - dueAtMs);
+    timer = system.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));
   }, delayMs);
-  return () => realTimers.clearTimeout(timer);
+  return () => system.clearTimeout(timer);
 }

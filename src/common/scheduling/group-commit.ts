@@ -1,3 +1,5 @@
+import { system, type Timer } from '../platform/system.ts';
+
 /** Two batches in flight keep the disks busy while the next one fills. */
 const batchesInFlightMax = 2;
 /** Longest delay of a batch. On high-latency links, waiting longer for an ack gains nothing. */
@@ -10,7 +12,7 @@ const lingerMaxMs = 20;
 export class GroupCommit {
   readonly #onBatchDue: () => void;
   #lastSentAtMs = Number.NEGATIVE_INFINITY;
-  #lingerTimer: NodeJS.Timeout | undefined;
+  #lingerTimer: Timer | undefined;
 
   /** `onDue` is called when a delayed batch may be sent. */
   constructor(onDue: () => void) {
@@ -23,9 +25,9 @@ export class GroupCommit {
     { size, messageCount }: { readonly size: number; readonly messageCount: number },
   ): boolean {
     if (messageCount < batchesInFlightMax && waitingCount >= size) return true;
-    const remainingMs = this.#lastSentAtMs + lingerMaxMs - performance.now();
+    const remainingMs = this.#lastSentAtMs + lingerMaxMs - system.now();
     if (remainingMs <= 0) return true;
-    this.#lingerTimer ??= setTimeout(() => {
+    this.#lingerTimer ??= system.setTimeout(() => {
       this.#lingerTimer = undefined;
       this.#onBatchDue();
     }, remainingMs);
@@ -33,10 +35,10 @@ export class GroupCommit {
   }
 
   markSent(): void {
-    this.#lastSentAtMs = performance.now();
+    this.#lastSentAtMs = system.now();
   }
 
   close(): void {
-    clearTimeout(this.#lingerTimer);
+    system.clearTimeout(this.#lingerTimer);
   }
 }

@@ -1,4 +1,4 @@
-import { realTimers } from '../platform/real-timers.ts';
+import { system } from '../platform/system.ts';
 import type { Steps } from '../steps.ts';
 import { budgetsMs } from './budgets.ts';
 import { FairQueue } from './fair-queue.ts';
@@ -163,12 +163,10 @@ export class Scheduler {
   }
 }
 
-const { nextTick } = process;
-
 /** All servers, ports and clients of a process share one scheduler, as they share its event loop. */
 export const scheduler = new Scheduler({
-  nowMs: () => performance.now(),
-  atNextIteration: run => realTimers.setImmediate(run),
+  nowMs: () => system.now(),
+  atNextIteration: run => system.setImmediate(run),
   // A tick that a promise callback schedules runs once no promise callback is left.
-  afterCallbacks: run => void Promise.resolve().then(() => nextTick(run)),
+  afterCallbacks: run => void Promise.resolve().then(() => system.nextTick(run)),
 });

@@ -1,4 +1,4 @@
-import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { nextTurn, system } from '../platform/system.ts';
 import { timerMaxMs } from '../types.ts';
 import { scheduler } from './scheduler.ts';
 
@@ -7,12 +7,12 @@ export const systemTimers = {
   scheduler,
   after(delayMs: number, run: () => void): () => void {
     // Round up: a timer that fired before the deadline would find nothing to do.
-    const timer = setTimeout(run, Math.min(timerMaxMs, Math.ceil(delayMs)));
-    return () => clearTimeout(timer);
+    const timer = system.setTimeout(run, Math.min(timerMaxMs, Math.ceil(delayMs)));
+    return () => system.clearTimeout(timer);
   },
-  yieldToEventLoop: (): Promise<void> => yieldToEventLoop(),
+  yieldToEventLoop: nextTurn,
   slice(maxMs: number): () => boolean {
-    const endsAtMs = performance.now() + maxMs;
-    return () => performance.now() >= endsAtMs;
+    const endsAtMs = system.now() + maxMs;
+    return () => system.now() >= endsAtMs;
   },
 };

@@ -37,7 +37,7 @@ export class LeaderLink {
       connectsAtOnce: false,
       security: buildClientSecurity(configuration, { identity }),
     };
-    this.#links = new ClusterLinks(options, localServer);
+    this.#links = new ClusterLinks(options, { localServer });
   }
 
   /** Resolves with the result and its log index. An undefined token acts as the server itself. */

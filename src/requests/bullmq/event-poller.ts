@@ -1,7 +1,7 @@
 import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import { WakeUps } from './wake-ups.ts';
 
 type Events = EventPage['events'];
@@ -19,7 +19,7 @@ const bufferMaxLength = 256 * 1024;
  * watch costs more than the write that ends the poll.
  */
 export class EventPoller {
-  readonly #idleWatches = new Map<EventWatch, NodeJS.Timeout>();
+  readonly #idleWatches = new Map<EventWatch, Timer>();
   readonly #wakeUps = new WakeUps();
 
   /**
@@ -48,7 +48,7 @@ export class EventPoller {
       this.#idleWatches.delete(watch);
       watch.close();
     };
-    this.#idleWatches.set(watch, realTimers.setTimeout(close, idleMaxMs).unref());
+    this.#idleWatches.set(watch, system.setTimeout(close, idleMaxMs).unref());
   }
 
   /** Takes the idle watch that is closest to the poll's cursor without being past it. */
@@ -61,7 +61,7 @@ export class EventPoller {
         best = watch;
     }
     if (best === undefined) return undefined;
-    realTimers.clearTimeout(this.#idleWatches.get(best));
+    system.clearTimeout(this.#idleWatches.get(best));
     this.#idleWatches.delete(best);
     return best;
   }
@@ -105,7 +105,7 @@ class EventWatch {
     return new Promise((resolve, reject) => {
       const stop = (): void => {
         this.#reader = undefined;
-        realTimers.clearTimeout(timer);
+        system.clearTimeout(timer);
         for (const signal of signals) signal.removeEventListener('abort', giveUp);
       };
       const end = (events: Events): void => {
@@ -113,7 +113,7 @@ class EventWatch {
         resolve({ events, through: Math.max(poll.after, this.#through), isCompacted: false });
       };
       const giveUp = (): void => end([]);
-      const timer = realTimers.setTimeout(giveUp, poll.waitMs);
+      const timer = system.setTimeout(giveUp, poll.waitMs);
       for (const signal of signals) signal.addEventListener('abort', giveUp);
       this.#reader = {
         onEvents: () => {

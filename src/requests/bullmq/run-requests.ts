@@ -6,6 +6,7 @@ import { fieldSchemas } from '../../client/arguments/codec-schema.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
+import { system } from '../../common/platform/system.ts';
 import { runToEnd, type Steps } from '../../common/steps.ts';
 import { bullmq } from '../../machines/bullmq/machine.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
@@ -67,9 +68,9 @@ export async function runQueries(
   queries: readonly unknown[],
   timeoutMs: number,
 ): Promise<readonly object[]> {
-  const endsAtMs = performance.now() + timeoutMs;
+  const endsAtMs = system.now() + timeoutMs;
   const run = async ({ query, ...input }: BullQuery): Promise<object> => {
-    const leftMs = Math.max(1, Math.ceil(endsAtMs - performance.now()));
+    const leftMs = Math.max(1, Math.ceil(endsAtMs - system.now()));
     return (await client.query(query, input, { consistency: 'lease' }, leftMs)).answer;
   };
   const parsed = queries.map(call => runToEnd(parseQuery(call)));

@@ -6,6 +6,7 @@ import {
   wakingEvents,
 } from '../../api/bullmq/requests.ts';
 import { AbortScope, sleep } from '../../common/platform/abort.ts';
+import { system } from '../../common/platform/system.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import type { EventPoller, WatchingClient } from './event-poller.ts';
 
@@ -51,7 +52,7 @@ export class WaitingFetches {
     operation: FetchOperation,
     { after, waitMs }: FetchWait,
     signal: AbortSignal,
-    arrivedAtMs = performance.now(),
+    arrivedAtMs = system.now(),
   ): Promise<{ readonly page: EventPage; readonly fetch?: FetchOperation }> {
     const { queue } = operation;
     const waiter: Waiter = { released: new AbortController(), addedAtMs: 0 };
@@ -66,7 +67,7 @@ export class WaitingFetches {
         ? await this.#poller.poll(client, poll, signal, waiter.released.signal)
         : { events: [], through: after, isCompacted: false };
       if (signal.aborted || hasOnlyDelays(page)) return { page };
-      const nowMs = operation.atMs + Math.floor(performance.now() - arrivedAtMs);
+      const nowMs = operation.atMs + Math.floor(system.now() - arrivedAtMs);
       // A job must not appear to start before it was added.
       const addedAtMs = waiter.addedAtMs || (page.events.at(-1)?.atMs ?? 0);
       const atMs = Math.max(nowMs, Math.min(addedAtMs, nowMs + transitMaxMs));
@@ -112,10 +113,10 @@ export class WaitingFetches {
 
 /** Resolves to the rest of `waitMs` once the waiter is woken, the time is up or `signal` aborts. */
 async function standBy(waiter: Waiter, waitMs: number, signal: AbortSignal): Promise<number> {
-  const endsAtMs = performance.now() + waitMs;
+  const endsAtMs = system.now() + waitMs;
   const scope = new AbortScope(signal);
   waiter.wake = () => scope.abort(null);
   await sleep(waitMs, scope.signal);
   scope.detach();
-  return Math.max(0, Math.ceil(endsAtMs - performance.now()));
+  return Math.max(0, Math.ceil(endsAtMs - system.now()));
 }

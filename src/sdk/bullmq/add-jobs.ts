@@ -1,6 +1,6 @@
-import { randomUUID } from 'node:crypto';
 import type { IQueueBackend } from 'bullmq';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import { mebibyte } from '../../common/types.ts';
 import { flowJobsMax, flowPartsMax, toJobKey, toQueueName } from '../../machines/bullmq/names.ts';
 import type { NewBullJob } from '../../machines/bullmq/records.ts';
@@ -63,9 +63,9 @@ async function addInParts(
       `the flow of ${jobs.length} jobs exceeds the limit of ${limits}; split it`,
     );
   }
-  const flow = { queue: jobs[0]?.queue ?? '', id: randomUUID() };
+  const flow = { queue: jobs[0]?.queue ?? '', id: system.randomUUID() };
   const finish = (partCount: number) =>
-    calls.send({ op: 'bullmq.addStaged', ...flow, atMs: Date.now(), partCount });
+    calls.send({ op: 'bullmq.addStaged', ...flow, atMs: system.wallNow(), partCount });
   let storedCount = 0;
   try {
     for (const part of parts) {
@@ -86,7 +86,7 @@ async function addInParts(
 }
 
 async function add(calls: BackendCalls, jobs: readonly NewBullJob[], isFlow = false) {
-  const added = await calls.send({ op: 'bullmq.add', atMs: Date.now(), jobs, isFlow });
+  const added = await calls.send({ op: 'bullmq.add', atMs: system.wallNow(), jobs, isFlow });
   return added.jobs.map(({ code, id }, index) => ({ code, id: id ?? jobs[index]?.id ?? '' }));
 }
 

@@ -8,7 +8,7 @@ import {
   queriesPerRequestMax,
   type WaitedFetch,
 } from '../../api/bullmq/requests.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 import type { QueueChange } from '../../machines/bullmq/queue-operation.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
@@ -77,7 +77,7 @@ export class BackendCalls {
 
   /** Abandons the calls that are still pending after `limitMs`. */
   async close(limitMs: number): Promise<void> {
-    const limit = new Promise(resolve => realTimers.setTimeout(resolve, limitMs).unref());
+    const limit = new Promise<void>(resolve => system.setTimeout(resolve, limitMs).unref());
     await Promise.race([Promise.allSettled(this.#pendingCalls), limit]);
     this.#closed.abort(new ConnectionClosedError());
   }

@@ -1,6 +1,5 @@
 // biome-ignore-all lint/style/noExcessiveLinesPerFile: one class implements BullMQ's interface
 
-import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
 import type {
@@ -25,7 +24,7 @@ import type {
 } from 'bullmq';
 import { pollMaxMs } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
 import type { BullState } from '../../machines/bullmq/job-view.ts';
@@ -148,7 +147,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
   readonly #name: string;
   /** The queue's name in our own API. */
   readonly #queue: string;
-  readonly #clientId = `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
+  readonly #clientId =
+    `${hostname().slice(0, 64)}:${process.pid}:${system.randomUUID().slice(0, 8)}`;
   readonly #lockMs: number;
   readonly #calls: BackendCalls;
   readonly #fetcher: JobFetcher;
@@ -159,7 +159,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     readMany: ids => this.#calls.read('bullmq.jobs', { ids }),
   });
   #ready: Promise<void> | undefined;
-  #listing: { readonly name: string; readonly timer: NodeJS.Timeout } | undefined;
+  #listing: { readonly name: string; readonly timer: Timer } | undefined;
   /** The cursor at which a listener starts, unless it names an event. */
   #start: Promise<number> | undefined;
   #listed: Promise<void> | undefined;
@@ -250,9 +250,9 @@ export class Backend extends EventEmitter implements IQueueBackend {
     if (this.closing !== undefined) return;
     const report = (): Promise<unknown> =>
       this.#calls.configure({ type: 'client', id: this.#clientId, name, ttlMs: clientTtlMs });
-    realTimers.clearInterval(this.#listing?.timer);
+    system.clearTimeout(this.#listing?.timer);
     // The next report makes up for one that fails.
-    const timer = realTimers
+    const timer = system
       .setInterval(() => report().catch(() => undefined), clientTtlMs / 3)
       .unref();
     this.#listing = { name, timer };
@@ -280,7 +280,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     if (this.#listing === undefined) return;
     const { name, timer } = this.#listing;
     this.#listing = undefined;
-    realTimers.clearInterval(timer);
+    system.clearTimeout(timer);
     const change = { type: 'client', id: this.#clientId, name, ttlMs: undefined } as const;
     // After a failure, the entry expires.
     this.#calls.configure(change).catch(() => undefined);
@@ -575,7 +575,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   async retryFinishedJobs(
     state: FinishedStatus = 'failed',
     count = jobsPerActionMax,
-    timestamp = Date.now(),
+    timestamp = system.wallNow(),
   ): Promise<number> {
     const max = Math.max(1, toCount(count));
     const action = { type: 'retry', state, untilMs: toCount(timestamp) } as const;
@@ -659,7 +659,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     action: Input<'bullmq.steer'>['action'],
     context: { readonly command: string; readonly state?: string; readonly parentKey?: string },
   ): Promise<number> {
-    const input = { id: String(jobId), atMs: Date.now(), action };
+    const input = { id: String(jobId), atMs: system.wallNow(), action };
     const { code } = await this.#calls.write('bullmq.steer', input);
     requireSuccess({ code, jobId, ...context });
     return code;
@@ -700,7 +700,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async #remove(jobId: string, scope: Input<'bullmq.remove'>['scope']): Promise<number> {
-    const input = { id: String(jobId), atMs: Date.now(), scope };
+    const input = { id: String(jobId), atMs: system.wallNow(), scope };
     const { code } = await this.#calls.write('bullmq.remove', input);
     requireSuccess({ code, jobId, command: 'removeJob' });
     if (code > 1)
@@ -736,7 +736,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   ): Promise<[string, number]> {
     const { code, jobId, delayMs } = await this.#calls.write('bullmq.schedule', {
       id,
-      atMs: Date.now(),
+      atMs: system.wallNow(),
       timing: toTiming(repeat),
       nextAtMs: toCount(nextMillis),
       templateOptions: JSON.stringify(templateOptions),
@@ -754,7 +754,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     if (!startedId) return null;
     // The machine keeps the scheduler's name and data.
     const job = this.#toScheduledJob(id, '', '{}', jobOptions);
-    const input = { id, atMs: Date.now(), startedId, nextAtMs: toCount(nextMillis), job };
+    const input = { id, atMs: system.wallNow(), startedId, nextAtMs: toCount(nextMillis), job };
     return (await this.#calls.write('bullmq.advance', input)).jobId ?? null;
   }
 
@@ -847,7 +847,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async #move(jobId: string, to: Move['to'], options: MoveOptions) {
-    const { command, token = '', failure, fetchNext, atMs = Date.now() } = options;
+    const { command, token = '', failure, fetchNext, atMs = system.wallNow() } = options;
     const next = fetchNext && this.closing === undefined ? this.#toFetchRequest(token) : undefined;
     const lock = { id: String(jobId), token: String(token) };
     const move = { ...lock, atMs, to, failure, next };
@@ -915,7 +915,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     if (result[0]) return result;
     // BullMQ expects nothing here without a job, so the next wait reports the time.
     const [, , waitMs = 0, dueAtMs = 0] = result as (number | undefined)[];
-    if (waitMs > 0) this.#fetcher.fetchAgainAt(Date.now() + waitMs);
+    if (waitMs > 0) this.#fetcher.fetchAgainAt(system.wallNow() + waitMs);
     else if (dueAtMs > 0) this.#fetcher.fetchAgainAt(dueAtMs);
     return [];
   }

@@ -11,7 +11,7 @@ import {
 } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { onAbort, sleep } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { nextTurn, system } from '../../common/platform/system.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isTransient } from '../session/retry.ts';
@@ -155,7 +155,7 @@ export class Channel {
     for (const [calls, ended] of [...this.#inFlight]) {
       if (!calls.some(({ isAdd }) => isAdd)) continue;
       await Promise.race([ended, sleep(addGraceMs, signal)]);
-      await new Promise(resolve => realTimers.setImmediate(resolve));
+      await nextTurn();
     }
   }
 
@@ -193,7 +193,7 @@ export class Channel {
   #sendSoon(): void {
     if (this.#isScheduled || !this.#maySend(this.#waiting[0])) return;
     this.#isScheduled = true;
-    realTimers.setImmediate(() => {
+    system.setImmediate(() => {
       this.#isScheduled = false;
       while (this.#waiting[0]?.json === '' && this.#inFlight.size === 0)
         this.#waiting.shift()?.resolve({});
@@ -333,8 +333,7 @@ async function resolveInOrder(
 ): Promise<void> {
   for (const [index, call] of calls.entries()) {
     const outcome = outcomes[index] ?? {};
-    if (outcomes[index - 1]?.op === 'bullmq.add' && outcome.op === 'bullmq.fetch')
-      await new Promise(resolve => realTimers.setImmediate(resolve));
+    if (outcomes[index - 1]?.op === 'bullmq.add' && outcome.op === 'bullmq.fetch') await nextTurn();
     call.resolve(outcome);
   }
 }

@@ -6,6 +6,7 @@ import {
   wakingEvents,
 } from '../../api/bullmq/requests.ts';
 import { sleep } from '../../common/platform/abort.ts';
+import { system } from '../../common/platform/system.ts';
 import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
 import type { BackendCalls } from './backend-calls.ts';
 import { isRefusal } from './errors.ts';
@@ -61,7 +62,7 @@ export class JobFetcher {
     if (unreportedDueAtMs !== undefined) return { member: '1', score: unreportedDueAtMs };
     const { cursor: after, blockedBy } = lastFetch;
     const waitMs = toCount(1000 * timeoutSeconds, pollMaxMs);
-    if (blockedBy === undefined && performance.now() >= this.#pollsUntilMs) {
+    if (blockedBy === undefined && system.now() >= this.#pollsUntilMs) {
       if (waitMs > 0) this.#nextWait = { after, waitMs };
       return fetchNow;
     }
@@ -76,7 +77,7 @@ export class JobFetcher {
   async fetch(request: FetchRequest): Promise<Fetched> {
     const [wait, signal] = [this.#nextWait, this.#calls.waitSignal];
     this.#nextWait = undefined;
-    const input = { atMs: Date.now(), request };
+    const input = { atMs: system.wallNow(), request };
     try {
       if (wait !== undefined) return await this.#fetchWhenReady(input, wait);
       const { fetched } = await this.#calls.write('bullmq.fetch', input);
@@ -95,8 +96,7 @@ export class JobFetcher {
   ): Promise<Fetched> {
     const waited = await this.#calls.fetchWhenReady(input, wait);
     const { outcomes: [outcome] = [], page } = waited ?? {};
-    if (waited !== undefined && page === undefined)
-      this.#pollsUntilMs = performance.now() + pollingMs;
+    if (waited !== undefined && page === undefined) this.#pollsUntilMs = system.now() + pollingMs;
     if (outcome !== undefined) {
       const { fetched } = outcome as { readonly fetched: Fetched };
       this.record(fetched);

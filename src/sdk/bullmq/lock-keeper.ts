@@ -1,4 +1,4 @@
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 
 export type Lock = { readonly id: string; readonly token: string };
 
@@ -45,7 +45,7 @@ export class LockKeeper {
   #schedule(): void {
     if (this.#isScheduled || this.#reports.size === 0) return;
     this.#isScheduled = true;
-    realTimers
+    system
       .setTimeout(async () => {
         const locks = [...this.#reports].flatMap(([lock, isOld]) => (isOld ? lock : []));
         for (const lock of this.#reports.keys()) this.#reports.set(lock, true);

@@ -1,3 +1,4 @@
+import { system } from '../../common/platform/system.ts';
 import type { BackendCalls } from './backend-calls.ts';
 import { isInvalidCall } from './errors.ts';
 import { type Input, toCount } from './jobs.ts';
@@ -21,7 +22,7 @@ export class Sweeper {
   /** Applies an action to one page of at most `count` jobs. */
   steerMany(action: BulkAction, count = jobsPerActionMax) {
     const limit = Math.max(1, toCount(count, jobsPerActionMax));
-    return this.#calls.write('bullmq.steerMany', { atMs: Date.now(), action, limit });
+    return this.#calls.write('bullmq.steerMany', { atMs: system.wallNow(), action, limit });
   }
 
   /** Applies an action to up to `max` jobs, in one pass over their list. */
@@ -44,7 +45,7 @@ export class Sweeper {
 
   async #sweepPage(action: SweepAction, limit: number, from: SweepCursor) {
     try {
-      const input = { atMs: Date.now(), action, limit, from };
+      const input = { atMs: system.wallNow(), action, limit, from };
       const page = await this.#calls.write('bullmq.sweep', input);
       return { ...page, hasMore: page.next !== undefined };
     } catch (error) {

@@ -1,7 +1,7 @@
 import type { FetchWait, WaitedFetch } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { onAbort } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import type { Attempt } from '../session/attempt.ts';
 import { isTransient } from '../session/retry.ts';
 import type { Session } from '../session/session.ts';
@@ -22,9 +22,9 @@ export async function sendWaitingFetch(
 ): Promise<WaitedFetch | undefined> {
   const { interrupted, waitMs } = fetch;
   const abandoned = new AbortController();
-  let timer: NodeJS.Timeout | undefined;
+  let timer: Timer | undefined;
   const unsubscribe = onAbort(interrupted, () => {
-    timer = realTimers.setTimeout(() => abandoned.abort(), interruptedMaxMs);
+    timer = system.setTimeout(() => abandoned.abort(), interruptedMaxMs);
   });
   let isInDoubt = false;
   const send = async (transport: BullTransport, attempt: Attempt) => {
@@ -54,6 +54,6 @@ export async function sendWaitingFetch(
     return undefined;
   } finally {
     unsubscribe();
-    realTimers.clearTimeout(timer);
+    system.clearTimeout(timer);
   }
 }

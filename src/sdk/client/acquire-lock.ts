@@ -1,5 +1,6 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { AbortScope } from '../../common/platform/abort.ts';
+import { system } from '../../common/platform/system.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { StreamCall } from '../session/subscription.ts';
 import { callFields } from './call-options.ts';
@@ -57,14 +58,15 @@ export async function acquireLock(
     const detail = `the lock ${JSON.stringify(name)} was not acquired within ${waitMs} ms`;
     waiting.abort(new RequestProblem('lockHeld', detail, 'Try again, or raise waitMs.'));
   };
-  const timer = waitMs > 0 && Number.isFinite(waitMs) ? setTimeout(giveUp, waitMs) : undefined;
+  const timer =
+    waitMs > 0 && Number.isFinite(waitMs) ? system.setTimeout(giveUp, waitMs) : undefined;
   try {
     for (;;) {
       const lock = await joinQueue(session, { ...request, waitMs }, waiting.signal);
       if (lock !== undefined) return lock;
     }
   } finally {
-    clearTimeout(timer);
+    system.clearTimeout(timer);
     waiting.detach();
   }
 }

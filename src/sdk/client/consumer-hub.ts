@@ -1,7 +1,7 @@
 import type { ConsumerWait } from '../../api/journal/fields.ts';
 import { awaitedConsumersMax } from '../../common/consumer-limits.ts';
 import { AbortScope, onAbort, sleep, unlessAborted } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { nextTurn, system } from '../../common/platform/system.ts';
 import { ProxyOutageError } from '../http/proxy-error.ts';
 import { isTransient } from '../session/retry.ts';
 import { SharedRenewals } from './shared-renewals.ts';
@@ -54,7 +54,7 @@ class ConsumerHub {
   /** Waits until the consumer is ready or changed. Returns undefined if the cluster cannot wait. */
   async wait(position: Position, signal: AbortSignal): Promise<Outcome | undefined> {
     let outcome: Outcome | undefined;
-    while (performance.now() >= this.#refusedUntilMs) {
+    while (system.now() >= this.#refusedUntilMs) {
       signal.throwIfAborted();
       const { from } = outcome ?? position;
       outcome = await this.#join(outcome ? 'idle' : 'new', { ...position, from }, signal);
@@ -78,10 +78,7 @@ class ConsumerHub {
 
   #openGroup(kind: 'new' | 'idle'): Group {
     const scope = new AbortScope();
-    const delay =
-      kind === 'idle'
-        ? sleep(regroupMs, scope.signal)
-        : new Promise(resolve => realTimers.setImmediate(resolve));
+    const delay = kind === 'idle' ? sleep(regroupMs, scope.signal) : nextTurn();
     const outcomes = delay.then(() => {
       if (this.#groups.get(kind) === group) this.#groups.delete(kind);
       return this.#send(group.positions, scope.signal);
@@ -93,7 +90,7 @@ class ConsumerHub {
 
   /** Returns no outcomes after a failure. Each consumer then finds out whether it is affected. */
   async #send(consumers: Position[], signal: AbortSignal): Promise<readonly Outcome[]> {
-    const longPollMs = Math.ceil(roundMs - (performance.now() % roundMs));
+    const longPollMs = Math.ceil(roundMs - (system.now() % roundMs));
     const options = { signal, longPollMs, firstAttemptMs: graceMs, isUrgent: true };
     try {
       const body = await this.#session.read(options, (transport, attempt) =>
@@ -103,7 +100,7 @@ class ConsumerHub {
     } catch (error) {
       // A gateway or leader up to 0.7.0 refuses the route, and so may a proxy.
       const isRefusal = error instanceof ProxyOutageError || !isTransient(error);
-      if (isRefusal && !signal.aborted) this.#refusedUntilMs = performance.now() + refusalPauseMs;
+      if (isRefusal && !signal.aborted) this.#refusedUntilMs = system.now() + refusalPauseMs;
       return [];
     }
   }

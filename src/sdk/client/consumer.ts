@@ -8,6 +8,7 @@ import { checkSurplus } from '../../common/errors/surplus-arguments.ts';
 import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
 import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
+import { system } from '../../common/platform/system.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { isError } from '../is-error.ts';
 import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
@@ -349,7 +350,7 @@ export class Consumer<Data> {
     if (handlerTimeoutMs === undefined) return await this.#runHandler(batch, lock);
     const deadline = new AbortController();
     const scope = new AbortScope(lock.signal, deadline.signal);
-    const timer = setTimeout(() => {
+    const timer = system.setTimeout(() => {
       const message = `the handler did not finish ${describeEntries(batch)} within ${handlerTimeoutMs} ms`;
       deadline.abort(new HandlerTimeoutError(message));
     }, handlerTimeoutMs);
@@ -357,7 +358,7 @@ export class Consumer<Data> {
       const run = this.#runHandler(batch, { ...lock, signal: scope.signal }, deadline.signal);
       await unlessAborted(run, deadline.signal);
     } finally {
-      clearTimeout(timer);
+      system.clearTimeout(timer);
       scope.detach();
     }
   }

@@ -1,5 +1,6 @@
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import { AbortScope, onAbort, sleep, unlessAborted } from '../../common/platform/abort.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import { isError } from '../is-error.ts';
 import { timeoutMaxMs } from '../session/call-options.ts';
 import type { CallOptions } from './call-options.ts';
@@ -29,7 +30,7 @@ const renewalMinMs = 1000;
 type GrantedLease = {
   readonly id: number;
   readonly ttlMs: number;
-  /** When the request for it was first sent, on the clock of `performance.now()`. */
+  /** When the request for it was first sent, on the clock of `system.now()`. */
   readonly sentAtMs: number;
   /** Names the lease or its lock in errors. */
   readonly description: string;
@@ -45,7 +46,7 @@ export class LeaseKeeper {
   #renewedAtMs: number;
   #lastFailure: unknown;
   #onRenewed: (() => void) | undefined;
-  #expiryTimer: NodeJS.Timeout | undefined;
+  #expiryTimer: Timer | undefined;
   #revocation: Promise<void> | undefined;
   #hasEnded = false;
 
@@ -81,12 +82,12 @@ export class LeaseKeeper {
   async guard({ signal, timeoutMs = this.#session.timeoutMs }: CallOptions): Promise<void> {
     const { ttlMs, description } = this.#lease;
     const scope = new AbortScope(signal, this.signal);
-    const timer = setTimeout(() => {
+    const timer = system.setTimeout(() => {
       const message = `${description} could not be renewed in time for a TTL of ${ttlMs} ms`;
       scope.abort(new ClusterError('serverUnreachable', message));
     }, timeoutMs);
     try {
-      while (performance.now() > this.#renewedAtMs + freshShare * ttlMs) {
+      while (system.now() > this.#renewedAtMs + freshShare * ttlMs) {
         const renewal = new Promise<void>(resolve => {
           this.#onRenewed = resolve;
         });
@@ -94,7 +95,7 @@ export class LeaseKeeper {
       }
       scope.signal.throwIfAborted();
     } finally {
-      clearTimeout(timer);
+      system.clearTimeout(timer);
       scope.detach();
     }
     this.#onRenewed = () => this.#scheduleExpiry();
@@ -103,7 +104,7 @@ export class LeaseKeeper {
 
   /** Stops renewing if the lease is overdue. A blocked event loop can delay the timer that does. */
   checkExpiry(): void {
-    if (performance.now() >= this.#expiresAtMs) this.#expire();
+    if (system.now() >= this.#expiresAtMs) this.#expire();
   }
 
   /** Stops renewing, and ends the lease in the cluster. */
@@ -142,7 +143,7 @@ export class LeaseKeeper {
   /** Starts a renewal at each interval. A slow one runs on, because a late response still counts. */
   async #keepRenewing(): Promise<void> {
     const intervalMs = renewalShare * this.#lease.ttlMs;
-    await sleep(this.#renewedAtMs + intervalMs - performance.now(), this.signal);
+    await sleep(this.#renewedAtMs + intervalMs - system.now(), this.signal);
     while (!this.signal.aborted) {
       this.#renew(intervalMs).catch((error: unknown) => {
         this.#lastFailure = error;
@@ -158,7 +159,7 @@ export class LeaseKeeper {
     const options = { signal: this.signal, timeoutMs, isUrgent: true };
     let sentAtMs = 0;
     const isAlive = await this.#session.read(options, (transport, attempt) => {
-      sentAtMs = performance.now();
+      sentAtMs = system.now();
       // The next renewal must not go to the same endpoint if that one is hung.
       const limited = { ...attempt, failOverAfterMs: 0.9 * intervalMs };
       return renewals?.keepAlive(transport, id, limited) ?? transport.keepAlive(id, limited);
@@ -177,10 +178,10 @@ export class LeaseKeeper {
   }
 
   #scheduleExpiry(): void {
-    clearTimeout(this.#expiryTimer);
+    system.clearTimeout(this.#expiryTimer);
     if (this.signal.aborted) return;
-    const delayMs = Math.max(0, this.#expiresAtMs - performance.now());
-    this.#expiryTimer = setTimeout(() => this.#expire(), delayMs);
+    const delayMs = Math.max(0, this.#expiresAtMs - system.now());
+    this.#expiryTimer = system.setTimeout(() => this.#expire(), delayMs);
   }
 
   #expire(): void {
@@ -194,7 +195,7 @@ export class LeaseKeeper {
   }
 
   #stop(reason: unknown): void {
-    clearTimeout(this.#expiryTimer);
+    system.clearTimeout(this.#expiryTimer);
     this.#unsubscribe();
     this.#stopped.abort(reason);
   }
@@ -213,7 +214,7 @@ export async function requestLease<Body extends { readonly lease: number }>(
   const { ttlMs, timeoutMs, describe, renewals } = options;
   const scope = new AbortScope(options.signal, session.closing);
   scope.signal.throwIfAborted();
-  const sentAtMs = performance.now();
+  const sentAtMs = system.now();
   const sendOptions = { timeoutMs, outlivesClose: true };
   const granted = sendOperation(session, operation, sendOptions, (body: Body) => {
     const { lease: id } = body;

@@ -1,5 +1,5 @@
-import { randomBytes } from 'node:crypto';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import type { StreamCall } from '../session/subscription.ts';
 import type { CallOptions } from './call-options.ts';
 import { all, expect, nonEmptyText } from './checks.ts';
@@ -20,7 +20,11 @@ export const checkHolder = all(
 );
 
 /** Makes a name unique. The cluster would let two requests with the same name share the lock. */
-export const createHolderId = (name: string): string => `${name}#${randomBytes(8).toString('hex')}`;
+export function createHolderId(name: string): string {
+  // Only the middle of a UUID has fixed bits.
+  const uuid = system.randomUUID();
+  return `${name}#${uuid.slice(0, 8)}${uuid.slice(-8)}`;
+}
 
 export const decodeHolder = ({ holder, token }: HolderBody): LockHolder => ({
   holder: holder.replace(/#[0-9a-f]{16}$/, ''),

@@ -1,6 +1,6 @@
-import { hostname } from 'node:os';
 import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import { AbortScope } from '../../common/platform/abort.ts';
+import { system } from '../../common/platform/system.ts';
 import { isError } from '../is-error.ts';
 import { getLockOwner } from '../lock-owner.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
@@ -47,7 +47,7 @@ function acquire(
 ) {
   pathName(name, `${call}: name`);
   checkOptions(options, `${call}: options`);
-  const { holder = `${hostname()}/${process.pid}` } = options;
+  const { holder = system.getProcessName() } = options;
   return getLockOwner().adopt(name, acquireLock(session, { ...options, name, holder, renewals }));
 }
 

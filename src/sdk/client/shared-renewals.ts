@@ -1,6 +1,6 @@
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { unlessAborted } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { nextTurn, system, type Timer } from '../../common/platform/system.ts';
 import type { Attempt } from '../session/attempt.ts';
 import type { Transport } from './transport.ts';
 
@@ -13,7 +13,7 @@ type Group = { readonly leases: number[]; readonly alive: Promise<readonly numbe
 export class SharedRenewals {
   readonly #closing: AbortSignal;
   #turn: Promise<void> | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #sleeperCount = 0;
   #group: Group | undefined;
 
@@ -24,13 +24,13 @@ export class SharedRenewals {
   /** Like `sleep`, but ends together with a sleep that has already begun. */
   async sleep(intervalMs: number, signal: AbortSignal): Promise<void> {
     this.#turn ??= new Promise(resolve => {
-      this.#timer = realTimers.setTimeout(resolve, intervalMs);
+      this.#timer = system.setTimeout(resolve, intervalMs);
     });
     this.#sleeperCount += 1;
     await unlessAborted(this.#turn, signal).catch(() => undefined);
     this.#sleeperCount -= 1;
     if (this.#sleeperCount > 0) return;
-    realTimers.clearTimeout(this.#timer);
+    system.clearTimeout(this.#timer);
     this.#turn = undefined;
   }
 
@@ -51,7 +51,7 @@ export class SharedRenewals {
 
   #openGroup(transport: Transport, attempt: Attempt): Group {
     const leases: number[] = [];
-    const alive = new Promise(resolve => realTimers.setImmediate(resolve)).then(() => {
+    const alive = nextTurn().then(() => {
       if (this.#group?.leases === leases) this.#group = undefined;
       return transport.keepAllAlive(leases, { ...attempt, signal: this.#closing });
     });

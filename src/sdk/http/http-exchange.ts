@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { startTimer } from '../../common/platform/response-timer.ts';
+import { system } from '../../common/platform/system.ts';
 import type { GatewayFetch } from './gateway-fetch.ts';
 
 export type HttpAttempt = {
@@ -42,7 +43,7 @@ export function exchange(url: string, attempt: HttpAttempt): Promise<HttpRespons
     const cancel = (): void => controller.abort(new Error('the request was cancelled'));
     const fail = (error: unknown): void => reject(toExchangeError(url, request.method, error));
     let deliver: (response: HttpResponse) => void = resolve;
-    let extendableUntilMs = performance.now() + (slowResponse?.maxMs ?? 0) - timeoutMs;
+    let extendableUntilMs = system.now() + (slowResponse?.maxMs ?? 0) - timeoutMs;
     const timeOut = (): void => {
       const error = new Error(`timed out after ${Math.round(timeoutMs)} ms`);
       if (slowResponse === undefined) {
@@ -63,7 +64,7 @@ export function exchange(url: string, attempt: HttpAttempt): Promise<HttpRespons
       const chunks: Uint8Array[] = [];
       for await (const chunk of response.body ?? []) {
         chunks.push(chunk);
-        if (performance.now() > extendableUntilMs) continue;
+        if (system.now() > extendableUntilMs) continue;
         stopTimer();
         stopTimer = startTimer(timeoutMs, timeOut);
       }

@@ -1,5 +1,5 @@
 import { sharedCallsMax, sharedRequestMaxBytes } from '../../api/core/shared-calls.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 
 /** A character takes up to three bytes in the request, and each call adds its field names. */
 const groupMaxLength = sharedRequestMaxBytes / 4;
@@ -38,6 +38,6 @@ export class CallCollector<Call> {
 
 /** An idle client does not wait for the end of the turn, so that a lone call is not delayed. */
 export function afterConcurrentCalls(isIdle: boolean, flush: () => void): void {
-  if (isIdle) void Promise.resolve().then(() => realTimers.nextTick(flush));
-  else realTimers.setImmediate(flush);
+  if (isIdle) void Promise.resolve().then(() => system.nextTick(flush));
+  else system.setImmediate(flush);
 }

@@ -1,6 +1,6 @@
-import { randomUUID } from 'node:crypto';
 import { formatCallKey, parseCallExpiry } from '../../common/call-key.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 import type { Attempt } from './attempt.ts';
 import { UnrepeatableError } from './retry.ts';
 
@@ -29,19 +29,19 @@ export class CallSlots {
     send: Send<Transport, Result>,
     run: (sendInSlot: Send<Transport, Result>) => Promise<Result>,
   ): Promise<Result> {
-    const slot = this.#freeSlots.pop() ?? { id: randomUUID(), sequence: 0 };
+    const slot = this.#freeSlots.pop() ?? { id: system.randomUUID(), sequence: 0 };
     slot.sequence += 1;
-    const stampMs = Math.max(0, Date.now() + this.#clockOffsetMs);
+    const stampMs = Math.max(0, system.wallNow() + this.#clockOffsetMs);
     const call = { stampMs, isInDoubt: false };
     const { id, sequence } = slot;
     try {
       return await run(async (transport, attempt) => {
         const idempotencyKey = formatCallKey({ slot: id, sequence, stampMs: call.stampMs });
-        const startedAtMs = performance.now();
+        const startedAtMs = system.now();
         try {
           return await send(transport, { ...attempt, idempotencyKey });
         } catch (error) {
-          throw this.#onFailure(call, error, performance.now() - startedAtMs);
+          throw this.#onFailure(call, error, system.now() - startedAtMs);
         }
       });
     } finally {
@@ -56,7 +56,7 @@ export class CallSlots {
       call.isInDoubt ||= error instanceof ClusterError && error.outcome === 'unknown';
       return error;
     }
-    this.#clockOffsetMs = expiry.stampMs - Date.now();
+    this.#clockOffsetMs = expiry.stampMs - system.wallNow();
     // A new stamp passes for a new write, so it is safe only if this one has certainly not run. The
     // window rules out a copy that a proxy sent on its own.
     if (call.isInDoubt || elapsedMs >= expiry.windowMs) {

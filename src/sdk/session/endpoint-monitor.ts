@@ -1,7 +1,7 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
 import { startTimer } from '../../common/platform/response-timer.ts';
+import { system } from '../../common/platform/system.ts';
 import type { GatewayFetch } from '../http/gateway-fetch.ts';
 import { firstAttemptMaxMs } from './retry.ts';
 
@@ -43,16 +43,16 @@ export class EndpointMonitor {
 
   /** Records that the endpoint has sent something, which makes a probe unnecessary. */
   recordData(): void {
-    this.#heardAtMs = performance.now();
+    this.#heardAtMs = system.now();
   }
 
   #checkAfter(delayMs: number): void {
     this.#isRunning = this.#listeners.size > 0;
-    if (this.#isRunning) realTimers.setTimeout(() => void this.#check(), delayMs).unref();
+    if (this.#isRunning) system.setTimeout(() => void this.#check(), delayMs).unref();
   }
 
   async #check(): Promise<void> {
-    const remainingMs = this.#heardAtMs + this.#quietMs - performance.now();
+    const remainingMs = this.#heardAtMs + this.#quietMs - system.now();
     if (remainingMs > 0 || this.#listeners.size === 0) return this.#checkAfter(remainingMs);
     const [heardAtMs, limitMs, probe] = [
       this.#heardAtMs,

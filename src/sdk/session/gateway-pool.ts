@@ -4,7 +4,7 @@ import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { repeatAloneStatus } from '../../api/core/shared-calls.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { AbortScope, onAbort } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
@@ -131,7 +131,7 @@ export class GatewayPool implements Endpoints {
     }
     const scope = new AbortScope();
     const stopWatching = leaderUrl === undefined ? undefined : this.#abortIfDeposed(url, scope);
-    const sentAtMs = performance.now();
+    const sentAtMs = system.now();
     const members = calls.map(call => this.#createMember(call, url, sentAtMs));
     await new SharedRequest(url, members, scope).send(this.#send);
     stopWatching?.();
@@ -146,7 +146,7 @@ export class GatewayPool implements Endpoints {
       pending.reject(error);
     };
     const repeatAlone = (): void => {
-      const timeoutMs = Math.max(1, sentAtMs + attempt.timeoutMs - performance.now());
+      const timeoutMs = Math.max(1, sentAtMs + attempt.timeoutMs - system.now());
       void this.#sendAlone({ ...pending, attempt: { ...attempt, timeoutMs } });
     };
     const deadlineMs = computeDeadlineMs(request, attempt);
@@ -211,7 +211,7 @@ export class GatewayPool implements Endpoints {
       if (!signal.aborted) this.#onFailure(url, current, error);
       throw error;
     } finally {
-      realTimers.clearTimeout(timer);
+      system.clearTimeout(timer);
       guard?.stop();
     }
   }
@@ -241,22 +241,21 @@ export class GatewayPool implements Endpoints {
     const check = async (): Promise<void> => {
       if (this.#leader.url === url) await this.#leader.searchBeside(url);
       if (isStopped) return;
-      if (this.#leader.url === url)
-        timer = realTimers.setTimeout(check, successorChecksMs.interval);
+      if (this.#leader.url === url) timer = system.setTimeout(check, successorChecksMs.interval);
       else if (this.#leader.url !== undefined) scope.abort();
     };
-    let timer = realTimers.setTimeout(check, waitMs + successorChecksMs.first);
+    let timer = system.setTimeout(check, waitMs + successorChecksMs.first);
     return () => {
       isStopped = true;
-      realTimers.clearTimeout(timer);
+      system.clearTimeout(timer);
       scope.detach();
     };
   }
 
-  #failOverLater(delayMs: number | undefined): NodeJS.Timeout | undefined {
+  #failOverLater(delayMs: number | undefined): Timer | undefined {
     if (delayMs === undefined) return undefined;
     const [url, current] = [this.#url, this.#current];
-    return realTimers.setTimeout(() => {
+    return system.setTimeout(() => {
       const message = `no response from the gateway at ${url} within ${Math.round(delayMs)} ms`;
       this.#onFailure(url, current, new ClusterError('serverUnreachable', message));
     }, delayMs);

@@ -1,6 +1,6 @@
 import { type GatewayRole, readGatewayRole } from '../../api/core/gateway-role.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 import type { GatewayFetch } from '../http/gateway-fetch.ts';
 
 /** A program that makes one or two calls would gain nothing from a search. */
@@ -45,8 +45,8 @@ export class LeaderTracker {
     this.forget(url);
     this.#forwardedCount += 1;
     if (this.#url !== undefined || this.#forwardedCount < forwardedCallsMin) return;
-    if (this.#search !== undefined || performance.now() < this.#searchAtMs) return;
-    this.#searchAtMs = performance.now() + computeBackoffMs(this.#searchCount, searchBackoff);
+    if (this.#search !== undefined || system.now() < this.#searchAtMs) return;
+    this.#searchAtMs = system.now() + computeBackoffMs(this.#searchCount, searchBackoff);
     this.#searchCount += 1;
     void this.searchBeside(url);
   }
@@ -59,7 +59,7 @@ export class LeaderTracker {
   searchBeside(knownUrl: string): Promise<void> {
     if (this.#search !== undefined) return this.#search.ended;
     const controller = new AbortController();
-    const timer = realTimers.setTimeout(() => controller.abort(), probeTimeoutMs);
+    const timer = system.setTimeout(() => controller.abort(), probeTimeoutMs);
     const probes = this.#urls
       .filter(url => url !== knownUrl)
       .map(async url => {
@@ -69,7 +69,7 @@ export class LeaderTracker {
         controller.abort();
       });
     const ended = Promise.all(probes).then(() => {
-      realTimers.clearTimeout(timer);
+      system.clearTimeout(timer);
       this.#search = undefined;
     });
     this.#search = { ended, controller };

@@ -1,6 +1,7 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { sleep } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
+import { system } from '../../common/platform/system.ts';
 import { timeoutMaxMs } from './call-options.ts';
 import type { RequestOptions } from './session.ts';
 
@@ -46,11 +47,11 @@ export function createPatientOptions(
   report: (error: ClusterError) => void,
 ): PatientOptions {
   const controller = new AbortController();
-  let reportedAtMs = performance.now();
+  let reportedAtMs = system.now();
   const onRetry = (error: ClusterError): void => {
     if (ended.aborted) controller.abort(error);
-    else if (performance.now() - reportedAtMs >= reportIntervalMs) {
-      reportedAtMs = performance.now();
+    else if (system.now() - reportedAtMs >= reportIntervalMs) {
+      reportedAtMs = system.now();
       report(error);
     }
   };

@@ -1,6 +1,7 @@
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import { sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../common/platform/backoff.ts';
+import { system } from '../../common/platform/system.ts';
 import { ProxyOutageError } from '../http/proxy-error.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
@@ -38,7 +39,7 @@ export type Call<Transport, Result> = RetryOptions & {
   readonly isRepeatable: boolean;
   readonly idempotencyKey: string | undefined;
   readonly signal: AbortSignal;
-  /** On the clock of `performance.now()`. */
+  /** On the clock of `system.now()`. */
   readonly deadlineMs: number;
   /** A long poll does not move the deadline beyond this time. */
   readonly latestDeadlineMs: number;
@@ -89,13 +90,13 @@ export async function sendWithRetries<Transport extends Endpoints, Result>(
   const policy = new RetryPolicy(transport, call);
   for (;;) {
     if (signal.aborted) throw policy.toFinalError(signal.reason);
-    const startedAtMs = performance.now();
+    const startedAtMs = system.now();
     try {
       const response = call.send(transport, policy.planAttempt(startedAtMs));
       return await unlessAborted(response, signal);
     } catch (error) {
       if (signal.aborted) throw call.isWrite ? abortedWriteError(signal) : signal.reason;
-      const delayMs = policy.onFailure(error, performance.now() - startedAtMs);
+      const delayMs = policy.onFailure(error, system.now() - startedAtMs);
       if (delayMs === undefined) throw policy.toFinalError(error);
       await sleep(delayMs, signal);
     }
@@ -119,7 +120,7 @@ class RetryPolicy {
     this.#call = call;
     this.#waitMs = call.longPollMs ?? 0;
     this.#deadlineMs = call.deadlineMs;
-    const totalMs = this.#getRemainingMs(performance.now());
+    const totalMs = this.#getRemainingMs(system.now());
     this.#proxyRetryMinMs = Math.max(retryMinMs, Math.min(proxyRetryMinMs, totalMs / 5));
     // Even a short deadline leaves time for a second endpoint.
     const limitMs =
@@ -172,10 +173,10 @@ class RetryPolicy {
     if (elapsedMs - heldMs > this.#attemptMs / 2) this.#attemptMs *= attemptGrowth;
     this.#failures += 1;
     const delayMs = backoffMs(this.#failures, this.#transport);
-    if (delayMs + this.#getRetryMinMs(error) > this.#getRemainingMs(performance.now())) {
+    if (delayMs + this.#getRetryMinMs(error) > this.#getRemainingMs(system.now())) {
       const extraMs = this.#call.extendDeadline?.(this.toFinalError(error) as ClusterError) ?? 0;
       if (extraMs === 0) return undefined;
-      this.#deadlineMs = performance.now() + extraMs;
+      this.#deadlineMs = system.now() + extraMs;
     }
     onRetry(error);
     return delayMs;

@@ -1,5 +1,5 @@
 import { onAbort } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 
 /** A first-in, first-out semaphore whose waits can be cancelled. */
 export class Semaphore {
@@ -25,12 +25,12 @@ export class Semaphore {
     return new Promise(resolve => {
       const settle = (isAcquired: boolean): void => {
         this.#waiters.delete(grant);
-        realTimers.clearTimeout(timer);
+        system.clearTimeout(timer);
         unsubscribe();
         resolve(isAcquired);
       };
       const grant = (): void => settle(true);
-      const timer = realTimers.setTimeout(() => settle(false), timeoutMs);
+      const timer = system.setTimeout(() => settle(false), timeoutMs);
       const unsubscribe = onAbort(signal, () => settle(false));
       if (this.#waiters.size === 0) this.#queue = this.#waiters.values();
       this.#waiters.add(grant);

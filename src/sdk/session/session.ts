@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Endpoints } from './attempt.ts';
 import type { WriteOptions } from './call-options.ts';
@@ -98,8 +98,8 @@ export class Session<Transport extends Endpoints = Endpoints> {
     needsSlot = false,
   ): Promise<Result> {
     const { limitMs = Number.POSITIVE_INFINITY } = options;
-    const deadlineMs = performance.now() + timeoutMs;
-    const latestDeadlineMs = performance.now() + limitMs;
+    const deadlineMs = system.now() + timeoutMs;
+    const latestDeadlineMs = system.now() + limitMs;
     const ownSignal = options.outlivesClose ? this.#closed.signal : this.closing;
     // Creating a signal costs as much as the rest of a call.
     const scope = callerSignal && new AbortScope(callerSignal, ownSignal);
@@ -157,7 +157,7 @@ export class Session<Transport extends Endpoints = Endpoints> {
     const { signal, timeoutMs = this.timeoutMs } = options;
     // Even a short deadline leaves time for a second endpoint.
     const shareMs = this.#transport.endpointCount > 1 ? timeoutMs / 2 : timeoutMs;
-    let deadlineMs = performance.now() + timeoutMs;
+    let deadlineMs = system.now() + timeoutMs;
     for (let failures = 0; ; failures += 1) {
       signal.throwIfAborted();
       const connectTimeoutMs = Number.isFinite(deadlineMs) ? Math.ceil(shareMs) : deadlineMs;
@@ -169,10 +169,10 @@ export class Session<Transport extends Endpoints = Endpoints> {
         }
       } catch (error) {
         signal.throwIfAborted();
-        if (!this.canReopen(error) || performance.now() > deadlineMs) throw error;
+        if (!this.canReopen(error) || system.now() > deadlineMs) throw error;
         // Unlike an outage, a stream limit may never end. A waiter could then hold a lock unawares.
         if (error.code === 'overloaded')
-          deadlineMs = Math.min(deadlineMs, performance.now() + timeoutMs);
+          deadlineMs = Math.min(deadlineMs, system.now() + timeoutMs);
         this.#reportRetry(error, options);
       }
       await sleep(backoffMs(failures, this.#transport), signal);
@@ -201,11 +201,11 @@ export class Session<Transport extends Endpoints = Endpoints> {
   async #finishClosing(): Promise<void> {
     const { signal } = this.#closed;
     const abort = (): void => this.#closed.abort(new ClientClosedError());
-    const timer = realTimers.setTimeout(abort, cleanUpMaxMs);
+    const timer = system.setTimeout(abort, cleanUpMaxMs);
     while (this.#cleanUps.size > 0 && !signal.aborted) {
       await unlessAborted(Promise.all(this.#cleanUps), signal).catch(() => undefined);
     }
-    realTimers.clearTimeout(timer);
+    system.clearTimeout(timer);
     abort();
     this.#transport.close();
   }

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { shareableRoutes, sharedCallsHeader } from '../../api/core/shared-calls.ts';
+import { system } from '../../common/platform/system.ts';
 import type { Attempt } from './attempt.ts';
 
 type Request = { readonly key?: string; readonly path: string; readonly body?: string | undefined };
@@ -17,7 +18,7 @@ const headerKey = sharedCallsHeader.toLowerCase();
 
 /** Decides which calls may share a request, and at which endpoints. */
 export class SharingPolicy {
-  /** From when each route may share, on the clock of `performance.now()`. */
+  /** From when each route may share, on the clock of `system.now()`. */
   readonly #routes = new Map<string | undefined, number>(shareableRoutes.map(key => [key, 0]));
   /** The same for each endpoint that has offered it. */
   readonly #endpoints = new Map<string, number>();
@@ -43,13 +44,13 @@ export class SharingPolicy {
   }
 
   recordRefusal(url: string): void {
-    this.#endpoints.set(url, performance.now() + refusalPauseMs);
+    this.#endpoints.set(url, system.now() + refusalPauseMs);
   }
 
   recordLargeRead({ key }: Request): void {
-    this.#routes.set(key, performance.now() + largeReadPauseMs);
+    this.#routes.set(key, system.now() + largeReadPauseMs);
   }
 }
 
 const hasPassed = (timeMs: number | undefined): boolean =>
-  timeMs !== undefined && performance.now() >= timeMs;
+  timeMs !== undefined && system.now() >= timeMs;

@@ -7,6 +7,7 @@ import type {
   ServerWritableStream,
 } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
+import { system } from '../../common/platform/system.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import { endStreamWith } from './end-stream.ts';
@@ -69,7 +70,7 @@ export const wrapUnary =
       callback(null, { refused });
       return;
     }
-    const remainingMs = Number(call.getDeadline()) - Date.now();
+    const remainingMs = Number(call.getDeadline()) - system.wallNow();
     const caller = new RpcCaller(call).forward(request.token);
     const run = async () =>
       handle(request, reply => callback(null, reply), remainingMs, caller, call);

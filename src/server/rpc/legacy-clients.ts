@@ -1,5 +1,6 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import { version } from '../../common/platform/package.ts';
+import { system } from '../../common/platform/system.ts';
 import type { ClusterReference } from '../../consensus/state/cluster-identity.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
@@ -25,8 +26,8 @@ export function createLegacyRejecter(warn: (message: string) => void): () => Ref
     'upgrade the client server (HTTP gateway) or command line';
   let warnedAtMs = Number.NEGATIVE_INFINITY;
   return () => {
-    if (performance.now() - warnedAtMs >= warningIntervalMs) {
-      warnedAtMs = performance.now();
+    if (system.now() - warnedAtMs >= warningIntervalMs) {
+      warnedAtMs = system.now();
       warn(`rejected a request: ${detail}`);
     }
     // Use WRONG_CLUSTER, because it is the only refusal whose message a 0.1 client displays for

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { experimental, Metadata, status } from '@grpc/grpc-js';
 import { type Endpoint, parseAddress } from '../../common/addresses.ts';
 import { nameResolver } from '../../common/dns/lookup.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
+import { system } from '../../common/platform/system.ts';
 import { toGrpcAddress } from './channel-options.ts';
 
 /** A scheme of our own leaves the application's other gRPC channels alone. */
@@ -52,7 +52,7 @@ class ChannelResolver implements experimental.Resolver {
     if (this.#round !== round) return;
     round.isRepeatDue = !resolution.ok;
     this.#listener(resolution, {}, null, '');
-    await new Promise(resolve => realTimers.setTimeout(resolve, lookupIntervalMs).unref());
+    await new Promise<void>(resolve => system.setTimeout(resolve, lookupIntervalMs).unref());
     if (this.#round !== round) return;
     this.#round = undefined;
     if (round.isRepeatDue) this.updateResolution();

@@ -1,4 +1,5 @@
 import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
+import { system } from '../../common/platform/system.ts';
 
 /**
  * grpc-js 1.14 starts a call a few microtasks after it is made, even if it was cancelled meanwhile.
@@ -8,6 +9,6 @@ export const repeatCancel: Interceptor = (options, nextCall) =>
   new InterceptingCall(nextCall(options), {
     cancel(next) {
       next();
-      setImmediate(next);
+      system.setImmediate(next);
     },
   });

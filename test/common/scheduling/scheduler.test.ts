@@ -1,5 +1,6 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import test from 'ava';
+import { replaceSystem } from '../../../src/common/platform/system.ts';
 import { Scheduler, scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { runToEnd, type Steps } from '../../../src/common/steps.ts';
 
@@ -98,8 +99,7 @@ test.serial(
   'the work that follows an admission counts towards the budget and its queue',
   async t => {
     let nowMs = 0;
-    performance.now = () => nowMs;
-    t.teardown(() => void Reflect.deleteProperty(performance, 'now'));
+    t.teardown(replaceSystem({ now: () => nowMs }));
     const order: string[] = [];
     const call = async (line: string): Promise<void> => {
       await scheduler.admit(line);

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { replaceSystem } from '../../../src/common/platform/system.ts';
 import { recordGateway, toProxyError } from '../../../src/sdk/http/proxy-error.ts';
 import type { Endpoints } from '../../../src/sdk/session/attempt.ts';
 import { sendWithRetries } from '../../../src/sdk/session/retry.ts';
@@ -32,8 +33,7 @@ test.serial(
   'a read that a proxy refuses is retried in the last second before its deadline',
   async t => {
     let nowMs = 0;
-    performance.now = () => nowMs;
-    t.teardown(() => Reflect.deleteProperty(performance, 'now'));
+    t.teardown(replaceSystem({ now: () => nowMs }));
     const reading = sendWithRetries({ endpointCount: 1 } as Endpoints, {
       send() {
         if (nowMs > 0) return Promise.resolve('value');

@@ -1,4 +1,5 @@
 import { mergeConditions, toActiveCondition } from '../../../common/conditions/condition.ts';
+import { system } from '../../../common/platform/system.ts';
 import { formatReissueRemedy, listExpiryConditions } from '../../../security/expiry.ts';
 import { listHeldCertificates } from '../certificate-inventory.ts';
 import type { MemberView } from '../member-view.ts';
@@ -25,7 +26,7 @@ export const checkCertificates: Check = view => {
   if (certificates.length === 0) return { findings, summary: 'security is off', isSkipped: true };
   const expiresAtMs = Math.min(...certificates.map(({ expiresAtMs }) => expiresAtMs));
   const date = new Date(expiresAtMs).toISOString().slice(0, 10);
-  const verb = expiresAtMs > Date.now() ? 'expires' : 'expired';
+  const verb = expiresAtMs > system.wallNow() ? 'expires' : 'expired';
   return { findings, summary: `the first ${verb} on ${date}` };
 };
 

@@ -1,5 +1,6 @@
 import { nameResolver } from '../../../common/dns/lookup.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
+import { system } from '../../../common/platform/system.ts';
 import type { Diagnostics__Output as Diagnostics } from '../../../transport/generated/gossipraft/Diagnostics.ts';
 import { type ProbeResult, probeTcp } from '../../../transport/grpc/tcp-probe.ts';
 import type { ClusterClient, ServerDescription } from '../../cluster-client.ts';
@@ -80,14 +81,14 @@ async function probeServer(
   timeoutMs: number,
 ): Promise<ServerEvidence> {
   const { id } = server;
-  const sentAtWallMs = Date.now();
-  const sentAtMs = performance.now();
+  const sentAtWallMs = system.wallNow();
+  const sentAtMs = system.now();
   try {
     const description = await client.describe(id, timeoutMs, { wantsDiagnostics: true });
     const { diagnostics } = description;
     if (diagnostics === undefined) return { id, description };
     // As in NTP: the request arrived at some point of the round trip, less the server's own time.
-    const uncertaintyMs = Math.max(0, performance.now() - sentAtMs - diagnostics.tookMs) / 2;
+    const uncertaintyMs = Math.max(0, system.now() - sentAtMs - diagnostics.tookMs) / 2;
     const offsetMs = diagnostics.receivedAtWallMs - (sentAtWallMs + uncertaintyMs);
     return { id, description, diagnostics, clock: { offsetMs, uncertaintyMs } };
   } catch (failure) {

@@ -4,6 +4,7 @@ import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { splitIntoBatches } from '../../../client/write/import-writes.ts';
 import { encode } from '../../../common/codec/codec.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
+import { system } from '../../../common/platform/system.ts';
 import { importedRecordsMax } from '../../../machines/bullmq/import.ts';
 import { type ImportRecord, importRecordCodec } from '../../../machines/bullmq/import-records.ts';
 import type { QueueChange } from '../../../machines/bullmq/queue-operation.ts';
@@ -59,7 +60,11 @@ export class TargetQueue {
     const action = { type: 'obliterate', isForced: true } as const;
     const request = { queue: this.name, action, limit: jobsPerActionMax };
     for (let hasMore = true; hasMore; ) {
-      const result = await this.#write({ op: 'bullmq.steerMany', ...request, atMs: Date.now() });
+      const result = await this.#write({
+        op: 'bullmq.steerMany',
+        ...request,
+        atMs: system.wallNow(),
+      });
       if (result.code !== 0) {
         throw new StartupError(
           `cannot empty ${describeQueue(this.name)}: it was resumed, or other jobs depend on its jobs`,

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { system } from '../../../common/platform/system.ts';
 import { isError } from '../../is-error.ts';
 import { withCause } from '../../session/retry.ts';
 import type { AppendResult, AppendTarget } from '../operations.ts';
@@ -22,7 +23,7 @@ export class AppendCall {
   readonly idempotencyKey: string | undefined;
   readonly signal: AbortSignal | undefined;
   readonly timeoutMs: number;
-  /** On the clock of `performance.now()`. */
+  /** On the clock of `system.now()`. */
   readonly deadlineMs: number;
   readonly result: Promise<AppendResult>;
   /** The most calls in a request that carries this one. */
@@ -50,7 +51,7 @@ export class AppendCall {
     this.idempotencyKey = idempotencyKey;
     this.signal = options.signal;
     this.timeoutMs = timeoutMs;
-    this.deadlineMs = performance.now() + timeoutMs;
+    this.deadlineMs = system.now() + timeoutMs;
     // A key identifies a whole request.
     this.groupMax = idempotencyKey === undefined ? callsPerRequestMax : 1;
     this.result = new Promise((resolve, reject) => {

@@ -1,7 +1,6 @@
-import { randomUUID } from 'node:crypto';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { onAbort } from '../../../common/platform/abort.ts';
-import { realTimers } from '../../../common/platform/real-timers.ts';
+import { system } from '../../../common/platform/system.ts';
 import { afterConcurrentCalls } from '../../session/call-collector.ts';
 import { queueShare } from '../../session/session.ts';
 import type { AppendResult } from '../operations.ts';
@@ -129,7 +128,7 @@ export class AppendQueue {
     }
     if (!canFollow || this.#groupsInFlight >= groupsInFlightMax) return undefined;
     const group = new AppendGroup(call);
-    if (isPipelined) group.link.batchId = randomUUID();
+    if (isPipelined) group.link.batchId = system.randomUUID();
     this.#unsent.add(group);
     this.#groupsInFlight += 1;
     return group;
@@ -189,13 +188,13 @@ export class AppendQueue {
   /** Ends a waiting call when it is cancelled, or has too little time left to be sent. */
   #watch(call: AppendCall): () => void {
     const { signal } = call;
-    const timer = realTimers.setTimeout(
+    const timer = system.setTimeout(
       () => call.fail(this.#createTimeoutError(call)),
       Math.max(1, getWaitMs(call)),
     );
     const unsubscribe = signal && onAbort(signal, () => call.fail(signal.reason));
     return () => {
-      realTimers.clearTimeout(timer);
+      system.clearTimeout(timer);
       unsubscribe?.();
     };
   }
@@ -214,4 +213,4 @@ const followsOther = ({ predecessor }: AppendGroup, lane: Lane | undefined): boo
   lane !== undefined && predecessor !== undefined && predecessor !== lane.last.link;
 
 const getWaitMs = ({ deadlineMs, timeoutMs }: AppendCall): number =>
-  Math.ceil(deadlineMs - (1 - queueShare) * timeoutMs - performance.now());
+  Math.ceil(deadlineMs - (1 - queueShare) * timeoutMs - system.now());

@@ -1,6 +1,7 @@
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { onAbort } from '../../../common/platform/abort.ts';
+import { system } from '../../../common/platform/system.ts';
 import type { Attempt } from '../../session/attempt.ts';
 import {
   abortedWriteError,
@@ -26,7 +27,7 @@ const commonCodes = ['unauthenticated', 'diskFull', 'staleToken', 'refused'];
 
 const getCode = (error: unknown): string => Object(error).code;
 const getRemainingMs = (endsAtMs: number): number =>
-  Math.max(1, Math.ceil(endsAtMs - performance.now()));
+  Math.max(1, Math.ceil(endsAtMs - system.now()));
 
 /** Sends groups of appends, and ends each call whose outcome is then known. */
 export class GroupSender {
@@ -41,7 +42,7 @@ export class GroupSender {
 
   /** Whether the cluster is expected to check the order of groups. */
   get canPipeline(): boolean {
-    return performance.now() >= this.#pipelinesFromMs;
+    return system.now() >= this.#pipelinesFromMs;
   }
 
   /** Never rejects. The calls that have not ended afterwards must be sent again. */
@@ -99,13 +100,13 @@ export class GroupSender {
     const { link, predecessor } = group;
     if (link.batchId === undefined) return transport.transact(body, attempt);
     const follows = predecessor?.isStored ? undefined : predecessor?.batchId;
-    const endsAtMs = performance.now() + attempt.timeoutMs;
+    const endsAtMs = system.now() + attempt.timeoutMs;
     try {
       return await transport.transact(body, attempt, { batch: link.batchId, follows });
     } catch (error) {
       if (!unsupportedCodes.includes(getCode(error))) throw error;
     }
-    this.#pipelinesFromMs = performance.now() + refusalPauseMs;
+    this.#pipelinesFromMs = system.now() + refusalPauseMs;
     const timeoutMs = getRemainingMs(endsAtMs);
     if (follows === undefined) return transport.transact(body, { ...attempt, timeoutMs });
     if (!isInDoubt || predecessor?.failure === 'rejected') return 'overtook';

@@ -28,6 +28,7 @@ import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completio
 import { readStoredJson } from '../../../common/codec/stored-json.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
 import { Backoff } from '../../../common/platform/backoff.ts';
+import { system } from '../../../common/platform/system.ts';
 import { waitAtMost } from '../../../common/platform/time-limit.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
 import { runToEnd } from '../../../common/steps.ts';
@@ -127,11 +128,11 @@ export class GrpcBackend implements JobBackend {
   }
 
   async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
-    const deadlineMs = performance.now() + limitMs;
+    const deadlineMs = system.now() + limitMs;
     const finishedResult = waitMs === 0 ? undefined : await this.#waitUntilFinished(id, waitMs);
     const job =
       finishedResult === undefined
-        ? await this.#findJob(id, deadlineMs - performance.now())
+        ? await this.#findJob(id, deadlineMs - system.now())
         : finishedResult.job;
     return job && (JSON.parse(serializeJob(job)) as JobBody);
   }
@@ -162,9 +163,9 @@ export class GrpcBackend implements JobBackend {
     limitMs: number,
     query: (timeoutMs: number) => Promise<Response>,
   ): Promise<Response> {
-    const deadlineMs = performance.now() + limitMs;
+    const deadlineMs = system.now() + limitMs;
     const readPromise = this.#limitReads(async () => {
-      const remainingMs = Math.floor(deadlineMs - performance.now());
+      const remainingMs = Math.floor(deadlineMs - system.now());
       return remainingMs > 0 ? await query(remainingMs) : undefined;
     });
     const response = await waitAtMost(limitMs + timeoutMarginMs, readPromise);
@@ -289,8 +290,8 @@ export class GrpcBackend implements JobBackend {
       if (isClosed) return;
       onError(error);
       if (isAccessError(error) || isClosed) return;
-      const timer = setTimeout(() => openWatch().catch(reportAndReopen), backoff.nextMs());
-      close = () => clearTimeout(timer);
+      const timer = system.setTimeout(() => openWatch().catch(reportAndReopen), backoff.nextMs());
+      close = () => system.clearTimeout(timer);
     };
     openWatch().catch(reportAndReopen);
     return () => {

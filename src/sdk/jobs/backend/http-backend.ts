@@ -1,5 +1,4 @@
 import { setMaxListeners } from 'node:events';
-import { setTimeout as wait } from 'node:timers/promises';
 import { routeRequest } from '../../../api/calls/route-request.ts';
 import { RequestProblem, unlessRejected } from '../../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../../api/jobs/job-body.ts';
@@ -9,6 +8,7 @@ import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
+import { system, wait } from '../../../common/platform/system.ts';
 import type { AdminAction } from '../../../machines/jobs/operations/admin-operations.ts';
 import type { ClientSession } from '../../client/transport.ts';
 import type { GatewayRequest } from '../../session/gateway-pool.ts';
@@ -188,7 +188,7 @@ export class HttpBackend implements JobBackend {
     claim: ClaimOptions,
     options: ClaimWaitOptions,
   ): SettledAndClaimed {
-    if (performance.now() < this.#separateClaimsUntilMs) {
+    if (system.now() < this.#separateClaimsUntilMs) {
       return { jobs: this.claim(claim, options, true), results: this.settle(jobs) };
     }
     const slowResponse = this.#releaseIfLate(body => (body as SettleBody).claimed ?? []);
@@ -199,7 +199,7 @@ export class HttpBackend implements JobBackend {
       if (!(error instanceof RequestProblem)) throw error;
       // Gateways up to 0.4.0 reject the field `claim`. An invalid report fails again here.
       const results = await this.settle(jobs);
-      this.#separateClaimsUntilMs = performance.now() + separateClaimsMs;
+      this.#separateClaimsUntilMs = system.now() + separateClaimsMs;
       return { jobs: results };
     });
     // A claim that has failed or was not made is repeated alone, which reports its own errors.

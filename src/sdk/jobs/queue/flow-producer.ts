@@ -1,10 +1,10 @@
-import { randomUUID } from 'node:crypto';
 import { queueNameSchema } from '../../../api/jobs/job-fields.ts';
 import type { JobInput } from '../../../api/jobs/new-jobs.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
 import { checkSurplus, guardMethods, variadic } from '../../../common/errors/surplus-arguments.ts';
+import { system } from '../../../common/platform/system.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import { sendTraced } from '../../trace-context.ts';
 import {
@@ -109,7 +109,7 @@ export class FlowProducer {
       const {
         queue,
         children: subflows = [],
-        id = randomUUID(),
+        id = system.randomUUID(),
         ...job
       } = parseNode(call, path, flow);
       const children = subflows.map((child, index) =>

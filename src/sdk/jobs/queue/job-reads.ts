@@ -1,4 +1,5 @@
 import type { JobBody } from '../../../api/jobs/job-body.ts';
+import { system } from '../../../common/platform/system.ts';
 import { isTerminal } from '../../../machines/jobs/job.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
 import type { JobBackend } from '../backend/backend.ts';
@@ -16,16 +17,16 @@ export async function readFinishedJob(
   id: string,
   waitMs = Number.POSITIVE_INFINITY,
 ): Promise<JobBody> {
-  const endsAt = performance.now() + waitMs;
+  const endsAt = system.now() + waitMs;
   for (;;) {
-    const remainingMs = Math.max(0, Math.ceil(endsAt - performance.now()));
+    const remainingMs = Math.max(0, Math.ceil(endsAt - system.now()));
     const limits = {
       waitMs: Math.min(longPollMaxMs, remainingMs),
       limitMs: remainingMs + finalReadMaxMs,
     };
     const job = await backend.get(id, limits);
     if (job === undefined) throw new Error(`job ${JSON.stringify(id)} does not exist`);
-    if (isTerminal(job) || performance.now() >= endsAt) return job;
+    if (isTerminal(job) || system.now() >= endsAt) return job;
   }
 }
 

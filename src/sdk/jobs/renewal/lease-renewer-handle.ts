@@ -1,3 +1,4 @@
+import { system } from '../../../common/platform/system.ts';
 import type { JobBackend } from '../backend/backend.ts';
 import {
   type HeldJob,
@@ -58,7 +59,7 @@ export class LeaseRenewerHandle {
     this.#jobs.delete(token);
     this.#endedTokens.push(token);
     if (this.#endedTokens.length > 1) return;
-    setImmediate(() => {
+    system.setImmediate(() => {
       this.#send({ type: 'end', tokens: this.#endedTokens });
       this.#endedTokens = [];
     });
@@ -80,14 +81,14 @@ export class LeaseRenewerHandle {
       });
     } catch (error) {
       // Deferred so that the caller of `new Worker` can attach its error listener first.
-      setImmediate(() => this.#fallBack(error));
+      system.setImmediate(() => this.#fallBack(error));
     }
   }
 
   #fallBack(cause: unknown): void {
     this.#markStarted();
     if (this.#isClosed) return;
-    setTimeout(() => this.#startThread(), this.#restartDelayMs).unref();
+    system.setTimeout(() => this.#startThread(), this.#restartDelayMs).unref();
     this.#restartDelayMs = Math.min(restartDelayMaxMs, 2 * this.#restartDelayMs);
     if (this.#fallbackRenewer !== undefined) return;
     const receive = (message: RenewerMessage): void => this.#receive(message);

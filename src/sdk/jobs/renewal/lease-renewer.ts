@@ -1,3 +1,4 @@
+import { system, type Timer } from '../../../common/platform/system.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { HoldState, JobBackend, JobToken } from '../backend/backend.ts';
@@ -53,7 +54,7 @@ export class LeaseRenewer {
   readonly #backend: JobBackend;
   readonly #onLost: (leaseLoss: LeaseLoss) => void;
   readonly #jobs = new Map<number, TrackedLease>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   readonly #onRenewed: (renewals: LeaseRenewals) => void;
   /**
    * The kinds of request in flight. They are tracked separately, so that an unanswered status poll
@@ -69,7 +70,7 @@ export class LeaseRenewer {
     this.#onRenewed = onRenewed;
     this.#backend = backend;
     this.#onLost = onLost;
-    this.#timer = setInterval(() => {
+    this.#timer = system.setInterval(() => {
       // Expire leases locally: in a partition, requests hang while another worker gets the job.
       this.#expireOverdueLeases();
       this.#tick().catch(() => undefined);
@@ -90,7 +91,7 @@ export class LeaseRenewer {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    system.clearTimeout(this.#timer);
   }
 
   #setDeadlines(job: TrackedLease, sinceMs: number): void {

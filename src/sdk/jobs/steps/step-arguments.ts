@@ -4,6 +4,7 @@ import { millisecondsSchema } from '../../../api/jobs/job-fields.ts';
 import { retryPolicyFields, toRetryPolicy } from '../../../api/jobs/retry-policy.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { checkSurplus } from '../../../common/errors/surplus-arguments.ts';
+import { system } from '../../../common/platform/system.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import { defaultRetryRules } from '../../../machines/jobs/job.ts';
 import { receiveOptionsSchema, stepOptionNamesSchema } from '../argument-schemas.ts';
@@ -42,7 +43,7 @@ function parseDelay(call: string, name: string, ms: number): number {
 
 export const parseSleepMs = (end: number | Date): number =>
   types.isDate(end)
-    ? parseDelay('sleep', 'the time until the date', end.getTime() - Date.now())
+    ? parseDelay('sleep', 'the time until the date', end.getTime() - system.wallNow())
     : parseDelay('sleep', 'the delay (for a point in time, pass a Date)', end);
 
 export function parseReceiveTimeoutMs(options: {

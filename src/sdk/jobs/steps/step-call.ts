@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { AbortScope, unlessAborted } from '../../../common/platform/abort.ts';
+import { system, type Timer } from '../../../common/platform/system.ts';
 import type { DeliveredJob } from '../backend/backend.ts';
 import {
   fillVoidElements,
@@ -69,7 +70,7 @@ export async function callStep(
     outcome = outcomeFromThrow(timeout?.signal.reason ?? thrownValue);
     await Promise.allSettled(completion?.pendingCalls ?? []);
   }
-  clearTimeout(timeout?.timer);
+  system.clearTimeout(timeout?.timer);
   aborts?.detach();
   return { outcome, hasCommitted: completion !== undefined };
 }
@@ -77,9 +78,9 @@ export async function callStep(
 function startTimeout(
   name: string,
   ms: number,
-): { readonly signal: AbortSignal; readonly timer: NodeJS.Timeout } {
+): { readonly signal: AbortSignal; readonly timer: Timer } {
   const controller = new AbortController();
-  const timer = setTimeout(() => {
+  const timer = system.setTimeout(() => {
     const error = new Error(`the step ${JSON.stringify(name)} timed out after ${ms} ms`);
     controller.abort(Object.assign(error, { name: 'TimeoutError' }));
   }, ms);

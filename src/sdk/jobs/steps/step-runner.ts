@@ -1,5 +1,5 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { StepBody, StepOutcomeBody } from '../../../api/jobs/steps.ts';
+import { nextTurn, system } from '../../../common/platform/system.ts';
 import {
   formatStepKey,
   hasEnded,
@@ -52,7 +52,7 @@ export class StepRunner {
   refusal: { readonly error: unknown } | undefined;
   readonly #link: StepLink;
   #hasGivenUp = false;
-  readonly #startedAtMs = performance.now();
+  readonly #startedAtMs = system.now();
 
   constructor(link: StepLink) {
     this.#link = link;
@@ -90,7 +90,7 @@ export class StepRunner {
   /** A new run has the job's whole `timeoutMs`, so a backoff must leave the next attempt most of it. */
   #hasTimeFor(delayMs: number): boolean {
     const { timeout_ms: timeoutMs } = this.#link.job;
-    return timeoutMs === null || performance.now() - this.#startedAtMs + delayMs < timeoutMs / 2;
+    return timeoutMs === null || system.now() - this.#startedAtMs + delayMs < timeoutMs / 2;
   }
 
   runWait(ref: StepRef, wait: Wait, report: Report): Promise<unknown> {

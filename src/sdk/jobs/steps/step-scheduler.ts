@@ -1,3 +1,4 @@
+import { system, type Timer } from '../../../common/platform/system.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import { racingWaitsMax } from '../../../machines/jobs/steps/step.ts';
 import type { HandlerScope } from './handler-scope.ts';
@@ -14,7 +15,7 @@ type PauseRules = {
   readonly pollMs?: number;
   readonly keepsWorker?: boolean;
 };
-type Pause = PauseRules & { readonly ms: number; readonly timer: NodeJS.Timeout; resume(): void };
+type Pause = PauseRules & { readonly ms: number; readonly timer: Timer; resume(): void };
 
 /**
  * Decides when one run of a handler can only wait. A suspended run is abandoned with its promises
@@ -37,7 +38,7 @@ export class StepScheduler {
   readonly #pauses = new Map<Wait, Pause>();
   #hasAbandonedCall = false;
   #lastAwaitedTurn = -1;
-  #graceTimer: NodeJS.Timeout | undefined;
+  #graceTimer: Timer | undefined;
   #isCheckScheduled = false;
 
   constructor(turns: TurnQueue, scope: HandlerScope) {
@@ -65,12 +66,12 @@ export class StepScheduler {
     if (ms === 0) return Promise.resolve();
     return new Promise(resolve => {
       const resume = (): void => {
-        clearTimeout(timer);
+        system.clearTimeout(timer);
         this.#pauses.delete(wait);
         this.#changeActiveCount(1);
         resolve();
       };
-      const timer = setTimeout(resume, ms);
+      const timer = system.setTimeout(resume, ms);
       this.#pauses.set(wait, { ms, timer, resume, ...rules });
       this.#changeActiveCount(-1);
     });
@@ -106,7 +107,7 @@ export class StepScheduler {
     this.isStopped = true;
     this.#turns.expect([]);
     this.#hasAbandonedCall ||= this.#pauses.size > 0;
-    for (const { timer } of this.#pauses.values()) clearTimeout(timer);
+    for (const { timer } of this.#pauses.values()) system.clearTimeout(timer);
     this.#pauses.clear();
     this.#changeActiveCount(0);
   }
@@ -124,13 +125,13 @@ export class StepScheduler {
 
   #changeActiveCount(change: number): void {
     this.#activeCount += change;
-    clearTimeout(this.#graceTimer);
+    system.clearTimeout(this.#graceTimer);
     if (this.#activeCount > 0) return;
     this.#onIdle?.();
     if (this.#isCheckScheduled || !(this.#pauses.size > 0 || this.#hasAbandonedCall)) return;
     this.#isCheckScheduled = true;
     // The handler first gets to react to the last outcome.
-    setImmediate(async () => {
+    system.setImmediate(async () => {
       while (this.#turns.isDraining) await this.#turns.drained;
       this.#isCheckScheduled = false;
       this.#checkBlocked(false);
@@ -148,7 +149,7 @@ export class StepScheduler {
       (hadGrace || this.#lastAwaitedTurn === this.#turns.outcomeCount)
     )
       this.#suspend();
-    else this.#graceTimer = setTimeout(() => this.#checkBlocked(true), otherWorkGraceMs);
+    else this.#graceTimer = system.setTimeout(() => this.#checkBlocked(true), otherWorkGraceMs);
   }
 
   #canSuspend(): boolean {

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { nextTurn, system, type Timer } from '../../../common/platform/system.ts';
 import type { HandlerScope } from './handler-scope.ts';
 import { ObservedPromise } from './observed-promise.ts';
 
@@ -28,7 +28,7 @@ export class TurnQueue {
   #isSorted = true;
   /** The orders of the stored outcomes that the handler has yet to get, descending. */
   #expectedOrders: number[] = [];
-  #graceTimer: NodeJS.Timeout | undefined;
+  #graceTimer: Timer | undefined;
   #onAdded: (() => void) | undefined;
 
   constructor(scope: HandlerScope) {
@@ -90,7 +90,7 @@ export class TurnQueue {
     if (next === undefined) return undefined;
     if (next.order > (this.#expectedOrders.at(-1) ?? next.order))
       return () => this.#awaitExpected();
-    clearTimeout(this.#graceTimer);
+    system.clearTimeout(this.#graceTimer);
     this.#graceTimer = undefined;
     this.#expectedOrders.pop();
     this.#outcomes.pop();
@@ -102,7 +102,7 @@ export class TurnQueue {
    * waits for a lock. If it does not arrive, an edit has removed the step.
    */
   #awaitExpected(): Promise<void> {
-    this.#graceTimer ??= setTimeout(() => {
+    this.#graceTimer ??= system.setTimeout(() => {
       this.#graceTimer = undefined;
       const { requestCount, heldLock } = this.#scope;
       // A handler that holds a lock may be waiting for itself.

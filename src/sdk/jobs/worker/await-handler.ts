@@ -1,3 +1,4 @@
+import { system } from '../../../common/platform/system.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import { JobEnded } from '../job.ts';
 
@@ -20,16 +21,15 @@ export function awaitHandler<Outcome>(
     // A timeout beyond the timer limit (about 24 days) is not enforced locally.
     timeoutMs === null || timeoutMs > timerMaxMs
       ? undefined
-      : setTimeout(() => controller.abort(new JobEnded('timedOut')), timeoutMs);
+      : system.setTimeout(() => controller.abort(new JobEnded('timedOut')), timeoutMs);
   return new Promise<Outcome | undefined>((resolve, reject) => {
     signal.addEventListener('abort', () => {
       const isClosing = (signal.reason as JobEnded).reason === 'closed';
-      clearTimeout(timer);
-      timer = setTimeout(
-        () => resolve(undefined),
-        isClosing ? closeAbortGraceMs : abortGraceMs,
-      ).unref();
+      system.clearTimeout(timer);
+      timer = system
+        .setTimeout(() => resolve(undefined), isClosing ? closeAbortGraceMs : abortGraceMs)
+        .unref();
     });
     handle().then(resolve, reject);
-  }).finally(() => clearTimeout(timer));
+  }).finally(() => system.clearTimeout(timer));
 }

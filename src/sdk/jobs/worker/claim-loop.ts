@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { Backoff } from '../../../common/platform/backoff.ts';
+import { system, wait } from '../../../common/platform/system.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import type { ClaimOptions, DeliveredJob } from '../backend/backend.ts';
 import type { JobPool } from './job-pool.ts';
@@ -82,7 +82,7 @@ export class ClaimLoop {
   wake(): void {
     if (this.#isWakeScheduled) return;
     this.#isWakeScheduled = true;
-    setImmediate(() => {
+    system.setImmediate(() => {
       this.#isWakeScheduled = false;
       this.#onWake();
     });

@@ -1,3 +1,4 @@
+import { system, type Timer } from '../../../common/platform/system.ts';
 import type { DeliveredJob } from '../backend/backend.ts';
 import type { ClaimedJob } from './claimed-job.ts';
 
@@ -26,13 +27,13 @@ type PrefetchOptions = {
 export class PrefetchBuffer {
   readonly #options: Required<PrefetchOptions>;
   readonly #entries: { readonly job: ClaimedJob; readonly sinceMs: number }[] = [];
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #timer: Timer | undefined;
   #suspendedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: PrefetchOptions) {
-    this.#options = { now: () => performance.now(), ...options };
+    this.#options = { now: () => system.now(), ...options };
     if (options.capacity > 0)
-      this.#timer = setInterval(() => this.#releaseIfOverdue(), checkIntervalMs).unref();
+      this.#timer = system.setInterval(() => this.#releaseIfOverdue(), checkIntervalMs).unref();
   }
 
   get capacity(): number {
@@ -74,7 +75,7 @@ export class PrefetchBuffer {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    system.clearTimeout(this.#timer);
   }
 
   #releaseIfOverdue(): void {

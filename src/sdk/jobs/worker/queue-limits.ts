@@ -1,3 +1,4 @@
+import { system } from '../../../common/platform/system.ts';
 import type { JobBackend, QueueBody } from '../backend/backend.ts';
 
 const refreshIntervalMs = 1000;
@@ -28,7 +29,7 @@ export class QueueLimits {
    * the settings again in the background, at most once a second.
    */
   areUnlimited(): boolean {
-    if (performance.now() >= this.#refreshesAtMs) this.#refresh().catch(this.#listener.onError);
+    if (system.now() >= this.#refreshesAtMs) this.#refresh().catch(this.#listener.onError);
     return this.#areUnlimited;
   }
 
@@ -40,7 +41,7 @@ export class QueueLimits {
       areUnlimited = queues.every(isUnlimited);
     } finally {
       this.#areUnlimited = areUnlimited;
-      this.#refreshesAtMs = performance.now() + refreshIntervalMs;
+      this.#refreshesAtMs = system.now() + refreshIntervalMs;
     }
     if (areUnlimited) this.#listener.onUnlimited();
   }

@@ -1,3 +1,4 @@
+import { system } from '../../../common/platform/system.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import { isTransient } from '../../session/retry.ts';
@@ -38,7 +39,7 @@ export class ReportBatcher<Request, Result> {
   submit(request: Request): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#pendingRequests.push({ request, resolve, reject });
-      if (this.#pendingRequests.length === 1) setImmediate(() => this.#flush());
+      if (this.#pendingRequests.length === 1) system.setImmediate(() => this.#flush());
     });
   }
 
@@ -57,7 +58,7 @@ export class ReportBatcher<Request, Result> {
     const { inFlightMax = Number.POSITIVE_INFINITY } = this.#rules;
     const onAnswered = (): void => {
       this.#inFlightCount -= 1;
-      if (this.#pendingRequests.length > 0) setImmediate(() => this.#flush());
+      if (this.#pendingRequests.length > 0) system.setImmediate(() => this.#flush());
     };
     while (this.#pendingRequests.length > 0 && this.#inFlightCount < inFlightMax) {
       this.#inFlightCount += 1;

@@ -1,6 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../../common/memory/outbox.ts';
+import { system } from '../../../common/platform/system.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { mapInSteps } from '../../../common/steps.ts';
 import { mebibyte } from '../../../common/types.ts';
@@ -47,19 +48,19 @@ export const createQueriesHandler =
     call.on('error', () => undefined);
     return {
       handle: ({ queries: batch }) => {
-        const receivedAtMs = performance.now();
+        const receivedAtMs = system.now();
         const start = (request: NumberedQuery): void =>
           handleQuery(context, request, receivedAtMs, responses, sender);
         if (batch.length <= inlineQueriesMax) return batch.forEach(start);
         // Each query may be cheap, but very many of them are not.
         const steps = mapInSteps(batch, request => {
           // While the batch was queued, the stream may have closed or the deadline may have passed.
-          if (responses.isOpen && performance.now() < receivedAtMs + request.leftMs) start(request);
+          if (responses.isOpen && system.now() < receivedAtMs + request.leftMs) start(request);
         });
         responses.holdRequests(scheduler.run(batch.length, steps).catch(context.onRequestError));
       },
       reject: ({ queries: batch }, refusal) => {
-        const nowMs = performance.now();
+        const nowMs = system.now();
         for (const { id, leftMs: remainingMs } of batch) {
           responses.add(id, nowMs + remainingMs, () => ({ refused: refusal }));
         }
@@ -94,14 +95,14 @@ function handleQuery(
           responses.add(id, deadlineMs, encode, holder);
         },
       },
-      Math.max(0, deadlineMs - performance.now()),
+      Math.max(0, deadlineMs - system.now()),
     );
   }
 }
 
 type PendingResponse = {
   readonly id: number;
-  /** The client's deadline, in `performance.now()` time. A later response is dropped. */
+  /** The client's deadline, in `system.now()` time. A later response is dropped. */
   readonly deadlineMs: number;
   /** Encodes the response. */
   readonly encode: () => QueryReply;
@@ -172,7 +173,7 @@ class ResponseBatcher {
       this.#isSendScheduled = false;
       this.#send();
     };
-    setImmediate(() => {
+    system.setImmediate(() => {
       const isLong = this.#hasLargeResponse || this.#pendingResponses.length > inlineQueriesMax;
       if (isLong) void scheduler.admit('Queries').then(send);
       else send();
@@ -182,7 +183,7 @@ class ResponseBatcher {
   #send(): void {
     // A gateway sends the queries of all its clients on one stream, so small responses go first.
     if (this.#hasLargeResponse) this.#pendingResponses.sort(compareSizeClasses);
-    const nowMs = performance.now();
+    const nowMs = system.now();
     const replies: NumberedReply[] = [];
     let [sizeBytes, handledCount] = [0, 0];
     const maxBytes = this.#backlog.budget.isTight ? tightMessageMaxBytes : messageMaxBytes;

@@ -1,4 +1,5 @@
 import { type BufferHolder, uncountedMaxBytes } from '../../../common/memory/buffer-holder.ts';
+import { system } from '../../../common/platform/system.ts';
 import type { QueryReply } from '../../../transport/generated/gossipraft/QueryReply.ts';
 import { createRefusal } from '../rejections.ts';
 
@@ -33,7 +34,7 @@ export function estimateBytes(value: unknown, depth = 0): number {
 
 /** A query whose result is counted in the buffer budget until it is encoded. */
 export type BudgetedQuery = {
-  /** The client's deadline, in `performance.now()` time. */
+  /** The client's deadline, in `system.now()` time. */
   readonly deadlineMs: number;
   execute(remainingMs: number): Promise<PreparedReply>;
   openHolder(): BufferHolder;
@@ -56,13 +57,13 @@ async function repeatWhenReserved(
   holder: BufferHolder,
   sizeBytes: number,
 ): Promise<void> {
-  const timeoutMs = Math.min(waitMaxMs, waitFraction * (deadlineMs - performance.now()));
+  const timeoutMs = Math.min(waitMaxMs, waitFraction * (deadlineMs - system.now()));
   if (!(await holder.waitFor(sizeBytes, Math.max(0, timeoutMs)))) {
     const detail =
       'the requests and responses of other calls have used up the memory of this server';
     return onReply(prepareReply({ refused: createRefusal('REFUSAL_OVERLOADED', detail) }), holder);
   }
-  const reply = await execute(deadlineMs - performance.now());
+  const reply = await execute(deadlineMs - system.now());
   holder.resize(reply.sizeBytes);
   onReply(reply, holder);
 }

@@ -1,4 +1,5 @@
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
+import { system } from '../../../common/platform/system.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { decodeQuery, encodeQueryResult, formatQuery } from '../../../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
@@ -46,7 +47,7 @@ export const query =
   (request, reply, remainingMs, caller, call) =>
     runWithinBudget(
       {
-        deadlineMs: performance.now() + remainingMs,
+        deadlineMs: system.now() + remainingMs,
         execute: timeoutMs => executeQuery(context, request, timeoutMs, caller),
         openHolder: () => new CallBuffers(call, 'Query').open('result', caller, request.name),
         onReply: ({ encode }, holder) => {
@@ -99,7 +100,7 @@ async function runQuery(
   if ('refused' in parsedRequest) return prepareReply(parsedRequest);
   const { name, fields } = parsedRequest;
   const { requestTimes } = context;
-  const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
+  const receivedAtMs = requestTimes === undefined ? 0 : system.now();
   const result = await runAuthorizedQuery(context, caller, parsedRequest, () =>
     mirrorRequest(context, name, fields),
   );
@@ -155,9 +156,9 @@ function describeServerView({ host, nodeId }: ServerContext, appliedIndex: numbe
 
 /** Resolves to the time that it has waited. */
 async function waitToParse({ fields }: QueryRequest): Promise<number> {
-  const startedAtMs = performance.now();
+  const startedAtMs = system.now();
   await scheduler.admit(fields.length);
-  return performance.now() - startedAtMs;
+  return system.now() - startedAtMs;
 }
 
 function parseRequest(

@@ -1,6 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import type { JournalFilter } from '../../../common/journal-filter.ts';
+import { system } from '../../../common/platform/system.ts';
 import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
 import { rejectIfDiverged } from '../../../host/core/rejection.ts';
 import { whenRestoreFinished } from '../../../host/core/restore-finisher.ts';
@@ -115,7 +116,7 @@ function streamChanges<Name extends WatchName>(
   const unsubscribe = requests.onAdvance(pacer.advance);
   const stopAwaiting = requests.awaitCommits();
   // A server without a leader sends no pings, so that its clients time out and fail over.
-  const pingTimer = setInterval(() => {
+  const pingTimer = system.setInterval(() => {
     if (host.view().leader !== undefined) pacer.ping();
   }, pingIntervalMs);
   const stopMonitoring = access.monitor(caller, rule, denial => denyStream(call, denial));
@@ -124,7 +125,7 @@ function streamChanges<Name extends WatchName>(
     pacer.stop();
     stopRepairListener();
     stopMonitoring();
-    clearInterval(pingTimer);
+    system.clearTimeout(pingTimer);
     stopAwaiting();
     unsubscribe();
   };

@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { system } from '../../../common/platform/system.ts';
 import type { AttachedWork__Output as AttachedWork } from '../../../transport/generated/gossipraft/AttachedWork.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
 import type { WorkRequest__Output as WorkRequest } from '../../../transport/generated/gossipraft/WorkRequest.ts';
@@ -15,7 +15,7 @@ export class WorkStreams {
 
   /** Returns the stream's key. */
   add(handler: StreamHandler<WorkRequest>): string {
-    const key = randomUUID();
+    const key = system.randomUUID();
     this.#handlersByKey.set(key, handler);
     return key;
   }

@@ -1,6 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import { decode } from '../../../common/codec/codec.ts';
+import { system } from '../../../common/platform/system.ts';
 import { systemTimers } from '../../../common/scheduling/system-timers.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { waitForEntry } from '../../../host/core/whole-state.ts';
@@ -96,7 +97,7 @@ function connectToDispatcher(
     empty: id => write({ id }),
     ended: leader => end(notLeaderRefusal(leader)),
   });
-  const pingTimer = setInterval(() => write({}), pingIntervalMs);
+  const pingTimer = system.setInterval(() => write({}), pingIntervalMs);
   const stopMonitoring = context.access.monitor(
     new RpcCaller(call),
     toAccessRule(needs.authenticated()),
@@ -104,7 +105,7 @@ function connectToDispatcher(
   );
   const stop = (): void => {
     stopMonitoring();
-    clearInterval(pingTimer);
+    system.clearTimeout(pingTimer);
     connection.close();
   };
   for (const event of closeEvents) call.on(event, stop);

@@ -1,4 +1,5 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
+import { system, type Timer } from '../../../common/platform/system.ts';
 import { OverloadDetector } from '../../../common/resource-usage.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { systemTimers } from '../../../common/scheduling/system-timers.ts';
@@ -51,11 +52,11 @@ export function putEntries(
     const buffers =
       call instanceof LocalServerCall ? undefined : new CallBuffers(call, 'PutEntries');
     const assembler = new ChunkAssembler(buffers?.open('upload'));
-    let chunkTimer: NodeJS.Timeout | undefined;
+    let chunkTimer: Timer | undefined;
     let isClosed = false;
     const stop = (): void => {
       isClosed = true;
-      clearTimeout(chunkTimer);
+      system.clearTimeout(chunkTimer);
       assembler.drop();
     };
     call.on('error', stop);
@@ -82,7 +83,7 @@ export function putEntries(
     };
     return {
       handle: request => {
-        clearTimeout(chunkTimer);
+        system.clearTimeout(chunkTimer);
         const propose = (): void => handlePutRequest(context, request, stream);
         if (request.work.length === 0) propose();
         else
@@ -91,7 +92,7 @@ export function putEntries(
             propose();
           });
         if (!assembler.isWaiting) return;
-        chunkTimer = setTimeout(() => {
+        chunkTimer = system.setTimeout(() => {
           stop();
           call.end();
         }, chunkTimeoutMs);
@@ -105,7 +106,7 @@ export function putEntries(
 }
 
 function handlePutRequest(context: ServerContext, request: PutRequest, stream: PutStream): void {
-  const receivedAtMs = context.requestTimes === undefined ? 0 : performance.now();
+  const receivedAtMs = context.requestTimes === undefined ? 0 : system.now();
   const { requestId, refusalsOnly, turnWaitMs } = request;
   const { role, leader } = context.host.view();
   const refuse = (refused: Refused): void => stream.write({ requestId, refused });
