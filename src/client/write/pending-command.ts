@@ -77,9 +77,10 @@ export const unknownOutcomeError = (message: string): ClusterError =>
 /** The error for the transaction at `index` of a message that the leader refused. */
 export function rejectionError(refused: Refused | null | undefined, index: number): ClusterError {
   const violation = refused?.violations[refused.transactions.indexOf(index)];
-  if (refused && isDenial(refused))
+  if (refused?.reason === 'REFUSAL_INVALID' && violation !== undefined)
+    return new ClusterError('invalidOperation', violation);
+  if (refused && (isDenial(refused) || violation !== undefined))
     return refusalError({ ...refused, detail: violation ?? refused.detail });
-  if (violation !== undefined) return new ClusterError('invalidOperation', violation);
   const message = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
   return new ClusterError(refused ? refusalError(refused).code : 'notUnderstood', message);
 }

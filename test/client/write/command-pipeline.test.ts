@@ -48,5 +48,32 @@ test('the client resends a write rejected as overloaded with the same sequence n
   t.true(receivedCommands.every(({ ackedBelow }) => ackedBelow === 1));
 });
 
+for (const [reason, code] of [
+  ['REFUSAL_INVALID', 'invalidOperation'],
+  ['REFUSAL_PERMISSION_DENIED', 'permissionDenied'],
+  ['REFUSAL_UNVERIFIED', 'noLeader'],
+] as const) {
+  test(`a write that ${reason} names fails with ${code} and its own cause`, async t => {
+    const refused = {
+      reason,
+      detail: 'the first cause',
+      transactions: [0],
+      violations: ['its own'],
+    };
+    const client = await connectToFakeServers(t, [
+      {
+        AckEntries: call => void call.write({ acks: [] }),
+        PutEntries: call => {
+          call.on('data', ({ requestId }: { requestId: number }) =>
+            call.write({ requestId, refused }),
+          );
+        },
+      },
+    ]);
+    const write = client.transact(txn(append('a', 1, '[{}]')), { timeoutMs: 30_000 });
+    await t.throwsAsync(write, { code, message: 'its own' });
+  });
+}
+
 for (const { title, run } of [...inFlightCases, ...writeLaneCases])
   test(title, t => t.notThrowsAsync(async () => run()));
