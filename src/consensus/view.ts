@@ -46,6 +46,8 @@ import type {
 export type View = {
   readonly identity: Identity;
   readonly timings: Timings;
+  /** The election timeout in effect. Slow servers make it longer than the one in `timings`. */
+  readonly electionTimeoutMs: number;
   readonly cluster: ClusterReference;
   /** The active configuration. Undefined while this server is not in a cluster. */
   readonly config: Config | undefined;
@@ -167,6 +169,10 @@ class ReplicaView implements View {
 
   get timings(): Timings {
     return this.#replica.configuredTimings;
+  }
+
+  get electionTimeoutMs(): number {
+    return this.#replica.timings.electionTimeoutMs;
   }
 
   get cluster(): ClusterReference {

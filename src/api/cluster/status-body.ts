@@ -85,6 +85,7 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
     term: fact?.term ?? null,
     leader: fact?.leader ?? null,
     lease_remaining_ms: Math.round(leaseRemainingMs),
+    ...toTimeoutFields(member),
     sync_source: fact?.source ?? null,
     path_length: fact?.depth ?? null,
     last: fact?.last ?? null,
@@ -101,6 +102,11 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
 /** Releases up to 0.7.0 gossip neither a delay nor a priority. */
 const getPriority = ({ fact }: MemberView): number | null =>
   fact?.delayMs === undefined ? null : (fact.priority ?? 0);
+
+const toTimeoutFields = ({ electionTimeoutMs, fact }: MemberView) => ({
+  election_timeout_ms: electionTimeoutMs === undefined ? null : Math.round(electionTimeoutMs),
+  configured_election_timeout_ms: fact ? Math.round(fact.timing.electionTimeoutMs) : null,
+});
 
 function toMemoryFields({ figures, fact }: MemberView) {
   const memory = readMemoryStatus(figures);

@@ -66,6 +66,10 @@ const member = named(
     term: integer.nullable(),
     leader: text.nullable(),
     lease_remaining_ms: integer,
+    election_timeout_ms: integer
+      .nullable()
+      .describe('The election timeout in effect, which grows while servers are slow.'),
+    configured_election_timeout_ms: integer.nullable(),
     sync_source: syncSource,
     path_length: pathLength,
     last: position.nullable(),

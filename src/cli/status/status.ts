@@ -67,10 +67,23 @@ function printSummary(status: Status): void {
           ],
         ]
       : []),
+    ...describeElectionTimeout(members),
     ...describePriorities(status),
     ...describeHold(members),
     ...changes.map(change => ['pending', change]),
   ]);
+}
+
+/** The configured timeout gets no row. */
+export function describeElectionTimeout(members: readonly Member[]): string[][] {
+  const lengthened = members.flatMap(
+    ({ id, election_timeout_ms: timeoutMs, configured_election_timeout_ms: configuredMs }) =>
+      timeoutMs && configuredMs && timeoutMs > configuredMs ? `${id}=${timeoutMs} ms` : [],
+  );
+  if (lengthened.length === 0) return [];
+  return [
+    ['timeout', `slow servers have lengthened the election timeout: ${lengthened.join(', ')}`],
+  ];
 }
 
 /** Equal priorities have no effect, and get no row. */

@@ -60,6 +60,7 @@ export type MemberView = {
   readonly counters: ServerDescription['counters'];
   /** Time left on the leader lease; 0 if the server is not the leader. */
   readonly leaseRemainingMs: number;
+  readonly electionTimeoutMs?: ServerDescription['electionTimeoutMs'];
   /** Software version; undefined if the server is unreachable or older than 0.2. */
   readonly version: string | undefined;
   /** The cluster's feature level according to this server; undefined if it is unreachable. */
@@ -114,6 +115,7 @@ export function buildMemberView(
     ageMs: description === undefined ? Math.round(entry?.ageMs ?? 0) : 0,
     counters: description?.counters,
     leaseRemainingMs: description?.leaseRemainingMs ?? 0,
+    electionTimeoutMs: description?.electionTimeoutMs,
     version: description?.version || undefined,
     commandLevel: description?.commandLevel,
     levelHold: description?.levelHold,

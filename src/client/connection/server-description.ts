@@ -25,6 +25,8 @@ export type ServerDescription = {
   readonly startedAtWallMs: number;
   readonly counters: Counters | undefined;
   readonly leaseRemainingMs: number;
+  /** The election timeout in effect. Undefined up to release 0.8.0. */
+  readonly electionTimeoutMs?: number | undefined;
   /** Servers of other clusters that this server has recently been in contact with. */
   readonly foreigners: readonly Foreigner[];
   /** Pending membership changes from the server's configuration file, with reasons. */
@@ -79,6 +81,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   startedAtWallMs: description.startedAtWallMs,
   counters: description.counters ?? undefined,
   leaseRemainingMs: description.leaseRemainingMs,
+  electionTimeoutMs: description.electionTimeoutMs || undefined,
   foreigners: description.foreigners,
   openChanges: description.openChanges,
   isRecovering: description.isRecovering,

@@ -112,6 +112,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
       ...getIdempotencyMetrics(context),
     },
     leaseRemainingMs,
+    electionTimeoutMs: host.view().electionTimeoutMs,
     foreigners: [...foreignPeers.recent()],
     openChanges: [...openChanges],
     isRecovering: isRecovering(),

@@ -45,6 +45,7 @@ export class GatewayMetrics {
   readonly #isLeaderGauge: Gauge;
   readonly #indexGauge: Gauge;
   readonly #leaseGauge: Gauge;
+  readonly #electionTimeoutGauge: Gauge;
   readonly #readCounter: Counter;
   readonly #readIndexRoundCounter: Counter;
   readonly #peerMessageCounter: Counter;
@@ -85,6 +86,11 @@ export class GatewayMetrics {
     this.#leaseGauge = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', [
       'server',
     ]);
+    this.#electionTimeoutGauge = gauge(
+      'server_election_timeout_seconds',
+      'Election timeout in effect; it grows while servers are slow',
+      ['server'],
+    );
     this.#readCounter = this.#createCounter(
       'server_reads_total',
       'Reads since the server started, by consistency level',
@@ -212,6 +218,8 @@ export class GatewayMetrics {
       this.#serverUp.set({ server }, reachable ? 1 : 0);
       this.#isLeaderGauge.set({ server }, server === leader ? 1 : 0);
       this.#leaseGauge.set({ server }, member.leaseRemainingMs / 1000);
+      if (member.electionTimeoutMs !== undefined)
+        this.#electionTimeoutGauge.set({ server }, member.electionTimeoutMs / 1000);
       for (const { machine, name, value } of figures) {
         this.#machineStats.set({ server, machine, figure: toSnakeCase(name) }, value);
       }
