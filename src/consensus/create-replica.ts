@@ -93,6 +93,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     election: {
       deadline: addMs(now, nextRandomBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
       lostCount: 0,
+      stalledAt: distantPast,
       tally: new Set(),
       preVote: undefined,
       preVotedAt: now,
@@ -134,6 +135,7 @@ const initRanking = ({
 const initDiskState = (): DiskState => ({
   unpersisted: [],
   isStalled: false,
+  isIdle: false,
   syncMs: 0,
   lastSyncMs: 0,
   syncedAt: distantPast,

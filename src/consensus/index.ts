@@ -9,6 +9,7 @@
  */
 
 export { createReplica, emptyMetadata, type ReplicaOptions } from './create-replica.ts';
+export { isRequest } from './state/messages.ts';
 export { step } from './step.ts';
 export { nextDeadline } from './tick.ts';
 export { type View, view } from './view.ts';

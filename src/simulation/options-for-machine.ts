@@ -22,6 +22,7 @@ export function optionsForMachine(
     machines: [machine],
     stormMs,
     neighbour: 'none',
+    lastingFaultKind: undefined,
     // Restarts and snapshots rebuild a state by other means than applying each command once.
     faultKinds: [...faultKinds, 'kill'],
     faultIntervalMs: timings.electionTimeoutMs * random.pick([1, 3] as const),

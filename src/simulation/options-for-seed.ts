@@ -9,6 +9,7 @@ import {
   type Workload,
 } from './core/options.ts';
 import { mixSeed, Random } from './core/random.ts';
+import { withFaultSchedules } from './faults/fault-plan.ts';
 import { sampleMachine } from './models/custom/sample-machine.ts';
 
 /**
@@ -49,7 +50,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
       withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(optionsWithDiskFaults)))),
     ),
   );
-  return withDivergence(withNonVoters(withSampleMachine(withWorkloads)));
+  return withFaultSchedules(withDivergence(withNonVoters(withSampleMachine(withWorkloads))));
 }
 
 /** Picks the basic options for a seed. */

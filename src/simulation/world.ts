@@ -15,7 +15,7 @@ import { getInitialLevel, isListedAsNonVoter, type SimulationOptions } from './c
 import { QuotaScript } from './core/quota-script.ts';
 import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
-import type { Fault } from './faults/fault-plan.ts';
+import { type Fault, listRepairTimes } from './faults/fault-plan.ts';
 import { assertDatesFollowClock } from './faults/final-clock-step.ts';
 import { assertHashesAgree, assertRepaired } from './faults/final-hashes.ts';
 import { ForeignCluster } from './faults/foreign-cluster.ts';
@@ -198,12 +198,13 @@ export class World {
     for (const workload of [...this.#leaseHolders, ...this.#storeReaders, ...this.#jobWorkloads])
       workload.start();
     for (const workload of this.#serviceWorkloads) workload.start();
-    for (const [index, atMs] of this.#options.upgradesAtMs.entries()) {
+    for (const [index, atMs] of this.#options.upgradesAtMs.entries())
       this.#queue.push(atMs, () => this.#servers[index]?.upgrade());
-    }
     for (const fault of plan) this.#queue.push(fault.atMs, () => this.#faultInjector.inject(fault));
-    await this.#runUntil(this.#options.stormMs);
-    this.#faultInjector.repairAll();
+    for (const endMs of listRepairTimes(plan, this.#options)) {
+      await this.#runUntil(endMs);
+      this.#faultInjector.repairAll();
+    }
     this.#env.quota?.endAt(this.#checker.committedCount + 1);
     await this.#runLivenessPhase();
     const runUntil = (endMs: number, isDone?: () => boolean) => this.#runUntil(endMs, isDone);

@@ -206,11 +206,7 @@ export const coreMutants: readonly Mutant[] = [
   ),
   mutant(
     'a new leader does not append a no-op entry',
-    inFile(
-      election,
-      "  appendAsLeader(replica, step, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);\n",
-      '',
-    ),
+    inFile(election, '  appendNoop(replica, step);\n', ''),
   ),
   mutant(
     'repeated gossip about a dead leader keeps resetting election timers',

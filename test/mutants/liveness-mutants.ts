@@ -2,6 +2,7 @@ import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const election = 'consensus/election/election.ts';
 const preVote = 'consensus/election/pre-vote.ts';
+const pullEntries = 'consensus/replication/pull-entries.ts';
 const stalledLeader = 'consensus/election/stalled-leader.ts';
 
 /** Mutants of leader failure detection, pre-vote and sync source selection. */
@@ -118,7 +119,35 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'a leader does not step down when heartbeats arrive but replication stalls',
-    inFile(stalledLeader, 'isNeededForQuorum || ', 'isNeededForQuorum || replica.leader || '),
+    inFile(stalledLeader, 'stalledMs <= timeoutMs', 'stalledMs <= timeoutMs || replica.leader'),
+  ),
+  mutant(
+    'an idle leader stays although no write can reach it',
+    inFile(stalledLeader, '!isFeedingQuorum(replica, otherVoters)', 'false'),
+  ),
+  mutant(
+    'an idle leader stays although no large write can reach it',
+    inFile(pullEntries, 'isPadded: pullStream.source', 'isPadded: false && pullStream.source'),
+  ),
+  mutant(
+    'an idle leader writes because a follower pulls through another server',
+    inFile(stalledLeader, 'id = source;', 'id = undefined;'),
+  ),
+  mutant(
+    'two servers that followers cannot dial take turns as the leader',
+    inFile('consensus/election/rounds.ts', ' + delayMs);', ');'),
+  ),
+  mutant(
+    'a follower pads its requests although no other leader can be elected',
+    inFile(pullEntries, 'if (usesTree(replica)) return true;', 'if (replica) return true;'),
+  ),
+  mutant(
+    'a follower that was slow a moment ago delays a failover',
+    inFile('consensus/gossip/local-health.ts', 'recoveryFraction = 0.15', 'recoveryFraction = 0'),
+  ),
+  mutant(
+    'an idle follower whose disk was slow delays a failover',
+    inFile('consensus/gossip/local-health.ts', 'replica.disk.isIdle ? 0 : ', ''),
   ),
   mutant(
     'a pause of the process counts as a stalled disk',
@@ -140,13 +169,13 @@ export const livenessMutants: readonly Mutant[] = [
     'a leader steps down while a voter is catching up',
     inFile(
       stalledLeader,
-      '!isAwaitingCommit || lastIndexSum !== leadership.lastIndexSum',
-      '!isAwaitingCommit',
+      '!isAwaitingProgress || lastIndexSum !== leadership.lastIndexSum',
+      '!isAwaitingProgress',
     ),
   ),
   mutant(
     'a stalled leader steps down although no other server can be elected',
-    inFile(stalledLeader, 'isNeededForQuorum || ', 'false && isNeededForQuorum || '),
+    inFile(stalledLeader, 'if (!isQuorum(', 'if (false && !isQuorum('),
   ),
   mutant(
     'followers keep waiting for a leader that has stepped down',

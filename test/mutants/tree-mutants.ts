@@ -23,11 +23,7 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'a source keeps feeding a follower that has switched',
-    inFile(
-      'consensus/replication/serve-entries.ts',
-      'if (hasSwitchedSource(replica, puller))',
-      'if (hasSwitchedSource(replica, puller) === null)',
-    ),
+    inFile('consensus/replication/serve-entries.ts', ' || hasSwitchedSource(replica, puller)', ''),
   ),
   treeMutant(
     'position reports are forwarded one by one',

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { system, type Timer } from '../../common/platform/system.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
+import { paddingBytes } from '../../transport/wire/chunks.ts';
 import type { Channel, ChannelPool } from './channel-pool.ts';
 import type { ChannelAccess, Relays } from './tunnel.ts';
 
@@ -12,8 +13,6 @@ const probeIntervalMs = 500;
 const returnIntervalMs = 2000;
 /** A change of path interrupts calls, so a link that comes and goes must not cause one each time. */
 const returnProbes = 3;
-/** A probe fills more than a packet, or it would pass a link that drops only large ones. */
-const paddingBytes = 1500;
 
 /** Moves the channels of a server to relays while it is out of reach, and back when it is not. */
 export class PathSelector {

@@ -2,7 +2,7 @@ import { assert } from '../../common/assert.ts';
 import { shouldAwaitReply } from '../gossip/local-health.ts';
 import { installConfig } from '../membership/configuration.ts';
 import { deferCommit, oldLeaseRemainingMs, recordOldLeaseEnd } from '../reads/leader-lease.ts';
-import { appendAsLeader } from '../replication/append.ts';
+import { appendNoop } from '../replication/append.ts';
 import { deriveClusterId } from '../state/cluster-identity.ts';
 import { getMsSinceLeaderChange } from '../state/leader-change.ts';
 import { lastPosition } from '../state/log.ts';
@@ -18,7 +18,7 @@ import {
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import { addMs, expediteHeartbeat, restartElectionTimer } from '../state/time.ts';
 import { baseFanOut, getRank } from '../state/topology.ts';
-import type { Fact, KnownFact, MonotonicMs, NodeId, WallMs } from '../state/types.ts';
+import type { Fact, KnownFact, MonotonicMs, NodeId } from '../state/types.ts';
 import { initHandOver } from './hand-over.ts';
 import {
   considerPreVote,
@@ -265,7 +265,7 @@ function becomeLeader(replica: Replica, step: StepContext): void {
   const waitMs = (replica.leases.deferCommitUntil ?? step.now) - step.now;
   if (waitMs > 0) emit(step, { type: 'waitingForOldLease', waitMs });
   // Append a no-op: entries of older terms commit only through one of our term (Raft §5.4.2, §8).
-  appendAsLeader(replica, step, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);
+  appendNoop(replica, step);
   startRound(replica, step);
   expediteHeartbeat(replica, step.now);
 }

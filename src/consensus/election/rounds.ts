@@ -87,7 +87,22 @@ const getLeaderTimeoutMs = (replica: Replica): number =>
  * §5.2, this timeout is not randomized: pre-vote ranking prevents split votes.
  */
 function resetLeaderTimeout(replica: Replica): void {
-  replica.election.deadline = addMs(replica.evidence.seenAt, getLeaderTimeoutMs(replica));
+  const { election, evidence } = replica;
+  const delayMs = getCampaignDelayMs(replica, evidence.seenAt);
+  election.deadline = addMs(evidence.seenAt, getLeaderTimeoutMs(replica) + delayMs);
+}
+
+/** For this many election timeouts after its replication has stalled, a server campaigns late. */
+const stallMemoryElectionTimeouts = 20;
+
+/**
+ * Returns how long a former leader whose replication stalled lets others campaign first. It has the
+ * longest log and would win again, or take turns with another server that followers cannot dial.
+ */
+export function getCampaignDelayMs({ election, timings }: Replica, now: MonotonicMs): number {
+  const { electionTimeoutMs } = timings;
+  const isRecent = now - election.stalledAt < stallMemoryElectionTimeouts * electionTimeoutMs;
+  return isRecent ? 2 * electionTimeoutMs : 0;
 }
 
 /** Marks the leader as probably down. The election timeout is shorter until its next heartbeat. */

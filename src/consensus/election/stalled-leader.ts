@@ -1,3 +1,4 @@
+import { appendNoop } from '../replication/append.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { getLiveVoters } from '../state/live-voters.ts';
 import { isQuorum } from '../state/quorum.ts';
@@ -6,6 +7,7 @@ import type { StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
+import { getCampaignDelayMs } from './rounds.ts';
 
 /**
  * The slowest link speed assumed when deciding whether replication has stalled. Large entries need
@@ -17,13 +19,17 @@ const slowestBytesPerMs = 100;
  * matching entry, receive a batch and acknowledge it.
  */
 const roundTripsToResume = 4;
+/** An idle leader gives a follower this many heartbeat intervals to move to another sync source. */
+const sourceSwitchHeartbeats = 1.5;
 
 /**
  * Steps down if followers receive heartbeats but replication makes no progress, for example on a
  * network that drops large packets. Such a leader would otherwise stay forever and commit nothing.
  *
- * Applies only if the other voters form a quorum. The server then delays its next campaign, because
- * it has the longest log and would win again.
+ * If the followers' requests do not arrive, neither does a write that could stall. An idle leader
+ * then appends a no-op, and so steps down only where a client's write would have had that result.
+ *
+ * Applies only if the other voters form a quorum. The server then delays its campaigns.
  */
 export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const { leadership, timings, leases, election } = replica;
@@ -32,11 +38,22 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   // A voter that is catching up counts as progress, even though new entries cannot commit yet.
   const lastIndexSum = otherVoters.reduce((sum, { last }) => sum + last.index, 0);
   const [oldestBatch] = leadership.uncommitted;
-  const isAwaitingCommit = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
+  const isAwaitingProgress =
+    oldestBatch === undefined
+      ? leadership.transfer === undefined && !isFeedingQuorum(replica, otherVoters)
+      : leases.deferCommitUntil === undefined;
   // Most followers in a tree do not pull from a new leader yet, even if nothing else reaches it.
   if (isTreeForming(replica, step.now)) leadership.progressAt = step.now;
-  if (!isAwaitingCommit || lastIndexSum !== leadership.lastIndexSum) {
+  if (!isAwaitingProgress || lastIndexSum !== leadership.lastIndexSum) {
     leadership.lastIndexSum = lastIndexSum;
+    leadership.progressAt = step.now;
+    return;
+  }
+  if (!isQuorum(replica.config, new Set(otherVoters.map(({ owner }) => owner)))) return;
+  const stalledMs = step.now - leadership.progressAt;
+  if (oldestBatch === undefined) {
+    if (stalledMs < sourceSwitchHeartbeats * timings.heartbeatIntervalMs) return;
+    appendNoop(replica, step);
     leadership.progressAt = step.now;
     return;
   }
@@ -46,18 +63,31 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
     timings.electionTimeoutMs +
     estimateResumeMs(replica, otherVoters, step.now) +
     Math.max(oldestBatch.bytes, batchBytes) / slowestBytesPerMs;
-  const isNeededForQuorum = !isQuorum(
-    replica.config,
-    new Set<NodeId>(otherVoters.map(({ owner }) => owner)),
-  );
-  if (isNeededForQuorum || step.now - leadership.progressAt <= timeoutMs) return;
+  if (stalledMs <= timeoutMs) return;
   // The entries have arrived, and the followers' disks would be as slow under another leader.
   const receivers = otherVoters
     .filter(({ last }) => last.term === replica.term && last.index >= oldestBatch.lastIndex)
     .map(({ owner }) => owner);
   if (isQuorum(replica.config, new Set([replica.identity.id, ...receivers]))) return;
   becomeFollower(replica, step, 'fruitless');
-  election.deadline = addMs(step.now, 2 * timings.electionTimeoutMs);
+  election.stalledAt = step.now;
+  election.deadline = addMs(step.now, getCampaignDelayMs(replica, step.now));
+}
+
+/** Whether this leader and the voters whose chains of sync sources end at it are a quorum. */
+function isFeedingQuorum(replica: Replica, voters: readonly Fact[]): boolean {
+  const { config, facts, identity, pullers } = replica;
+  const isFed = (voter: NodeId): boolean => {
+    let id: NodeId | undefined = voter;
+    for (let hops = 0; id !== undefined && hops < facts.size; hops += 1) {
+      const source: NodeId | undefined = facts.get(id)?.fact.source;
+      if (source === identity.id) return pullers.has(id);
+      id = source;
+    }
+    return false;
+  };
+  const fedIds = voters.map(({ owner }) => owner).filter(isFed);
+  return isQuorum(config, new Set([identity.id, ...fedIds]));
 }
 
 /**

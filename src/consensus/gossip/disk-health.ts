@@ -14,6 +14,8 @@ const peerDurationsMax = 3;
 const stallElectionTimeouts = 2;
 /** An idle server forgets how slow its disk was after this many configured election timeouts. */
 const memoryElectionTimeouts = 60;
+/** A follower's disk is idle after this many configured election timeouts without a write. */
+const idleElectionTimeouts = 3;
 
 /** The oldest append may be written together with any other. Their sum would grow during a stall. */
 function estimateTransferMs(writes: readonly PendingWrite[]): number {
@@ -40,6 +42,7 @@ function recordSync({ disk }: Replica, durationMs: number, now: MonotonicMs): vo
   disk.syncMs = Math.min(durationMs, disk.lastSyncMs);
   disk.lastSyncMs = durationMs;
   disk.syncedAt = now;
+  disk.isIdle = false;
 }
 
 /**
@@ -69,6 +72,7 @@ export function checkDisk(replica: Replica, step: StepContext): void {
   const [oldestWrite] = disk.unpersisted;
   const memoryMs = memoryElectionTimeouts * configuredTimings.electionTimeoutMs;
   if (oldestWrite === undefined && step.now - disk.syncedAt > memoryMs) disk.syncMs = 0;
+  disk.isIdle = oldestWrite === undefined && (disk.isIdle || isIdleFollower(replica, step.now));
   if (oldestWrite !== undefined) {
     const timeoutMs =
       getWriteTimeoutMs(replica, oldestWrite) + estimateTransferMs(disk.unpersisted);
@@ -79,6 +83,15 @@ export function checkDisk(replica: Replica, step: StepContext): void {
   disk.isStalled = isStalled;
   emit(step, { type: isStalled ? 'diskStalled' : 'diskRecovered' });
 }
+
+/** A server without a leader is never idle, because it may be waiting for the writes of a voter. */
+const isIdleFollower = (
+  { role, leader, disk, configuredTimings }: Replica,
+  now: MonotonicMs,
+): boolean =>
+  role === 'follower' &&
+  leader !== undefined &&
+  now - disk.syncedAt > idleElectionTimeouts * configuredTimings.electionTimeoutMs;
 
 function getWriteTimeoutMs({ timings, health }: Replica, write: PendingWrite): number {
   if (write.committedAfterMs === undefined)

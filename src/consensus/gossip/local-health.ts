@@ -21,7 +21,9 @@ const lateFraction = 0.25;
 const timeoutPerLateness = 20;
 /** A false suspicion costs a large cluster many connections, so any lateness counts this much. */
 const treeMultiplierMin = 5;
-/** This many punctual timers lower the needed timeout by the configured one. */
+/** A punctual timer removes this share of the extra time, so the need falls about as it rises. */
+const recoveryFraction = 0.15;
+/** At most this many punctual timers lower the needed timeout by the configured one. */
 const recoveryHeartbeats = 10;
 /** Between a vote request and its reply, two servers each block for two syncs. */
 const timeoutPerSync = 5;
@@ -42,23 +44,28 @@ export function recordLateness(replica: Replica, lateMs: number): void {
   const { configuredTimings, health } = replica;
   const configuredMs = configuredTimings.electionTimeoutMs;
   const currentMs = configuredMs + health.overloadMs;
-  const treeMs = lateMs > 0 && usesTree(replica) ? treeMultiplierMin * configuredMs : 0;
+  const baseMs = (usesTree(replica) ? treeMultiplierMin : 1) * configuredMs;
   const raisedMs = Math.min(
-    Math.max(treeMs, timeoutPerLateness * lateMs),
+    lateMs > 0 ? Math.max(baseMs, timeoutPerLateness * lateMs) : 0,
     // One pause, however long, only doubles the timeout: it is not steady slowness.
     2 * currentMs,
     timeoutMultiplierMax * configuredMs,
   );
-  const loweredMs = Math.max(configuredMs, currentMs - configuredMs / recoveryHeartbeats);
+  const recoveredMs = Math.max(
+    recoveryFraction * (currentMs - baseMs),
+    configuredMs / recoveryHeartbeats,
+  );
+  const loweredMs = Math.max(configuredMs, currentMs - recoveredMs);
   health.overloadMs = Math.round(Math.max(raisedMs, loweredMs) - configuredMs);
 }
 
 /** Returns the election timeout that this server needs, if the configured one is too short. */
 export function getNeededTimeoutMs(replica: Replica): number | undefined {
   const { electionTimeoutMs: configuredMs } = replica.configuredTimings;
+  const syncMs = replica.disk.isIdle ? 0 : replica.disk.syncMs;
   const neededMs = Math.max(
     configuredMs + replica.health.overloadMs,
-    Math.min(timeoutMultiplierMax * configuredMs, timeoutPerSync * replica.disk.syncMs),
+    Math.min(timeoutMultiplierMax * configuredMs, timeoutPerSync * syncMs),
   );
   return neededMs > configuredMs ? Math.ceil(neededMs) : undefined;
 }

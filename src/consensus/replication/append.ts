@@ -55,6 +55,10 @@ export function appendAsLeader(
   leadership.uncommittedBytes += bytes;
 }
 
+export function appendNoop(replica: Replica, step: StepContext): void {
+  appendAsLeader(replica, step, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);
+}
+
 /** Truncates an uncommitted log suffix that conflicts with the sync source's log. */
 export function truncate(
   replica: Replica,

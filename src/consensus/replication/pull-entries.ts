@@ -1,4 +1,5 @@
 import { observeTerm } from '../election/roles.ts';
+import { getLiveVoters } from '../state/live-voters.ts';
 import {
   findMatchHint,
   hasPosition,
@@ -9,12 +10,14 @@ import {
   totalEntryBytes,
 } from '../state/log.ts';
 import { isSamePosition } from '../state/position.ts';
-import type { Replica } from '../state/replica.ts';
+import { isQuorum } from '../state/quorum.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
 import type { PullStream } from '../state/replica-state.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import type {
   Entry,
   LogIndex,
+  MonotonicMs,
   NodeId,
   Position,
   PullBatch,
@@ -72,10 +75,22 @@ function sendPullRequest(replica: Replica, step: StepContext, pullStream: PullSt
     consumedBytes: pullStream.consumedBytes,
     windowBytes: replica.limits.pullWindowBytes,
     awaitsCommits: pullStream.awaitsCommits,
+    isPadded: pullStream.source === replica.leader && isLeaderReplaceable(replica, step.now),
   };
   pullStream.ackedBytes = pullStream.consumedBytes;
   pullStream.requestedAt = step.now;
   send(step, pullStream.source, body);
+}
+
+/**
+ * Whether the voters could elect another leader. Only then is it worth losing the stream to a leader
+ * that receives no large packets. A large cluster's gossip is too old to tell.
+ */
+function isLeaderReplaceable(replica: Replica, now: MonotonicMs): boolean {
+  if (usesTree(replica)) return true;
+  const ids = getLiveVoters(replica, now).map(({ owner }) => owner);
+  const followerIds = [replica.identity.id, ...ids.filter(id => id !== replica.leader)];
+  return isQuorum(replica.config, new Set(followerIds));
 }
 
 /**

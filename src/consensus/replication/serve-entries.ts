@@ -13,6 +13,7 @@ import type {
   Entry,
   Event,
   LogIndex,
+  MonotonicMs,
   NodeId,
   Position,
   PullEntries,
@@ -23,8 +24,8 @@ import { updatePacing } from './pacing.ts';
 
 type EntriesReadEvent = Extract<Event, { type: 'entriesRead' }>;
 
-/** A follower's pull stream is closed after this many election timeouts without a request. */
-const maxIdleElectionTimeouts = 4;
+/** A pull stream is closed after this many election timeouts without a request. Four are due. */
+const maxIdleElectionTimeouts = 2;
 
 /** Handles PullEntries on the sync source: opens a stream or updates its flow-control window. */
 export function onPullEntries(
@@ -141,16 +142,17 @@ export function refusePull(
 export function servePullers(replica: Replica, step: StepContext): void {
   serveDeferredPulls(replica, step);
   for (const puller of replica.pullers.values()) {
-    if (
-      step.now - puller.heardAt >
-      maxIdleElectionTimeouts * getPeerTimeoutMs(replica, puller.id)
-    ) {
+    if (isSilent(replica, puller, step.now) || hasSwitchedSource(replica, puller))
       replica.pullers.delete(puller.id);
-      continue;
-    }
-    if (hasSwitchedSource(replica, puller)) replica.pullers.delete(puller.id);
     else servePuller(replica, step, puller);
   }
+}
+
+function isSilent(replica: Replica, { id, heardAt }: Puller, now: MonotonicMs): boolean {
+  // A follower with a longer configured timeout sends fewer requests.
+  const configuredMs = replica.facts.get(id)?.fact.timing.electionTimeoutMs ?? 0;
+  const timeoutMs = Math.max(configuredMs, getPeerTimeoutMs(replica, id));
+  return now - heardAt > maxIdleElectionTimeouts * timeoutMs;
 }
 
 /**

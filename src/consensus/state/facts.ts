@@ -18,7 +18,7 @@ export type Entry = {
   readonly term: Term;
   /** The leader's timestamp in Unix milliseconds; 0 in a `noop`. Not comparable across terms. */
   readonly wallMs: WallMs;
-  /** A `noop` is a new leader's first entry and has no payload. */
+  /** A `noop` has no payload. It starts a term, or tests whether an idle leader can commit. */
   readonly kind: 'noop' | 'command';
   /** The encoded command. The consensus core never parses it. */
   readonly payload: Uint8Array;

@@ -65,6 +65,8 @@ export type PullEntries = {
   readonly windowBytes: number;
   /** Whether the source should send each new commit position at once. Absent means false. */
   readonly awaitsCommits?: boolean;
+  /** Whether the request fills more than a packet, so that it arrives only if a large write would. */
+  readonly isPadded?: boolean;
 };
 /**
  * A batch of entries from a sync source.
@@ -125,3 +127,12 @@ export type MessageBody =
   | UpdatePosition
   | UpdatePositionReply;
 export type Message = { readonly envelope: Envelope; readonly body: MessageBody };
+
+/** The messages on a connection that their sender has dialled. A reply uses that of its request. */
+export type PeerRequest = Heartbeat | RequestVote | PullEntries | UpdatePosition;
+
+export const isRequest = (body: MessageBody): body is PeerRequest =>
+  body.type === 'heartbeat' ||
+  body.type === 'requestVote' ||
+  body.type === 'pullEntries' ||
+  body.type === 'updatePosition';

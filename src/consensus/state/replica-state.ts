@@ -263,6 +263,8 @@ export type ElectionState = {
   deadline: MonotonicMs;
   /** The number of elections we have lost by timeout since the last known leader. */
   lostCount: number;
+  /** When we last stepped down because replication had stalled. */
+  stalledAt: MonotonicMs;
   /** The servers that have granted us their vote or pre-vote in the current campaign. */
   readonly tally: Set<NodeId>;
   /** The server that we have pre-voted for, possibly ourselves. */
@@ -363,6 +365,8 @@ export type DiskState = {
   /** Oldest first. */
   unpersisted: PendingWrite[];
   isStalled: boolean;
+  /** Whether `syncMs` is too old to delay a failover. The next write measures the disk again. */
+  isIdle: boolean;
   /** How long syncs currently take; 0 if unknown. */
   syncMs: number;
   /** The duration and the end of the latest sync. */

@@ -73,7 +73,7 @@ export class ServerEndpoint {
 
   /** Opens a client session. */
   openSession(payload: Uint8Array, respond: (respond: ProposalOutcome) => void): void {
-    this.#runIfAlive(({ host: { requests, applyLoop }, replica }) => {
+    this.#receiveWrite(({ host: { requests, applyLoop }, replica }) => {
       const respondRefused = (): void => respond({ type: 'refused', leader: replica.leader });
       requests.propose([payload], proposalResult => {
         if (proposalResult.type !== 'appended') return respondRefused();
@@ -93,7 +93,7 @@ export class ServerEndpoint {
     payload: Uint8Array,
     respond: (respond: ProposalOutcome) => void,
   ): void {
-    this.#runIfAlive(({ host, replica }) => {
+    this.#receiveWrite(({ host, replica }) => {
       const finishRequest = (outcome: ProposalOutcome): void => {
         unsubscribe();
         respond(outcome);
@@ -128,7 +128,7 @@ export class ServerEndpoint {
    * Proposes a command without reporting the outcome. The client retries unacknowledged commands.
    */
   propose(payload: Uint8Array): void {
-    this.#runIfAlive(({ host }) => {
+    this.#receiveWrite(({ host }) => {
       const command = decodeCommand(payload);
       const isTransact = command.type === 'transact';
       const { reason } = (isTransact && checkAdmission(host, [command])) || {};
@@ -153,7 +153,7 @@ export class ServerEndpoint {
 
   /** Connects to the job dispatcher. Returns undefined unless this server is a running leader. */
   connectDispatcher(listener: ClaimListener): DispatcherConnection | undefined {
-    const process = this.#server.process;
+    const process = this.#dial();
     if (process === undefined || process.isPaused || process.replica.role !== 'leader') {
       return undefined;
     }
@@ -187,7 +187,7 @@ export class ServerEndpoint {
 
   /** Runs a state machine query. The callback receives undefined if the server rejects it. */
   query(request: QueryRequest, onResult: (result: QuerySuccess | undefined) => void): void {
-    this.#runIfAlive(process => {
+    this.#receive(process => {
       const fromMs = this.#env.now();
       process.query(request, reply =>
         onResult(reply.answer && { answer: reply.answer, index: reply.index, fromMs }),
@@ -201,7 +201,7 @@ export class ServerEndpoint {
     key: ByteString,
     respond: (result: KeyReadResult | undefined) => void,
   ): void {
-    this.#runIfAlive(process => {
+    this.#receive(process => {
       const read = (): ObservedRead => {
         const result = this.#readKey(process, key);
         // The leader lease must still be valid when the read finishes, however long it takes.
@@ -226,7 +226,7 @@ export class ServerEndpoint {
     { filter, after }: { readonly filter: WatchFilter<'keys'>; readonly after: number | undefined },
     watcher: Watcher<WatchChange<'keys'>>,
   ): WatchStream | undefined {
-    const process = this.#server.process;
+    const process = this.#dial();
     if (process === undefined || process.isPaused) return undefined;
     const { requests, applyLoop, queries } = process.host;
     let isStopped = false;
@@ -255,7 +255,7 @@ export class ServerEndpoint {
   }
 
   subscribe(session: number, subscriber: AckSubscriber): (() => void) | undefined {
-    return this.#server.process?.host.requests.subscribe(session, subscriber);
+    return this.#dial()?.host.requests.subscribe(session, subscriber);
   }
 
   /** Reads journal entries from the archive or the log. */
@@ -263,7 +263,7 @@ export class ServerEndpoint {
     request: Omit<PageRequest, 'throughSeq'>,
     respond: (page: EntryPage, appliedIndex: number) => void,
   ): void {
-    this.#runIfAlive(process => {
+    this.#receive(process => {
       const { applyLoop, log, timers } = process.host;
       const { archive } = process;
       const sources = { state: applyLoop.state, log, archive, timers };
@@ -289,7 +289,7 @@ export class ServerEndpoint {
 
   /** Reads a key at an earlier revision. Returns undefined if the server is down or paused. */
   readAtRevision(key: ByteString, revision: number): HistoricalRead | undefined {
-    const process = this.#server.process;
+    const process = this.#dial();
     if (process === undefined || process.isPaused) return undefined;
     const { applyLoop, queries } = process.host;
     const { states, appliedIndex: index } = applyLoop.state;
@@ -310,8 +310,17 @@ export class ServerEndpoint {
     process.stall(this.#randoms.long.between(0, process.replica.timings.leaseMs));
   }
 
-  #runIfAlive(run: (process: SimulatedProcess) => void): void {
-    const { process } = this.#server;
+  /** Returns the server's process, unless it is down or its port is closed. */
+  #dial(): SimulatedProcess | undefined {
+    return this.#env.network.canClientDial(this.#server.id) ? this.#server.process : undefined;
+  }
+
+  #receive(run: (process: SimulatedProcess) => void): void {
+    const process = this.#dial();
     process?.runIfAlive(() => run(process));
+  }
+
+  #receiveWrite(run: (process: SimulatedProcess) => void): void {
+    if (this.#env.network.canClientWrite(this.#server.id)) this.#receive(run);
   }
 }

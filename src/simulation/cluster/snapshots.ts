@@ -53,8 +53,7 @@ export class SimulatedSnapshots implements SnapshotStore {
     const { id, random, env } = this.#options;
     const { network, options, coverage } = env;
     if (this.#lifetime.hasExited) return neverSettles;
-    const isPartitioned = (): boolean =>
-      network.isBlocked(source, id) || network.isBlocked(id, source);
+    const isPartitioned = (): boolean => !network.canDial(id, source);
     const initialPeer = env.getPeerData(source);
     const initialSnapshot = initialPeer?.disk.snapshot;
     const assertAgrees = initialPeer?.repair.createGuard();

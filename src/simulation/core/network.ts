@@ -1,3 +1,4 @@
+import { isRequest } from '../../consensus/index.ts';
 import type { Message, MessageBody, NodeId } from '../../consensus/state/types.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { SimulationOptions } from './options.ts';
@@ -7,6 +8,8 @@ type Link = {
   readonly random: Random;
   /** The number of active faults that block this link. */
   blockCount: number;
+  /** The number of active faults that keep the link's sender from dialling its receiver. */
+  dialBlockCount: number;
   extraLoss: number;
   extraDelayMs: number;
   /** Whether the link drops messages that carry log entries. Other messages pass. */
@@ -36,11 +39,17 @@ const stableLossRateMax = 0.02;
 /** The probability that a message may overtake earlier ones when reordering is enabled. */
 const reorderProbability = 0.1;
 
+/**
+ * `closed`: neither a server nor a client can dial the port, but the server's own connections work.
+ * `losesLargeMessages`: commands and padded requests neither reach the server nor leave it.
+ */
+export type PortFault = 'closed' | 'losesLargeMessages';
+
 export type NetworkTotals = { sent: number; lost: number; duplicated: number };
 
 /**
  * Simulates one-way links between servers, with delay, reordering, loss, duplication and
- * partitions.
+ * partitions. A request and its reply need a connection that the requester can dial.
  */
 export class Network {
   readonly totals: NetworkTotals = { sent: 0, lost: 0, duplicated: 0 };
@@ -49,6 +58,8 @@ export class Network {
   readonly #deliver: (message: Message) => void;
   readonly #links = new Map<string, Link>();
   readonly #nodes = new Map<NodeId, NetworkNode>();
+  /** The active faults of servers' ports. */
+  readonly #portFaults = new Set<{ readonly id: NodeId; readonly fault: PortFault }>();
   #isStable = false;
 
   constructor(options: SimulationOptions, queue: EventQueue, deliver: (message: Message) => void) {
@@ -76,9 +87,7 @@ export class Network {
     const { duplication } = this.#options.network;
     const loss = Math.min(this.#options.network.loss, this.#isStable ? stableLossRateMax : 1);
     this.totals.sent += 1;
-    const isEntryDropped =
-      link.dropsEntries && 'entries' in message.body && message.body.entries.length > 0;
-    if (link.blockCount > 0 || isEntryDropped || link.random.chance(loss + link.extraLoss)) {
+    if (this.#isDropped(link, message) || link.random.chance(loss + link.extraLoss)) {
       this.totals.lost += 1;
       return;
     }
@@ -102,6 +111,37 @@ export class Network {
     return this.#link(from, to).blockCount > 0;
   }
 
+  /** Drops the connections that `from` opens to `to`. Returns a function that ends the fault. */
+  blockDial(from: NodeId, to: NodeId): () => void {
+    const link = this.#link(from, to);
+    link.dialBlockCount += 1;
+    return () => {
+      link.dialBlockCount -= 1;
+    };
+  }
+
+  /** Returns a function that ends the fault. */
+  breakPort(id: NodeId, fault: PortFault): () => void {
+    const portFault = { id, fault };
+    this.#portFaults.add(portFault);
+    return () => void this.#portFaults.delete(portFault);
+  }
+
+  /** Whether a request of `from` reaches `to` now, and its reply returns. */
+  canDial(from: NodeId, to: NodeId): boolean {
+    return !this.isBlocked(from, to) && !this.isBlocked(to, from) && !this.#isDialBlocked(from, to);
+  }
+
+  /** Whether the network lets a client's small requests reach the server now. */
+  canClientDial(id: NodeId): boolean {
+    return !this.#hasPortFault(id, 'closed');
+  }
+
+  /** Like `canClientDial`, for a write. Every write counts as a large message. */
+  canClientWrite(id: NodeId): boolean {
+    return this.canClientDial(id) && !this.#hasPortFault(id, 'losesLargeMessages');
+  }
+
   reset(from: NodeId, to: NodeId): void {
     this.#link(from, to).connection += 1;
   }
@@ -114,6 +154,28 @@ export class Network {
 
   setDropsEntries(from: NodeId, to: NodeId, dropsEntries: boolean): void {
     this.#link(from, to).dropsEntries = dropsEntries;
+  }
+
+  #isDropped(link: Link, { envelope: { from, to }, body }: Message): boolean {
+    if (link.blockCount > 0) return true;
+    if (isRequest(body) ? this.#isDialBlocked(from, to) : this.#isDialBlocked(to, from))
+      return true;
+    if (link.dropsEntries && 'entries' in body && body.entries.length > 0) return true;
+    return (
+      (this.#hasPortFault(from, 'losesLargeMessages') ||
+        this.#hasPortFault(to, 'losesLargeMessages')) &&
+      isLarge(body)
+    );
+  }
+
+  #isDialBlocked(from: NodeId, to: NodeId): boolean {
+    return this.#link(from, to).dialBlockCount > 0 || this.#hasPortFault(to, 'closed');
+  }
+
+  #hasPortFault(id: NodeId, fault: PortFault): boolean {
+    for (const active of this.#portFaults)
+      if (active.id === id && active.fault === fault) return true;
+    return false;
   }
 
   #transmit(nowMs: number, link: Link, message: Message): void {
@@ -156,6 +218,7 @@ export class Network {
     const link: Link = {
       random: new Random(mixSeed(this.#options.seed, 3, serverIndex(from), serverIndex(to))),
       blockCount: 0,
+      dialBlockCount: 0,
       extraLoss: 0,
       extraDelayMs: 0,
       dropsEntries: false,
@@ -167,3 +230,8 @@ export class Network {
     return link;
   }
 }
+
+const isLarge = (body: MessageBody): boolean =>
+  body.type === 'pullBatch'
+    ? body.entries.some(({ kind }) => kind === 'command')
+    : body.type === 'pullEntries' && body.isPadded === true;

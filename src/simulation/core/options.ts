@@ -39,6 +39,10 @@ export const getWorkloadLevel = ({
   workload: { hasJobs, hasServices },
 }: SimulationOptions): number => (hasJobs || hasServices ? supportedFeatureLevel : jobs.since - 1);
 
+/** Faults after which a server can still dial its peers and exchange heartbeats with them. */
+export const pathFaultKinds = ['blockDial', 'closePort', 'loseLargeMessages'] as const;
+export type PathFaultKind = (typeof pathFaultKinds)[number];
+
 /** The kinds of injected fault. Each seed enables a random subset. */
 export const faultKinds = [
   'powerLoss',
@@ -65,6 +69,8 @@ export const faultKinds = [
   'loseSnapshot',
   'diverge',
   'slowServers',
+  ...pathFaultKinds,
+  'freezeAfterPauses',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -77,6 +83,8 @@ export const independentFaultKinds: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot', 'diverge'] as const),
   ...clockFaultKinds,
   'slowServers',
+  ...pathFaultKinds,
+  'freezeAfterPauses',
 ];
 
 /** Rare fault kinds that are added to a plan a few times, on top of the regular faults. */
@@ -130,6 +138,10 @@ export type SimulationOptions = {
   readonly limits: Limits;
   readonly faultKinds: readonly FaultKind[];
   readonly faultIntervalMs: number;
+  /** Whether faults are often followed by another, just after their start or their end. */
+  readonly hasFaultBursts?: boolean;
+  /** A fault that follows the storm, alone, and lasts long enough for a missed bound to show. */
+  readonly lastingFaultKind?: FaultKind | undefined;
   /** The mean duration of a fault, in election timeouts. */
   readonly outageTimeouts: number;
   /** The duration of the fault injection phase, which precedes the liveness phase. */

@@ -3,8 +3,10 @@ import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { noSlowness } from '../cluster/slowness.ts';
 import type { Network } from '../core/network.ts';
+import type { PathFaultKind } from '../core/options.ts';
 import { Random } from '../core/random.ts';
 import type { Fault } from './fault-plan.ts';
+import { freezeAfterPauses } from './freeze-after-pauses.ts';
 import { findLatestLeader, type SimulatedOperator } from './operator.ts';
 
 /** Injects server, disk and network faults, and repairs them later. */
@@ -47,13 +49,13 @@ export class FaultInjector {
   }
 
   /** Picks the servers a fault affects. About half of all faults target the leader. */
-  #pickTargets({ server, other, chance: randomFraction, kind }: Fault): {
+  #pickTargets({ server, other, chance: randomFraction, kind, isLasting }: Fault): {
     server: SimulatedServer | undefined;
     other: SimulatedServer | undefined;
   } {
     const leaderIndex = this.#servers.findIndex(({ isLeader }) => isLeader);
     const isLeaderFault = ['isolateLeader', 'transferLeadership', 'changeSides'].includes(kind);
-    const targetsLeader = leaderIndex >= 0 && (isLeaderFault || randomFraction < 0.4);
+    const targetsLeader = leaderIndex >= 0 && (isLasting || isLeaderFault || randomFraction < 0.4);
     const index = targetsLeader ? leaderIndex : server;
     const otherIndex = other === index ? (other + 1) % this.#servers.length : other;
     return { server: this.#servers[index], other: this.#servers[otherIndex] };
@@ -79,6 +81,8 @@ export class FaultInjector {
       case 'sleep':
         server.suspend();
         return () => server.resume();
+      case 'freezeAfterPauses':
+        return freezeAfterPauses(server, this.#servers, this.#env, randomFraction);
       case 'slowServers':
         return this.#slowDown(server, randomFraction);
       case 'setClock':
@@ -98,15 +102,12 @@ export class FaultInjector {
       case 'partition':
         return this.#partition(randomFraction);
       case 'resetLink':
-        this.#resetConnections(server, otherServer);
-        return undefined;
       case 'lossyLink':
-        if (randomFraction < 0.4) return this.#dropEntries(server);
-        return this.#degradeLink(server, otherServer, { loss: 0.3, delayMs: 0 });
-      case 'slowLink': {
-        const delayMs = this.#env.options.timings.electionTimeoutMs * randomFraction;
-        return this.#degradeLink(server, otherServer, { loss: 0, delayMs });
-      }
+      case 'slowLink':
+      case 'blockDial':
+      case 'closePort':
+      case 'loseLargeMessages':
+        return this.#applyLinkFault(kind, server, otherServer, randomFraction);
       case 'changeSides':
         return this.#isolateFollowerThenLeader(otherServer, randomFraction);
       case 'transferLeadership':
@@ -125,6 +126,47 @@ export class FaultInjector {
       default:
         return this.#applyDiskFault(kind, server, randomFraction);
     }
+  }
+
+  #applyLinkFault(
+    kind: 'resetLink' | 'lossyLink' | 'slowLink' | PathFaultKind,
+    server: SimulatedServer,
+    otherServer: SimulatedServer,
+    randomFraction: number,
+  ): (() => void) | undefined {
+    switch (kind) {
+      case 'resetLink':
+        this.#resetConnections(server, otherServer);
+        return undefined;
+      case 'lossyLink':
+        if (randomFraction < 0.4) return this.#dropEntries(server);
+        return this.#degradeLink(server, otherServer, { loss: 0.3, delayMs: 0 });
+      case 'slowLink': {
+        const delayMs = this.#env.options.timings.electionTimeoutMs * randomFraction;
+        return this.#degradeLink(server, otherServer, { loss: 0, delayMs });
+      }
+      case 'blockDial':
+        return this.#redialAfter(this.#network.blockDial(otherServer.id, server.id), server, [
+          otherServer,
+        ]);
+      case 'closePort':
+        return this.#redialAfter(this.#network.breakPort(server.id, 'closed'), server);
+      case 'loseLargeMessages':
+        return this.#network.breakPort(server.id, 'losesLargeMessages');
+    }
+  }
+
+  /** Returns a function that calls `undo`, and then connects the peers to `server` again. */
+  #redialAfter(
+    undo: () => void,
+    server: SimulatedServer,
+    peers = this.#listPeers(server),
+  ): () => void {
+    return () => {
+      undo();
+      for (const peer of peers)
+        if (this.#network.canDial(peer.id, server.id)) peer.connected(server.id);
+    };
   }
 
   /** Slows the steps, syncs or entries of one server or of all. */

@@ -1,5 +1,11 @@
-import { type FaultKind, rareFaultKinds, type SimulationOptions } from '../core/options.ts';
+import {
+  type FaultKind,
+  pathFaultKinds,
+  rareFaultKinds,
+  type SimulationOptions,
+} from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
+import { freezeTimeoutsMax } from './freeze-after-pauses.ts';
 
 /** A scheduled fault. `chance`, in [0, 1), determines all of its remaining random choices. */
 export type Fault = {
@@ -11,7 +17,26 @@ export type Fault = {
   readonly durationMs: number;
   /** A random fraction from 0 to 1, from which the fault derives its details. */
   readonly chance: number;
+  /** Whether the fault follows the storm and its repair. It targets the leader. */
+  readonly isLasting?: boolean;
 };
+
+/** How long a lasting fault keeps its final state, in election timeouts. */
+const lastingTimeouts = 15;
+/** The time in which a cluster settles before a lasting fault, in election timeouts. */
+const settlingTimeouts = 4;
+
+/** Adds faults of paths, bursts and a lasting fault to some seeds. */
+export function withFaultSchedules(options: SimulationOptions): SimulationOptions {
+  const random = new Random(mixSeed(options.seed, 107));
+  const lastingKinds = [...pathFaultKinds, 'freezeAfterPauses', 'pause', 'isolateLeader'] as const;
+  return {
+    ...options,
+    faultKinds: [...options.faultKinds, ...pathFaultKinds.filter(() => random.chance(0.2))],
+    hasFaultBursts: random.chance(0.3),
+    lastingFaultKind: random.chance(0.3) ? random.pick(lastingKinds) : undefined,
+  };
+}
 
 /** Returns a seed's faults in time order. Any subset is a valid plan, which allows shrinking. */
 export function createFaultPlan(options: SimulationOptions): Fault[] {
@@ -25,9 +50,48 @@ export function createFaultPlan(options: SimulationOptions): Fault[] {
     atMs += random.between(0.2, 1.8) * faultIntervalMs;
   }
   const enabledRareKinds = rareFaultKinds.filter(kind => faultKinds.includes(kind));
-  return [...plan, ...enabledRareKinds.flatMap(kind => planRareFault(kind, options))].sort(
-    (a, b) => a.atMs - b.atMs,
-  );
+  return [
+    ...plan,
+    ...(options.hasFaultBursts ? planFollowUps(plan, candidateKinds, options) : []),
+    ...enabledRareKinds.flatMap(kind => planRareFault(kind, options)),
+    ...planLastingFault(options),
+  ].sort((a, b) => a.atMs - b.atMs);
+}
+
+/** Returns when all faults are repaired: after the storm, and after a lasting fault. */
+export const listRepairTimes = (
+  plan: readonly Fault[],
+  { stormMs }: SimulationOptions,
+): number[] => [
+  stormMs,
+  ...plan.flatMap(({ isLasting, atMs, durationMs }) => (isLasting ? atMs + durationMs : [])),
+];
+
+/** Adds faults that hit a cluster while it reacts to another fault or to its repair. */
+function planFollowUps(
+  plan: readonly Fault[],
+  candidateKinds: readonly FaultKind[],
+  options: SimulationOptions,
+): Fault[] {
+  const random = new Random(mixSeed(options.seed, 108));
+  return plan
+    .filter(() => random.chance(0.4))
+    .map(({ atMs, durationMs }) => {
+      const delayMs = random.between(0, 0.3) * options.timings.electionTimeoutMs;
+      const startMs = atMs + random.pick([0, durationMs] as const) + delayMs;
+      return randomFault(candidateKinds, options, random, startMs);
+    })
+    .filter(({ atMs }) => atMs < options.stormMs);
+}
+
+function planLastingFault(options: SimulationOptions): Fault[] {
+  const { seed, stormMs, timings, lastingFaultKind: kind } = options;
+  if (kind === undefined) return [];
+  const preludeTimeouts = kind === 'freezeAfterPauses' ? freezeTimeoutsMax : 0;
+  const atMs = stormMs + settlingTimeouts * timings.electionTimeoutMs;
+  const durationMs = (preludeTimeouts + lastingTimeouts) * timings.electionTimeoutMs;
+  const fault = randomFault([kind], options, new Random(mixSeed(seed, 109)), atMs);
+  return [{ ...fault, durationMs, isLasting: true }];
 }
 
 /**

@@ -1,9 +1,9 @@
 import type { NodeId } from '../../common/types.ts';
+import { isRequest } from '../../consensus/index.ts';
 import type { GrpcService } from '../grpc/grpc-server.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
 import type { AdmissionContext } from './cluster-id-check.ts';
 import { InboundStreams, type ServeSnapshot } from './inbound-streams.ts';
-import { isRequest } from './peer-connection.ts';
 import { type LinkTimeouts, PeerLink } from './peer-link.ts';
 import type { Transport, TransportListener } from './transport.ts';
 

@@ -1,29 +1,18 @@
 import { type ClientDuplexStream, Metadata, type ServiceError } from '@grpc/grpc-js';
+import type { PeerRequest } from '../../consensus/state/messages.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
 import { probeTls } from '../grpc/dialer.ts';
 import { ChunkAssembler } from '../wire/chunks.ts';
 import { writeEnvelope } from '../wire/gossip.ts';
-import { readHeartbeatReply, readPullReply } from '../wire/messages.ts';
+import { readHeartbeatReply, readPullReply, writePullEntries } from '../wire/messages.ts';
 
 /** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
 const backlogMaxMessages = 64;
 const voteTimeoutMs = 2000;
 
 type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'end'>;
-
-/** The message types sent on an outbound link. Replies return on the stream of their request. */
-export type PeerRequest = Extract<
-  Message['body'],
-  { type: 'heartbeat' | 'requestVote' | 'pullEntries' | 'updatePosition' }
->;
-
-export const isRequest = (body: Message['body']): body is PeerRequest =>
-  body.type === 'heartbeat' ||
-  body.type === 'requestVote' ||
-  body.type === 'pullEntries' ||
-  body.type === 'updatePosition';
 
 /** Receives the events of a connection until it is closed. */
 type ConnectionListener = {
@@ -77,8 +66,7 @@ export class PeerConnection {
     else if (body.type === 'heartbeat') {
       writeOrDrop(this.#heartbeatStream, { envelope: wireEnvelope, probeMs: body.probeMs });
     } else if (body.type === 'pullEntries') {
-      const { type: _, ...fields } = body;
-      writeOrDrop(this.#openPullStream(), { envelope: wireEnvelope, ...fields });
+      writeOrDrop(this.#openPullStream(), { envelope: wireEnvelope, ...writePullEntries(body) });
     } else writeOrDrop(this.#openUpdateStream(), { envelope: wireEnvelope, oneWay: body.isOneWay });
   }
 

@@ -3,6 +3,7 @@ import type { PeerAddress } from '../../common/addresses.ts';
 import { nameResolver } from '../../common/dns/lookup.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import type { ClusterId, NodeId } from '../../common/types.ts';
+import type { PeerRequest } from '../../consensus/state/messages.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
@@ -20,7 +21,7 @@ import {
   clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
-import { PeerConnection, type PeerRequest } from './peer-connection.ts';
+import { PeerConnection } from './peer-connection.ts';
 import { authenticateSender, UnauthenticatedPeer } from './peer-identity.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 import type { TransportListener } from './transport.ts';

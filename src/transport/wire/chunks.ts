@@ -10,6 +10,8 @@ import { MalformedMessage, requireCount } from './validate.ts';
 
 /** The maximum payload of one message, excluding its envelope. */
 export const chunkMaxBytes = 256 * 1024;
+/** A probe fills more than a packet, or it would pass a link that drops only large ones. */
+export const paddingBytes = 1500;
 /**
  * The minimum size of every chunk but the last. Tiny chunks would use far more memory than their
  * size.

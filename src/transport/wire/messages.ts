@@ -23,7 +23,13 @@ import type {
 import type { PullEntriesRequest__Output as WireRequest } from '../generated/gossipraft/PullEntriesRequest.ts';
 import type { PullRefused__Output as WireRefused } from '../generated/gossipraft/PullRefused.ts';
 import type { PullRefusedReason__Output as WireReason } from '../generated/gossipraft/PullRefusedReason.ts';
-import { type ChunkAssembler, type ChunkHeader, chunkMaxBytes, splitIntoChunks } from './chunks.ts';
+import {
+  type ChunkAssembler,
+  type ChunkHeader,
+  chunkMaxBytes,
+  paddingBytes,
+  splitIntoChunks,
+} from './chunks.ts';
 import { readPosition } from './gossip.ts';
 import {
   invertEnumNames,
@@ -66,8 +72,14 @@ export function readPullEntries(wire: WireRequest): PullEntries {
     consumedBytes: requireCount(wire.consumedBytes, 'consumedBytes'),
     windowBytes: requireCount(wire.windowBytes, 'windowBytes'),
     awaitsCommits: wire.awaitsCommits,
+    isPadded: wire.padding.length > 0,
   };
 }
+
+const padding = Buffer.alloc(paddingBytes);
+
+export const writePullEntries = ({ type: _, isPadded, ...fields }: PullEntries) =>
+  isPadded ? { ...fields, padding } : fields;
 
 const writeEntry = ({ index, term, wallMs, kind, payload }: Entry): WireEntryWritten => ({
   index,

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { SimulatedCluster } from '../../simulation/scale/simulated-cluster.ts';
+import { getTerm, slowDown, startWriter } from '../../simulation/slowness/steady-slowness.ts';
 
 const getTimeouts = ({ replicas }: SimulatedCluster): number[] => [
   ...new Set(replicas.map(({ timings }) => timings.electionTimeoutMs)),
@@ -26,4 +27,36 @@ test('a small cluster lengthens its election timeout in proportion to its delays
   t.deepEqual(getTimeouts(cluster), [2100]);
   await cluster.overload(10, 5000);
   t.deepEqual(getTimeouts(cluster), [32_000]);
+});
+
+for (const [recoveryMs, failoverMs] of [
+  [0, 3600],
+  [5000, 1400],
+] as const) {
+  test(`a failover takes under ${failoverMs} ms if a follower's pauses ended ${recoveryMs} ms earlier`, async t => {
+    const cluster = await SimulatedCluster.start({ voters: 3 });
+    await cluster.overload(6, 1500, [cluster.get('n2')]);
+    t.true(Math.max(...getTimeouts(cluster)) > 20_000);
+    await cluster.run(recoveryMs);
+    cluster.get('n0').pause();
+    t.true(await cluster.run(failoverMs, () => getTerm(cluster) === 2));
+  });
+}
+
+test('a disk that was slow at its last write does not delay the failover of an idle cluster', async t => {
+  const cluster = await SimulatedCluster.start({ voters: 3 });
+  const [leader, follower] = [cluster.get('n0'), cluster.get('n2')];
+  slowDown([follower], { syncMs: 4000 });
+  const writes = startWriter(cluster);
+  await cluster.run(12_000);
+  writes.isStopped = true;
+  await cluster.run(
+    10_000,
+    () => cluster.isConverged && follower.replica?.disk.unpersisted.length === 0,
+  );
+  t.true(Math.max(...getTimeouts(cluster)) >= 20_000);
+  slowDown([follower], {});
+  await cluster.run(4000);
+  leader.pause();
+  t.true(await cluster.run(1400, () => getTerm(cluster) === 2));
 });

@@ -154,12 +154,12 @@ export class SimulatedCluster {
     return messages;
   }
 
-  /** Pauses all servers `count` times for `pauseMs`, with a few milliseconds of work in between. */
-  async overload(count: number, pauseMs: number): Promise<void> {
+  /** Pauses the servers `count` times for `pauseMs`, with a few milliseconds of work in between. */
+  async overload(count: number, pauseMs: number, servers = this.servers): Promise<void> {
     for (let pause = 0; pause < count; pause += 1) {
-      for (const server of this.servers) server.pause();
+      for (const server of servers) server.pause();
       await this.#runExactly(pauseMs);
-      for (const server of this.servers) server.resume();
+      for (const server of servers) server.resume();
       await this.#runExactly(5);
     }
   }

@@ -34,10 +34,14 @@ export function slowDown(servers: readonly SimulatedServer[], slowness: Partial<
 }
 
 /** Keeps one write in flight at each leader, and counts those that it has applied. */
-export function startWriter(cluster: SimulatedCluster, pauseMs = 200): { count: number } {
-  const writes = { count: 0 };
+export function startWriter(
+  cluster: SimulatedCluster,
+  pauseMs = 200,
+): { count: number; isStopped: boolean } {
+  const writes = { count: 0, isStopped: false };
   const busy = new Set<unknown>();
   const write = (): void => {
+    if (writes.isStopped) return;
     cluster.env.queue.push(cluster.nowMs + pauseMs, write);
     for (const { process, isLeader } of cluster.servers) {
       if (process === undefined || !isLeader || busy.has(process)) continue;
