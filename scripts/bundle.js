@@ -20,6 +20,7 @@ const threads = [
   'sdk/jobs/renewal/lease-renewer-thread',
   'server/mirrors/sqlite-thread',
   'simulation/seed-worker',
+  'storage/fs/read-thread',
 ];
 
 const { metafile } = await build({

@@ -53,20 +53,28 @@ export const matchesFilter = (
   (filter.prefix === undefined || stream?.startsWith(filter.prefix) === true) &&
   overlapsPeriod(filter, wallMs, wallMs);
 
+/** Returns a selection of another range. On Node.js 20, a spread would create a new hidden class. */
+export const withRange = (
+  { stream, prefix, sinceMs, untilMs, isDescending }: Omit<BatchSelection, 'firstSeq' | 'lastSeq'>,
+  firstSeq: number,
+  lastSeq: number,
+): BatchSelection => ({ stream, prefix, sinceMs, untilMs, isDescending, firstSeq, lastSeq });
+
 /** Returns what remains of a selection once the entries from `firstSeq` to `lastSeq` are read. */
 export const continueAfter = (
   selection: BatchSelection,
   { firstSeq, lastSeq }: Pick<BatchSelection, 'firstSeq' | 'lastSeq'>,
 ): BatchSelection =>
   selection.isDescending
-    ? { ...selection, lastSeq: firstSeq - 1 }
-    : { ...selection, firstSeq: lastSeq + 1 };
+    ? withRange(selection, selection.firstSeq, firstSeq - 1)
+    : withRange(selection, lastSeq + 1, selection.lastSeq);
 
 export const narrowToRange = (
   selection: BatchSelection,
   { firstSeq, lastSeq }: Pick<BatchSelection, 'firstSeq' | 'lastSeq'>,
-): BatchSelection => ({
-  ...selection,
-  firstSeq: Math.max(selection.firstSeq, firstSeq),
-  lastSeq: Math.min(selection.lastSeq, lastSeq),
-});
+): BatchSelection =>
+  withRange(
+    selection,
+    Math.max(selection.firstSeq, firstSeq),
+    Math.min(selection.lastSeq, lastSeq),
+  );

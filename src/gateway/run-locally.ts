@@ -60,7 +60,8 @@ export async function runLocally(
   const query = parseFields(route.query, request.query);
   const inputs = { params, query, headers: {}, body, bytes };
   await route.handle(ctx, context, { ...inputs, deadlineMs, idempotency: undefined });
-  return typeof ctx.body === 'string' ? ctx.body : JSON.stringify(ctx.body);
+  const isSerialized = typeof ctx.body === 'string' || Buffer.isBuffer(ctx.body);
+  return isSerialized ? String(ctx.body) : JSON.stringify(ctx.body);
 }
 
 /** A name that a URL cannot carry, such as `..`, may still exist. The servers judge such values. */

@@ -19,11 +19,12 @@ export async function readEntryPage(
   client: ClusterClient,
   query: PageQuery,
   timeoutMs: number,
-): Promise<string> {
-  const { server, order, grouped: isGrouped, since: sinceMs, until: untilMs, ...rest } = query;
+): Promise<Buffer> {
+  const { server, order, grouped: isGrouped, since: sinceMs, until: untilMs } = query;
+  const { limit, stream, prefix, history } = query;
   const isDescending = order === 'descend';
   const { from = isDescending ? Number.MAX_SAFE_INTEGER : 1 } = query;
-  const range = { ...rest, from, sinceMs, untilMs, isDescending, isGrouped };
+  const range = { from, limit, stream, prefix, history, sinceMs, untilMs, isDescending, isGrouped };
   return server === undefined
     ? serializePage(await client.readEntries(range, timeoutMs), false)
     : serializePage(await client.readEntriesAt(server, range, timeoutMs), true);

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { FileSystem } from './fs/file-system.ts';
-import { findScanOffset, type Segment } from './log/segment.ts';
+import { findEntryOffset, type Segment } from './log/segment.ts';
 import { listSnapshotPaths, parseSnapshotIndex } from './snapshot/snapshot-file.ts';
 
 /** The files of a snapshot or an archive file that is being written. */
@@ -27,12 +27,12 @@ export function estimateCompactionBytes(sources: CompactionSources): number {
   return Math.max(0, snapshotBytes + newerBytes - writtenBytes);
 }
 
-/** Returns the approximate size of the log entries after `index`. */
+/** Returns the size of the log entries after `index`. */
 export const countLogBytesAfter = (segments: readonly Segment[], index: number): number =>
   sum(
     segments
       .filter(({ lastIndex }) => lastIndex > index)
-      .map(segment => segment.endOffset - findScanOffset(segment, index + 1)),
+      .map(segment => segment.endOffset - findEntryOffset(segment, index + 1)),
   );
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);

@@ -34,9 +34,25 @@ export type LogStore = {
     /** Memory that the read may use, so the payloads are valid only until the caller reuses it. */
     readonly buffer?: Buffer | undefined;
   }): Promise<readonly Entry[]>;
+  /**
+   * Reads parts of the payloads of committed entries. It verifies no checksum, so the caller must.
+   * The result has undefined for a part that cannot be read this way.
+   */
+  readParts(parts: readonly PayloadPart[]): Promise<readonly (Uint8Array | undefined)[]>;
   /** Waits for in-flight writes and closes the files. Idempotent. */
   close(): Promise<void>;
 };
+
+export type PayloadPart = {
+  readonly index: number;
+  readonly offset: number;
+  readonly sizeBytes: number;
+};
+
+export const slicePayload = (
+  entry: Entry | undefined,
+  { offset, sizeBytes }: PayloadPart,
+): Uint8Array | undefined => entry?.payload.subarray(offset, offset + sizeBytes);
 
 /** Callbacks through which a log store reports write completion or failure. */
 export type LogStoreListener = {

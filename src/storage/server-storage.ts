@@ -87,7 +87,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     });
     const sources = { fileSystem, directory: path, log, archive: otherStorage.archive };
     diskSpace.estimateCompactionBytes = () => estimateCompactionBytes(sources);
-    otherStorage.archive.indexAhead();
+    void otherStorage.archive.indexAhead();
     const close = async (): Promise<void> => {
       diskSpace.stop();
       await otherStorage.archive.close();

@@ -22,7 +22,7 @@ export const backupMutants: readonly Mutant[] = [
   mutant(
     'a journal read skips a missing archive file',
     inFile(reader, 'requireContiguous(batch, nextSeq, { from, throughSeq });', ''),
-    inFile(archive, ' || file.firstSeq > seq', ''),
+    inFile('storage/archive/archive-file.ts', ' || file.firstSeq > seq', ''),
   ),
   mutant(
     'lost archive files are treated as deleted by retention',

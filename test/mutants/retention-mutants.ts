@@ -92,8 +92,8 @@ export const retentionMutants: readonly Mutant[] = [
   retentionMutant(
     'a filtered read serves trimmed entries',
     'host/journal/journal-selection.ts',
-    'withoutTrimmed(journal, lastBatch)',
-    'lastBatch',
+    'withoutTrimmed(journal, batch)',
+    'batch',
   ),
   retentionMutant(
     'a purge does not wait for a backup',

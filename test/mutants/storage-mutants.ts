@@ -46,7 +46,11 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'a log reader reuses its cached offset after a truncation',
-    inFile('storage/log/segment.ts', '  segment.readEnd = undefined;\n', ''),
+    inFile(
+      'storage/log/segment.ts',
+      'entryOffsets[slot] = offset',
+      'entryOffsets[slot] ||= offset',
+    ),
   ),
   mutant(
     'persisting a configuration erases the vote',
@@ -210,7 +214,10 @@ export const storageMutants: readonly Mutant[] = [
       'const lastSeq = newestFile?.lastSeq ?? 0;',
     ),
   ),
-  mutant('a gap between archive files is ignored', inFile(archive, ' || file.firstSeq > seq', '')),
+  mutant(
+    'a gap between archive files is ignored',
+    inFile('storage/archive/archive-file.ts', ' || file.firstSeq > seq', ''),
+  ),
   mutant(
     'an archive file truncated at a frame boundary is accepted',
     inFile(

@@ -70,14 +70,38 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'streams: the index assumes that times never go back',
-    inFile('storage/archive/index-builder.ts', 'Math.min(block.minMs, wallMs)', 'block.minMs'),
+    inFile(
+      'storage/archive/index/run-writer.ts',
+      'Math.min(summary.minMs, minMs)',
+      'summary.minMs < Number.MAX_VALUE ? summary.minMs : minMs',
+    ),
   ),
   mutant(
     'streams: an indexed read skips the checksum',
-    inFile('storage/fs/frames.ts', 'if (crc !== bytes.readUInt32LE(offset + 4)) break;', ''),
+    inFile('storage/fs/frames.ts', 'crc32(payload, previousCrc) === frame.readUInt32LE(4)', 'true'),
   ),
   mutant(
     'streams: an index outlives its archive file',
     inFile('storage/archive/journal-archive.ts', 'await this.#index.remove(path);', ''),
+  ),
+  mutant(
+    'streams: a merged run outlives one of its files',
+    inFile('storage/archive/index/archive-index.ts', 'await this.#store.deleteObsolete();', ''),
+  ),
+  mutant(
+    'streams: a merge continues after one of its files was rewritten',
+    inFile('storage/archive/index/run-store.ts', 'this.#cancel(merge);', ';'),
+  ),
+  mutant(
+    'streams: a start keeps a merged run of other files',
+    inFile('storage/archive/index/tree.ts', ' || basename(parent.path) !== name', ''),
+  ),
+  mutant(
+    'streams: a page of the index is used without its checksum',
+    inFile('storage/archive/index/run.ts', 'at < count; at += 1', 'at < 0; at += 1'),
+  ),
+  mutant(
+    'streams: a part of a log entry is served without its checksum',
+    inFile('host/journal/log-selection.ts', '=== checksum;', '>= 0;'),
   ),
 ];

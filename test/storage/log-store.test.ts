@@ -127,6 +127,25 @@ for (const [name, createFixture] of fixtures) {
     t.is((await read(store, 8, 16)).length, 9);
   });
 
+  test(`${name}: parts of payloads can be read from old and new entries`, async t => {
+    const { store, settle } = await createFixture(t);
+    const entries = Array.from({ length: 60 }, (_, at) => entry(at + 1, 1, 100));
+    for (const start of [0, 20, 40]) {
+      store.append(entries.slice(start, start + 20), 0);
+      await settle();
+    }
+    const commands = entries.filter(({ kind }) => kind === 'command');
+    const parts = [...commands, { index: 61 }].map(({ index }) => ({
+      index,
+      offset: 3,
+      sizeBytes: 9,
+    }));
+    t.deepEqual(
+      (await store.readParts(parts)).map(part => part && Buffer.from(part)),
+      [...commands.map(({ payload }) => Buffer.from(payload.subarray(3, 12))), undefined],
+    );
+  });
+
   test(`${name}: a read after a truncation returns the replacement entries`, async t => {
     const { store, settle } = await createFixture(t);
     store.append(entriesFrom(1, 60), 0);

@@ -49,6 +49,7 @@ export class SimulatedDisk implements FileSystem {
   /** Number of open files. */
   openCount = 0;
   readCount = 0;
+  readBytes = 0;
   /** The power fails when `operationCount` reaches this value. */
   failsAfter = Number.POSITIVE_INFINITY;
   /** The operation with this number fails with `errorCode`, while the power stays on. */
@@ -148,6 +149,7 @@ export class SimulatedDisk implements FileSystem {
         this.readCount += 1;
         const part = inode.cached.subarray(offset, offset + buffer.length);
         buffer.set(part);
+        this.readBytes += part.length;
         return part.length;
       },
       datasync: async () => {

@@ -1,33 +1,65 @@
 import type { JournalPage } from '../../client/read/journal-page.ts';
-import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
+import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { cacheLast } from '../../common/collections/cache-last.ts';
 
 /* The JSON is built by concatenation, so entries keep their exact bytes, including large numbers. */
 
-const formatTime = cacheLast((wallMs: number) => `,"time":"${new Date(wallMs).toISOString()}"`);
+type PageEntry = JournalPage['entries'][number];
+
+const dayMs = 86_400_000;
+/** The members around an entry's data, unless its stream has a long name. */
+const entryOverheadBytes = 128;
+
+/** Formatting a Date takes longer than the rest of an entry, and neighbours mostly share their day. */
+const formatDay = cacheLast((day: number) =>
+  Buffer.from(`,"time":"${new Date(day * dayMs).toISOString().slice(0, -13)}`),
+);
+const formatStream = cacheLast((stream: string) =>
+  Buffer.from(`,"stream":${JSON.stringify(stream)}`),
+);
+
+function writeDigits(writer: ByteWriter, value: number, firstPower: number, suffix: string): void {
+  for (let power = firstPower; power >= 1; power /= 10)
+    writer.byte(0x30 + (Math.floor(value / power) % 10));
+  writer.latin1(suffix);
+}
+
+function writeTime(writer: ByteWriter, wallMs: number): void {
+  const day = Math.floor(wallMs / dayMs);
+  const ms = (wallMs - day * dayMs) | 0;
+  writer.raw(formatDay(day));
+  writeDigits(writer, (ms / 3_600_000) | 0, 10, ':');
+  writeDigits(writer, ((ms / 60_000) | 0) % 60, 10, ':');
+  writeDigits(writer, ((ms / 1000) | 0) % 60, 10, '.');
+  writeDigits(writer, ms % 1000, 100, 'Z"');
+}
 
 /** `data` is the last member, so a reader can take it without parsing it. */
-export function serializeEntry({
-  seq,
-  term,
-  wallMs,
-  stream,
-  groupSize,
-  data,
-}: JournalPage['entries'][number]): string {
-  const timeMember = wallMs === undefined ? '' : formatTime(wallMs);
-  const streamMember = stream === undefined ? '' : `,"stream":${JSON.stringify(stream)}`;
-  const json = decodeUtf8Bytes(data);
-  const content =
-    groupSize === undefined ? `"data":${json}` : `"count":${groupSize},"data":[${json}]`;
-  return `{"seq":${seq},"term":${term}${timeMember}${streamMember},${content}}`;
+function writeEntry(writer: ByteWriter, entry: PageEntry): void {
+  const { seq, term, wallMs, stream, groupSize, data } = entry;
+  writer.latin1('{"seq":');
+  writer.latin1(String(seq));
+  writer.latin1(',"term":');
+  writer.latin1(String(term));
+  if (wallMs !== undefined) writeTime(writer, wallMs);
+  if (stream !== undefined) writer.raw(formatStream(stream));
+  if (groupSize !== undefined) writer.latin1(`,"count":${groupSize}`);
+  writer.latin1(groupSize === undefined ? ',"data":' : ',"data":[');
+  writer.raw(data);
+  writer.latin1(groupSize === undefined ? '}' : ']}');
 }
 
 /** In JSON, a line break can only be whitespace between tokens. */
-export const serializeEntryLine = (entry: JournalPage['entries'][number]): string =>
-  serializeEntry(entry).replaceAll(/[\r\n]/g, ' ');
+export function serializeEntryLine(entry: PageEntry): string {
+  const writer = new ByteWriter(entryOverheadBytes + entry.data.length);
+  writeEntry(writer, entry);
+  return writer
+    .finish()
+    .toString()
+    .replaceAll(/[\r\n]/g, ' ');
+}
 
-export function serializePage(page: JournalPage, hasView: boolean): string {
+export function serializePage(page: JournalPage, hasView: boolean): Buffer {
   const {
     entries,
     next = null,
@@ -50,5 +82,17 @@ export function serializePage(page: JournalPage, hasView: boolean): string {
     history,
     view,
   });
-  return `{"entries":[${entries.map(serializeEntry).join(',')}],${rest.slice(1)}`;
+  const writer = new ByteWriter(
+    entries.reduce(
+      (sum, { data }) => sum + entryOverheadBytes + data.length,
+      2 * entryOverheadBytes,
+    ),
+  );
+  writer.latin1('{"entries":[');
+  for (let at = 0; at < entries.length; at += 1) {
+    if (at > 0) writer.latin1(',');
+    writeEntry(writer, entries[at] as PageEntry);
+  }
+  writer.raw(Buffer.from(`],${rest.slice(1)}`));
+  return writer.finish();
 }

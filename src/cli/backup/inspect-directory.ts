@@ -30,6 +30,7 @@ import { findLogBase } from '../../storage/log/log-base.ts';
 import type { LogTail } from '../../storage/log/log-tail.ts';
 import { type LogFiles, readLogFiles } from '../../storage/log/read-log-files.ts';
 import { parseSegmentName, readDirectoryId } from '../../storage/log/segment.ts';
+import { type PayloadPart, slicePayload } from '../../storage/log-store.ts';
 import { DurableJsonAdapter } from '../../storage/metadata/metadata.ts';
 import type { MetadataDocument } from '../../storage/metadata/metadata-document.ts';
 
@@ -102,6 +103,8 @@ export async function inspectDirectory(
   const log = {
     firstIndex: (logTail?.firstIndex ?? state.appliedIndex + 1) as LogIndex,
     read: (range: Parameters<LogTail['read']>[0]) => Promise.resolve(logTail?.read(range) ?? []),
+    readParts: (parts: readonly PayloadPart[]) =>
+      Promise.resolve(parts.map(part => slicePayload(logTail?.entryAt(part.index), part))),
   };
   const sources = { state, log, archive, timers: systemTimers };
   await indexLegacyJournal(sources);

@@ -36,10 +36,7 @@ export async function selectEntries(
   const query = { from, limit, stream, prefix, sinceMs, untilMs, isDescending, history, isGrouped };
   const isConsecutive = !isDescending && !isFiltered(range);
   const page = await sendSelect(sender, query, options, timeoutMs).then(
-    ({ answer: { restored, ...answer }, view }) => {
-      if (restored !== undefined) throw restoredError(restored.lastShared);
-      return { ...answer, ...view };
-    },
+    toPage,
     (error: unknown) => {
       if (!isUnknownQuery(error)) throw error;
       if (!isConsecutive || history !== undefined) throw oldServerError();
@@ -47,10 +44,22 @@ export async function selectEntries(
     },
   );
   const missingSeq = isConsecutive && limit > 0 ? findGap(page, from) : undefined;
-  // An item without data is a hole.
-  if (missingSeq === undefined)
-    return { ...page, entries: page.entries.filter(({ data }) => data.length > 0) };
-  throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
+  if (missingSeq !== undefined)
+    throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
+  return page.entries.every(hasData) ? page : { ...page, entries: page.entries.filter(hasData) };
+}
+
+/** An item without data is a hole. */
+const hasData = ({ data }: JournalPage['entries'][number]): boolean => data.length > 0;
+
+/** On Node.js 20, spreads would create new hidden classes for each page. */
+function toPage({ answer, view }: Read<'journal.select' | 'journal.selectStreams'>): JournalPage {
+  const { entries, lastSeq, firstKept, next, history, restored } = answer;
+  if (restored !== undefined) throw restoredError(restored.lastShared);
+  const page = Object.assign({ entries, lastSeq, firstKept, next, history }, view);
+  return 'isTruncated' in answer
+    ? Object.assign(page, { isTruncated: answer.isTruncated === true })
+    : page;
 }
 
 function sendSelect(

@@ -10,6 +10,8 @@ export type CallResponse = { readonly status: number; readonly json: string | Bu
 const runningReadsMax = 1024;
 /** After a large result, even reads of one item start gradually for this long. */
 const cautionMs = 5000;
+/** After this many small pages in a row, pages start together, and so share one quorum round. */
+const trustedPageCount = 256;
 /** A read needs the rest of its deadline to be repeated alone. */
 const waitFraction = 1 / 3;
 const repeatAlone = { status: repeatAloneStatus, json: 'null' };
@@ -27,6 +29,7 @@ export function getSharedReads({ gatewayClient }: GatewayContext): SharedReads {
 class SharedReads {
   #runningCount = 0;
   #cautiousUntilMs = 0;
+  #smallPageCount = 0;
 
   /** Returns the response of `read`, or one that asks the client to repeat the call alone. */
   async run(
@@ -35,7 +38,10 @@ class SharedReads {
     read: () => Promise<CallResponse>,
   ): Promise<CallResponse> {
     if (this.#runningCount >= runningReadsMax) return repeatAlone;
-    const mayBeLarge = readsPage(call) || performance.now() < this.#cautiousUntilMs;
+    const isPage = readsPage(call);
+    const mayBeLarge =
+      (isPage && this.#smallPageCount < trustedPageCount) ||
+      performance.now() < this.#cautiousUntilMs;
     this.#runningCount += 1;
     try {
       if (mayBeLarge && !(await window.enter(waitFraction * peekDeadlineMs(call.req))))
@@ -43,9 +49,11 @@ class SharedReads {
       const response = await read();
       if (response.json.length > sharedReadMaxLength) {
         this.#cautiousUntilMs = performance.now() + cautionMs;
+        this.#smallPageCount = 0;
         window.close();
         return repeatAlone;
       }
+      if (isPage) this.#smallPageCount += 1;
       if (mayBeLarge) window.widen();
       return response;
     } finally {

@@ -11,6 +11,7 @@ import type {
   Term,
   WallMs,
 } from '../../consensus/state/types.ts';
+import type { BatchChunk } from '../../formats/batch-chunks.ts';
 import type { ArchivedBatch, BatchTransform } from '../../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
@@ -106,10 +107,10 @@ export type Archive = {
   hold(fromSeq: number): () => void;
   /** Records that the journal entries following the archive are lost, so compaction can proceed. */
   skip(gap: { lastSeq: number; firstSeq: number; throughIndex: number }): Promise<void>;
-  /** Reads batches, starting with the one that contains sequence number `from`. */
-  read(from: number): AsyncIterable<ArchivedBatch>;
-  /** Reads the selected batches. The range must lie within the archive. */
-  select(selection: BatchSelection): AsyncIterable<ArchivedBatch>;
+  /** Reads batches from the one that contains entry `from`. The caller expects to take `limit` entries. */
+  read(from: number, limit?: number): AsyncIterable<ArchivedBatch>;
+  /** Reads about the first `count` selected entries. The range must lie within the archive. */
+  select(selection: BatchSelection, count: number): Promise<BatchChunk>;
 };
 
 export type SavedSnapshot = { readonly sizeBytes: number };

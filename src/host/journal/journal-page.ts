@@ -5,6 +5,7 @@ import {
   type BatchSelection,
   isFiltered,
   type JournalFilter,
+  withRange,
 } from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
@@ -31,9 +32,9 @@ export type PageRequest = JournalFilter & {
   readonly limit: number;
   /** The end of the journal when the read began. */
   readonly throughSeq: number;
-  readonly isDescending?: boolean;
+  readonly isDescending?: boolean | undefined;
   /** In ascending order, returns the entries of a batch as one item, which costs much less. */
-  readonly isGrouped?: boolean;
+  readonly isGrouped?: boolean | undefined;
 };
 
 export type EntryPage = {
@@ -52,20 +53,17 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
   const { from, limit, throughSeq, isDescending } = request;
   const journal = getJournalState(sources.state);
   const firstKept = firstSelectableSeq(sources, request);
-  const selection = narrowToStream(sources, {
-    ...request,
-    firstSeq: isDescending ? firstKept : Math.max(from, firstKept),
-    lastSeq: isDescending ? Math.min(from, throughSeq) : throughSeq,
-  });
+  const range = isDescending
+    ? withRange(request, firstKept, Math.min(from, throughSeq))
+    : withRange(request, Math.max(from, firstKept), throughSeq);
+  const selection = narrowToStream(sources, range);
   const page = new PageBuilder(selection, limit, request.isGrouped === true && !isDescending);
-  const batches =
+  const chunks =
     isDescending || isFiltered(request)
-      ? selectBatches(sources, selection)
-      : readBatches(sources, selection.firstSeq, throughSeq, { keepsTrimmed: true });
-  for await (const batch of limit === 0 ? [] : batches) {
-    if (isHole(batch)) page.addHole(batch);
-    else if (isLarge(batch, limit)) await page.addInParts(sources, batch);
-    else page.addWhole(batch, journal.validFrom);
+      ? selectBatches(sources, selection, limit)
+      : readBatches(sources, selection.firstSeq, throughSeq, { keepsTrimmed: true, limit });
+  for await (const chunk of limit === 0 ? [] : chunks) {
+    await page.addAll(sources, 'data' in chunk ? [chunk] : chunk, journal.validFrom);
     if (page.isFull) break;
   }
   return {
@@ -95,7 +93,6 @@ function isTruncated(
 
 class PageBuilder {
   readonly entries: JournalEntry[] = [];
-  readonly #selection: BatchSelection;
   readonly #limit: number;
   readonly #step: 1 | -1;
   readonly #isGrouped: boolean;
@@ -107,7 +104,6 @@ class PageBuilder {
 
   constructor(selection: BatchSelection, limit: number, isGrouped: boolean) {
     this.#isGrouped = isGrouped;
-    this.#selection = selection;
     this.#limit = limit;
     this.#step = selection.isDescending ? -1 : 1;
     this.#lowSeq = selection.firstSeq;
@@ -123,8 +119,21 @@ class PageBuilder {
     return this.#step < 0 ? this.#highSeq : this.#lowSeq;
   }
 
+  async addAll(
+    sources: JournalSources,
+    batches: readonly ArchivedBatch[],
+    validFrom: number,
+  ): Promise<void> {
+    for (const batch of batches) {
+      if (this.isFull) return;
+      if (isHole(batch)) this.#addHole(batch);
+      else if (isLarge(batch, this.#limit)) await this.#addInParts(sources, batch);
+      else this.#addWhole(batch, validFrom);
+    }
+  }
+
   /** A hole does not count towards the limit, so only the last page can lack entries. */
-  addHole({ firstSeq, count, term, wallMs, data }: ArchivedBatch): void {
+  #addHole({ firstSeq, count, term, wallMs, data }: ArchivedBatch): void {
     const previous = this.entries.at(-1);
     const seq =
       (previous && isHole(previous) ? this.entries.pop()?.seq : undefined) ?? this.#lowSeq;
@@ -139,17 +148,15 @@ class PageBuilder {
     });
   }
 
-  addWhole(batch: ArchivedBatch, validFrom: number): void {
-    // A view of a small batch would keep the whole block or log entry around it in memory.
-    const data = isFiltered(this.#selection) ? Buffer.from(batch.data) : batch.data;
-    const { firstSeq, count } = batch;
+  #addWhole(batch: ArchivedBatch, validFrom: number): void {
+    const { firstSeq, count, data } = batch;
     const fits = firstSeq >= this.#lowSeq && firstSeq + count - 1 <= this.#lastToFit(firstSeq);
-    if (this.#isGrouped && fits && isWellFormed(batch, validFrom))
-      this.#push(batch, firstSeq, trimJson(data).subarray(1, -1), count);
+    if (fits && (this.#isGrouped || count === 1) && isWellFormed(batch, validFrom))
+      this.#push(batch, firstSeq, unwrapArray(data), this.#isGrouped ? count : undefined);
     else this.#add(batch, { offset: 0, payloads: readStoredBatch(data), isWhole: true });
   }
 
-  async addInParts(
+  async #addInParts(
     { archive: server, timers }: JournalSources,
     batch: ArchivedBatch,
   ): Promise<void> {
@@ -202,6 +209,12 @@ function isWellFormed({ firstSeq, data, count }: ArchivedBatch, validFrom: numbe
   if (validFrom > 0 && firstSeq >= validFrom) return true;
   const scan = scanJson(data);
   return scan.isValid && scan.isArray && scan.elementCount === count;
+}
+
+function unwrapArray(array: Uint8Array): Uint8Array {
+  const { buffer, byteOffset, length } = trimJson(array);
+  // This costs half as much as `subarray` of a Buffer.
+  return trimJson(new Uint8Array(buffer, byteOffset + 1, length - 2));
 }
 
 function joinElements(elements: readonly Uint8Array[]): Uint8Array {

@@ -34,8 +34,20 @@ export function startSelect(
   const restored = findDivergence(journal, request.history, reachedSeq);
   const limit = restored === undefined ? request.limit : 0;
   return async () => {
-    const page = await readPage(sources, { ...request, limit, throughSeq: lastSeq });
-    return { ...page, lastSeq, history, restored };
+    const { from, stream, prefix, sinceMs, untilMs, isDescending, isGrouped } = request;
+    const range = {
+      from,
+      limit,
+      throughSeq: lastSeq,
+      stream,
+      prefix,
+      sinceMs,
+      untilMs,
+      isDescending,
+      isGrouped,
+    };
+    const { entries, next, firstKept, isTruncated } = await readPage(sources, range);
+    return { entries, next, firstKept, isTruncated, lastSeq, history, restored };
   };
 }
 

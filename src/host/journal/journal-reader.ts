@@ -26,7 +26,7 @@ export type JournalEntry = {
 /** The stores that hold journal entries: the log for recent ones, the archive for older ones. */
 export type JournalSources = {
   readonly state: ReplicatedState;
-  readonly log: Pick<LogStore, 'firstIndex' | 'read'>;
+  readonly log: Pick<LogStore, 'firstIndex' | 'read' | 'readParts'>;
   readonly archive: Archive;
   readonly timers: Timers;
 };
@@ -79,6 +79,13 @@ export const firstRetainedSeq = ({
 }: Pick<JournalSources, 'state' | 'archive'>): number =>
   Math.max(firstUntrimmedSeq(state), archive.expiredBefore, archive.firstSeq ?? 1);
 
+type BatchReadOptions = {
+  readonly keepsTrimmed?: boolean;
+  readonly journal?: JournalState;
+  /** The number of entries that the caller expects to take. By default, it takes all. */
+  readonly limit?: number;
+};
+
 /**
  * Yields the consecutive batches that cover sequence numbers `from` to `throughSeq`, from the
  * archive and the log. Throws UnreadableJournalError at a gap. With `keepsTrimmed`, the first batch
@@ -89,7 +96,7 @@ export async function* readBatches(
   sources: JournalSources,
   from: number,
   throughSeq = getJournal(sources.state).lastSeq,
-  { keepsTrimmed = false, journal = getJournalState(sources.state) } = {},
+  { keepsTrimmed = false, journal = getJournalState(sources.state), limit }: BatchReadOptions = {},
 ): AsyncGenerator<ArchivedBatch> {
   const releaseHold = sources.archive.hold(from);
   const firstVisibleSeq = keepsTrimmed ? 0 : Math.min(from, firstRetainedSeq(sources));
@@ -97,7 +104,7 @@ export async function* readBatches(
     let nextSeq = from;
     while (nextSeq <= throughSeq) {
       const previousSeq = nextSeq;
-      for await (const stored of readArchiveOrLog(sources, nextSeq, journal)) {
+      for await (const stored of readArchiveOrLog(sources, nextSeq, journal, limit)) {
         const batch = clipHole(stored, throughSeq);
         requireContiguous(batch, nextSeq, { from, throughSeq });
         // A trim can end within a batch.
@@ -132,12 +139,13 @@ async function* readArchiveOrLog(
   sources: JournalSources,
   nextSeq: number,
   journal: JournalState,
+  limit: number | undefined,
 ): AsyncGenerator<ArchivedBatch> {
   const { archive, state } = sources;
   let cursorSeq = nextSeq;
   const batches =
     nextSeq <= archive.lastSeq
-      ? archive.read(nextSeq)
+      ? archive.read(nextSeq, limit)
       : readLogBatches(sources, nextSeq, state.appliedIndex);
   try {
     for await (const batch of hideTrimmed(journal, batches)) {
@@ -147,7 +155,7 @@ async function* readArchiveOrLog(
     }
   } catch (error) {
     requireMoved(error, cursorSeq);
-    yield* readArchiveOrLog(sources, cursorSeq, journal);
+    yield* readArchiveOrLog(sources, cursorSeq, journal, limit);
   }
 }
 

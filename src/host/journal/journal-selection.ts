@@ -1,24 +1,20 @@
-import { type BatchSelection, continueAfter, isFiltered } from '../../common/journal-filter.ts';
-import type { Entry, LogIndex } from '../../consensus/state/types.ts';
-import { type ArchivedBatch, continueAfterBatch, isSelected } from '../../formats/journal-batch.ts';
-import type { AppendPosition } from '../../machines/journal/position-table.ts';
-import type { JournalState } from '../../machines/journal/state.ts';
 import {
-  createBatchLookup,
+  type BatchSelection,
+  continueAfter,
+  isFiltered,
+  withRange,
+} from '../../common/journal-filter.ts';
+import { type BatchChunk, readChunks } from '../../formats/batch-chunks.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import {
   firstRetainedSeq,
   getJournal,
   getJournalState,
   type JournalSources,
-  LogCompactedError,
-  readLogEntries,
   requireMoved,
-  UnreadableJournalError,
 } from './journal-reader.ts';
+import { selectFromLog } from './log-selection.ts';
 import { firstVisibleSeq, withoutTrimmed } from './trimmed-entries.ts';
-
-/** One read of the log covers the neighbours of an entry, which often hold the next batches. */
-const windowEntries = 32;
-const windowMaxBytes = 128 * 1024;
 
 /** Returns the oldest sequence number from which this server can serve a filter completely. */
 export const firstSelectableSeq = (
@@ -38,9 +34,9 @@ export function narrowToStream(
 ): BatchSelection {
   const { stream, lastSeq } = selection;
   const firstSeq = Math.max(selection.firstSeq, firstVisibleSeq(getJournalState(state), selection));
-  if (stream === undefined) return { ...selection, firstSeq };
+  if (stream === undefined) return withRange(selection, firstSeq, lastSeq);
   const { first = 1, last = 0 } = getJournalState(state).streams.get(stream) ?? {};
-  return { ...selection, firstSeq: Math.max(firstSeq, first), lastSeq: Math.min(lastSeq, last) };
+  return withRange(selection, Math.max(firstSeq, first), Math.min(lastSeq, last));
 }
 
 /** Returns false if the tables in memory prove that the selection is empty. */
@@ -50,33 +46,30 @@ export function maySelectAny(sources: JournalSources, selection: BatchSelection)
   const range = narrowToStream(sources, selection);
   if (range.firstSeq > range.lastSeq) return false;
   const { places } = getJournal(sources.state);
-  return !places.covers(range.firstSeq) || places.find(range) !== undefined;
+  return !places.covers(range.firstSeq) || places.select(range, 1).length > 0;
 }
 
 /**
- * Yields the selected batches from the archive and the log, without trimmed entries. Throws
- * UnreadableJournalError rather than skipping a range that it cannot read.
+ * Yields the selected batches from the archive and the log, in chunks and without trimmed entries.
+ * The caller expects to take `limit` entries. Throws UnreadableJournalError rather than skipping a
+ * range that it cannot read.
  */
 export async function* selectBatches(
   sources: JournalSources,
   selection: BatchSelection,
-): AsyncGenerator<ArchivedBatch> {
-  const { archive } = sources;
+  limit = 1,
+): AsyncGenerator<readonly ArchivedBatch[]> {
   const journal = getJournalState(sources.state);
-  const releaseHold = archive.hold(selection.firstSeq);
+  const releaseHold = sources.archive.hold(selection.firstSeq);
   try {
-    for (let rest = selection; rest.firstSeq <= rest.lastSeq; ) {
-      const archivedSeq = archive.lastSeq;
-      const isArchived = getStartSeq(rest) <= archivedSeq;
-      const part = isArchived
-        ? { ...rest, lastSeq: Math.min(rest.lastSeq, archivedSeq) }
-        : { ...rest, firstSeq: Math.max(rest.firstSeq, archivedSeq + 1) };
-      rest = yield* readPart(
-        journal,
-        rest,
-        part,
-        isArchived ? archive.select(part) : selectFromLog(sources, part),
-      );
+    const read = (rest: BatchSelection, count: number) => readChunk(sources, rest, count);
+    for await (const stored of readChunks(selection, limit, read)) {
+      const batches: ArchivedBatch[] = [];
+      for (const batch of stored) {
+        const visible = withoutTrimmed(journal, batch);
+        if (visible !== undefined && visible.firstSeq <= selection.lastSeq) batches.push(visible);
+      }
+      yield batches;
     }
   } finally {
     releaseHold();
@@ -90,7 +83,8 @@ export async function findEntry(
 ): Promise<number | undefined> {
   const firstSeq = Math.max(selection.firstSeq, firstRetainedSeq(sources));
   const range = narrowToStream(sources, { ...selection, firstSeq });
-  for await (const batch of selectBatches(sources, range)) {
+  for await (const [batch] of selectBatches(sources, range)) {
+    if (batch === undefined) continue;
     return range.isDescending
       ? Math.min(range.lastSeq, batch.firstSeq + batch.count - 1)
       : Math.max(range.firstSeq, batch.firstSeq);
@@ -98,83 +92,26 @@ export async function findEntry(
   return undefined;
 }
 
-const getStartSeq = ({ isDescending, firstSeq, lastSeq }: BatchSelection): number =>
-  isDescending ? lastSeq : firstSeq;
-
-/** Yields the batches of a part until they end or move to another file. Returns what remains. */
-async function* readPart(
-  journal: JournalState,
-  selection: BatchSelection,
-  part: BatchSelection,
-  batches: AsyncIterable<ArchivedBatch>,
-): AsyncGenerator<ArchivedBatch, BatchSelection> {
-  let lastBatch: ArchivedBatch | undefined;
-  try {
-    for await (lastBatch of batches) {
-      const visible = withoutTrimmed(journal, lastBatch);
-      if (visible !== undefined && visible.firstSeq <= part.lastSeq) yield visible;
-    }
-    return continueAfter(selection, part);
-  } catch (error) {
-    const rest = lastBatch === undefined ? selection : continueAfterBatch(selection, lastBatch);
-    requireMoved(error, getStartSeq(rest));
-    return rest;
-  }
-}
-
-async function* selectFromLog(
+/** Reads from the store that holds the start of the selection. */
+async function readChunk(
   sources: JournalSources,
   selection: BatchSelection,
-): AsyncGenerator<ArchivedBatch> {
-  const window = new LogWindow(sources, selection.isDescending === true);
-  for (let rest = selection; rest.firstSeq <= rest.lastSeq; ) {
-    if (rest.firstSeq <= sources.archive.lastSeq) throw new LogCompactedError();
-    const { places } = getJournal(sources.state);
-    const position = places.find(rest);
-    if (!places.covers(rest.firstSeq) || (position && position.index < sources.log.firstIndex))
-      throw new UnreadableJournalError(rest.firstSeq, 'it is in neither the log nor the archive');
-    if (position === undefined) return;
-    const batch = await window.read(position);
-    if (isSelected(rest, batch)) yield batch;
-    rest = continueAfterBatch(rest, batch);
-  }
-}
-
-/** Reads batches at scattered log positions, in one direction. */
-class LogWindow {
-  readonly #sources: JournalSources;
-  readonly #isDescending: boolean;
-  #entries: readonly Entry[] = [];
-  #decoded: { index: number; getBatch: ReturnType<typeof createBatchLookup> } | undefined;
-
-  constructor(sources: JournalSources, isDescending: boolean) {
-    this.#sources = sources;
-    this.#isDescending = isDescending;
-  }
-
-  async read(position: AppendPosition): Promise<ArchivedBatch> {
-    const { index } = position;
-    if (this.#decoded?.index !== index) {
-      const entry = this.#find(index) ?? (await this.#moveTo(index));
-      this.#decoded = { index, getBatch: createBatchLookup(entry) };
-    }
-    return this.#decoded.getBatch(position);
-  }
-
-  #find(index: number): Entry | undefined {
-    return this.#entries.find(entry => entry.index === index);
-  }
-
-  async #moveTo(index: number): Promise<Entry> {
-    const { log, state, timers } = this.#sources;
-    const from = this.#isDescending ? Math.max(log.firstIndex, index - windowEntries) : index;
-    this.#entries = await log.read({
-      fromIndex: from as LogIndex,
-      throughIndex: Math.min(from + windowEntries, state.appliedIndex) as LogIndex,
-      maxBytes: windowMaxBytes,
-    });
-    // Reads from the in-memory tail resolve immediately, and would starve peer messages.
-    await timers.yieldToEventLoop();
-    return this.#find(index) ?? (await readLogEntries(this.#sources, index, index).next()).value;
+  count: number,
+): Promise<BatchChunk> {
+  const { firstSeq, lastSeq, isDescending } = selection;
+  const [startSeq, archivedSeq] = [isDescending ? lastSeq : firstSeq, sources.archive.lastSeq];
+  const isArchived = startSeq <= archivedSeq;
+  const part = isArchived
+    ? withRange(selection, firstSeq, Math.min(lastSeq, archivedSeq))
+    : withRange(selection, Math.max(firstSeq, archivedSeq + 1), lastSeq);
+  try {
+    const { batches, rest } = await (isArchived
+      ? sources.archive.select(part, count)
+      : selectFromLog(sources, part, count));
+    const read = { firstSeq: rest.lastSeq + 1, lastSeq: rest.firstSeq - 1 };
+    return { batches, rest: continueAfter(selection, read) };
+  } catch (error) {
+    requireMoved(error, startSeq);
+    return readChunk(sources, selection, count);
   }
 }

@@ -1,4 +1,5 @@
 import { type BatchSelection, narrowToRange } from '../../common/journal-filter.ts';
+import { readChunks } from '../../formats/batch-chunks.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { countTrims, type StreamTrim } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
@@ -141,8 +142,8 @@ export class StreamPurger {
   async #holdsTrimmed(journal: JournalState, parts: readonly BatchSelection[]): Promise<boolean> {
     const { archive } = this.#sources;
     for (const part of parts.filter(({ lastSeq }) => lastSeq >= (archive.firstSeq ?? 1))) {
-      for await (const batch of archive.select(part))
-        if (batch.firstSeq < firstVisibleSeq(journal, batch)) return true;
+      for await (const batches of readChunks(part, 1, (rest, count) => archive.select(rest, count)))
+        if (batches.some(batch => batch.firstSeq < firstVisibleSeq(journal, batch))) return true;
     }
     return false;
   }

@@ -60,15 +60,17 @@ async function countEntries(sources: JournalSources, selection: BatchSelection) 
   let [entryCount, batchCount, sizeBytes] = [0, 0, 0];
   const streams = new Set<string | undefined>();
   try {
-    for await (const { firstSeq, count, data, stream } of selectBatches(sources, selection)) {
-      if (batchCount >= countMaxBatches || sizeBytes >= countMaxBytes)
-        return { entryCount, streamCount: streams.size, hasMore: true };
-      entryCount +=
-        Math.min(firstSeq + count, selection.lastSeq + 1) - Math.max(firstSeq, selection.firstSeq);
-      streams.add(stream);
-      batchCount += 1;
-      sizeBytes += data.length;
-    }
+    for await (const batches of selectBatches(sources, selection))
+      for (const { firstSeq, count, data, stream } of batches) {
+        if (batchCount >= countMaxBatches || sizeBytes >= countMaxBytes)
+          return { entryCount, streamCount: streams.size, hasMore: true };
+        entryCount +=
+          Math.min(firstSeq + count, selection.lastSeq + 1) -
+          Math.max(firstSeq, selection.firstSeq);
+        streams.add(stream);
+        batchCount += 1;
+        sizeBytes += data.length;
+      }
     return { entryCount, streamCount: streams.size, hasMore: false };
   } catch (error) {
     return ifUnreadable({ entryCount, streamCount: streams.size, hasMore: true })(error);

@@ -25,6 +25,8 @@ export type ApplyPoint = {
   readonly nowMs: number;
   /** The leader's wall-clock time. Use it for calendar dates and for display. */
   readonly wallMs: number;
+  /** The entry's payload. The byte fields of its operations are views of it. */
+  readonly payload?: Uint8Array;
 };
 
 /** The state of every state machine, keyed by machine name. */

@@ -133,7 +133,8 @@ function* appendBatch(
 ): Steps<ValuesOf<typeof output>> {
   const state = getOwnState(draft);
   const [first, last] = [state.lastSeq + 1, state.lastSeq + count];
-  let { checksum } = state;
+  const previousChecksum = state.checksum;
+  let checksum = previousChecksum;
   const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
   const extend = draft.level < featureLevels.wordChecksum ? extendChecksum : extendChecksumByWords;
   for (let start = 0; start < coveredBytes; start += checksumStepBytes) {
@@ -144,8 +145,10 @@ function* appendBatch(
   state.lastSeq = last;
   state.checksum = checksum;
   draft.onCommit(() => {
-    const { term, index, item, wallMs } = draft.at;
-    state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, { wallMs, stream });
+    const { term, index, item, wallMs, payload } = draft.at;
+    const source = draft.level < featureLevels.wordChecksum ? undefined : payload;
+    const label = { term, wallMs, stream, count, data, source, previousChecksum, checksum };
+    state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, label);
     state.byBatchId.set(batchId, { first, last, term, index });
   });
   return { batchId, first, last };

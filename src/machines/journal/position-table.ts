@@ -15,9 +15,32 @@ export type JournalPosition = {
 /** A position, and the number of earlier appends in its transaction. */
 export type AppendPosition = JournalPosition & { readonly ordinal: number };
 
-type BatchLabel = { readonly wallMs: number; readonly stream: string | undefined };
+type BatchLabel = {
+  readonly term: number;
+  readonly wallMs: number;
+  readonly stream: string | undefined;
+  readonly count: number;
+  readonly data: Uint8Array;
+  /** The payload of which `data` is a view, if the checksums come from `extendChecksumByWords`. */
+  readonly source: Uint8Array | undefined;
+  /** The journal's checksum before and after the batch. */
+  readonly previousChecksum: number;
+  readonly checksum: number;
+};
+
+/** A batch, and the part of its log entry's payload that holds its data. */
+export type LogPlace = Omit<BatchLabel, 'data' | 'source'> & {
+  readonly firstSeq: number;
+  readonly index: number;
+  readonly offset: number;
+  /** 0 if the part is unknown. Only `firstSeq` and `index` are then certain. */
+  readonly sizeBytes: number;
+};
 
 const initialCapacity = 1024;
+const bucketCount = 16_384;
+/** A stream with a longer chain is so dense that a scan finds its batches quickly. */
+const chainStepsMax = 2048;
 
 const createColumns = (capacity: number) => ({
   firstSeqs: new Float64Array(capacity),
@@ -25,16 +48,19 @@ const createColumns = (capacity: number) => ({
   packedItemIndexes: new Uint32Array(capacity),
   /** NaN for a row from a snapshot, which stores no labels. */
   times: new Float64Array(capacity),
-  streamHashes: new Uint32Array(capacity),
+  /** The distance to the previous row whose stream is in the same bucket, or 0. */
+  links: new Uint32Array(capacity),
+  offsets: new Uint32Array(capacity),
+  sizes: new Uint32Array(capacity),
+  previousChecksums: new Uint32Array(capacity),
 });
 type Columns = ReturnType<typeof createColumns>;
 
-const hashStream = (stream: string | undefined): number =>
-  stream === undefined ? 0 : murmur3(stream)[0];
+const toBucket = (stream: string): number => murmur3(stream)[0] % bucketCount;
 
 /**
  * The index of the batches that are not archived yet. It maps sequence numbers, times and streams to
- * Raft log positions, at 40 bytes per record. Records never change, so a snapshot needs only
+ * places in the Raft log, at 52 bytes per record. Records never change, so a snapshot needs only
  * references to the arrays and the current bounds.
  */
 export class PositionTable {
@@ -42,6 +68,15 @@ export class PositionTable {
   #streams: (string | undefined)[] = [];
   #startRow = 0;
   #endRow = 0;
+  /** The newest row of each bucket of streams, or a negative number. */
+  #chainHeads: Int32Array | undefined;
+  /** The first log index of each term with a labelled row, oldest first. */
+  #terms: { readonly index: number; readonly term: number }[] = [];
+  /** The rows from this sequence number on all have labels. */
+  #labelledSeq = 0;
+  /** What follows the last row. For the others, the next row tells. */
+  #endSeq = 0;
+  #checksum = 0;
 
   get size(): number {
     return this.#endRow - this.#startRow;
@@ -55,14 +90,36 @@ export class PositionTable {
     columns.logIndexes[row] = index;
     columns.packedItemIndexes[row] = 2 * item + (isOfFailure ? 1 : 0);
     columns.times[row] = label?.wallMs ?? Number.NaN;
-    columns.streamHashes[row] = hashStream(label?.stream);
     this.#streams.push(label?.stream);
     this.#endRow += 1;
+    if (label === undefined) this.#labelledSeq = Number.POSITIVE_INFINITY;
+    else this.#addLabel(row, first, index, label);
+  }
+
+  #addLabel(row: number, first: number, index: number, label: BatchLabel): void {
+    const { term, stream, data, source } = label;
+    const columns = this.#columns;
+    if (this.#terms.at(-1)?.term !== term) this.#terms.push({ index, term });
+    this.#labelledSeq = Math.min(this.#labelledSeq, first);
+    this.#endSeq = first + label.count;
+    this.#checksum = label.checksum;
+    columns.previousChecksums[row] = label.previousChecksum;
+    if (source !== undefined) {
+      columns.offsets[row] = data.byteOffset - source.byteOffset;
+      columns.sizes[row] = data.length;
+    }
+    if (stream === undefined) return;
+    this.#chainHeads ??= new Int32Array(bucketCount).fill(-1);
+    const bucket = toBucket(stream);
+    const head = this.#chainHeads[bucket] ?? -1;
+    columns.links[row] = head < 0 ? 0 : row - head;
+    this.#chainHeads[bucket] = row;
   }
 
   /** Drops the positions up to and including this log index. */
   dropThrough(index: number): void {
     this.#startRow = this.#findRowAbove(this.#columns.logIndexes, index);
+    this.#terms = this.#terms.filter((_, at, terms) => (terms[at + 1]?.index ?? index + 1) > index);
   }
 
   /** Returns the positions starting with the one that contains journal entry `seq`. */
@@ -86,21 +143,68 @@ export class PositionTable {
     return this.#findRowAbove(this.#columns.firstSeqs, seq) > this.#startRow;
   }
 
-  /** Finds the first position, in the order of the selection, that matches or has no label. */
-  find(selection: BatchSelection): AppendPosition | undefined {
-    const { firstSeqs, times, streamHashes } = this.#columns;
+  /** Returns the first places, in the order of the selection, that match or have no label. */
+  select(selection: BatchSelection, countMax: number): LogPlace[] {
     const low = this.#findRowOf(selection.firstSeq);
-    const high = this.#findRowAbove(firstSeqs, selection.lastSeq) - 1;
-    const step = selection.isDescending ? -1 : 1;
-    const hash = hashStream(selection.stream);
-    for (let row = step < 0 ? high : low; row >= low && row <= high; row += step) {
-      const wallMs = times[row] ?? 0;
-      const isMatch =
-        (hash === 0 || streamHashes[row] === hash) &&
-        matchesFilter(selection, { wallMs, stream: this.#streams[row] });
-      if (isMatch || Number.isNaN(wallMs)) return readRow(this.#columns, row);
+    const high = this.#findRowAbove(this.#columns.firstSeqs, selection.lastSeq) - 1;
+    const rows =
+      this.#followChain(selection, low, high, countMax) ??
+      this.#scan(selection, low, high, countMax);
+    return rows.map(row => this.#readPlace(row));
+  }
+
+  /** Returns undefined if a scan is needed or cheaper. */
+  #followChain(
+    selection: BatchSelection,
+    low: number,
+    high: number,
+    countMax: number,
+  ): number[] | undefined {
+    const { stream, isDescending } = selection;
+    const { firstSeqs, links } = this.#columns;
+    if (stream === undefined || (firstSeqs[low] ?? 0) < this.#labelledSeq) return undefined;
+    const rows: number[] = [];
+    let row = this.#chainHeads?.[toBucket(stream)] ?? -1;
+    for (let steps = 0; row >= low && !(isDescending && rows.length === countMax); steps += 1) {
+      if (steps === chainStepsMax || steps > high - low + 1) return undefined;
+      if (row <= high && this.#matches(selection, row)) rows.push(row);
+      row -= links[row] || row + 1;
     }
-    return undefined;
+    return isDescending ? rows : rows.reverse().slice(0, countMax);
+  }
+
+  #scan(selection: BatchSelection, low: number, high: number, countMax: number): number[] {
+    const rows: number[] = [];
+    const step = selection.isDescending ? -1 : 1;
+    for (let row = step < 0 ? high : low; row >= low && row <= high; row += step)
+      if (this.#matches(selection, row) && rows.push(row) === countMax) break;
+    return rows;
+  }
+
+  #matches(selection: BatchSelection, row: number): boolean {
+    const wallMs = this.#columns.times[row] ?? 0;
+    return Number.isNaN(wallMs) || matchesFilter(selection, { wallMs, stream: this.#streams[row] });
+  }
+
+  #readPlace(row: number): LogPlace {
+    const { firstSeqs, logIndexes, times, offsets, sizes, previousChecksums } = this.#columns;
+    const firstSeq = firstSeqs[row] ?? 0;
+    const index = logIndexes[row] ?? 0;
+    const isLast = row === this.#endRow - 1;
+    let termAt = this.#terms.length - 1;
+    while (termAt > 0 && (this.#terms[termAt]?.index ?? 0) > index) termAt -= 1;
+    return {
+      firstSeq,
+      count: Math.max(1, (isLast ? this.#endSeq : (firstSeqs[row + 1] ?? 0)) - firstSeq),
+      index,
+      term: this.#terms[termAt]?.term ?? 0,
+      wallMs: times[row] ?? 0,
+      stream: this.#streams[row],
+      offset: offsets[row] ?? 0,
+      sizeBytes: sizes[row] ?? 0,
+      previousChecksum: previousChecksums[row] ?? 0,
+      checksum: isLast ? this.#checksum : (previousChecksums[row + 1] ?? 0),
+    };
   }
 
   #findRowOf(seq: number): number {
@@ -122,6 +226,7 @@ export class PositionTable {
       columns[name].set(this.#columns[name].subarray(this.#startRow, this.#endRow));
     this.#columns = columns;
     this.#streams = this.#streams.slice(this.#startRow);
+    this.#chainHeads = this.#chainHeads?.map(row => Math.max(-1, row - this.#startRow));
     this.#endRow -= this.#startRow;
     this.#startRow = 0;
   }

@@ -70,7 +70,7 @@ export function findFirstKeptFor(
     prefix,
     from,
     isDescending,
-  }: StreamFilter & { readonly from: number; readonly isDescending?: boolean },
+  }: StreamFilter & { readonly from: number; readonly isDescending?: boolean | undefined },
   firstKept: number,
 ): number {
   const isQuiet = (range: QuietRange): boolean =>

@@ -135,7 +135,7 @@ export class GrpcTransport implements Transport {
 
   async readEntries(parameters: QueryParameters, { timeoutMs }: Attempt): Promise<EntryPageBody> {
     const query = parse(pageQuery, formatParameters(parameters));
-    return JSON.parse(await readEntryPage(this.#cluster, query, timeoutMs));
+    return JSON.parse((await readEntryPage(this.#cluster, query, timeoutMs)).toString());
   }
 
   async trimEntries(request: TrimRequest, attempt: Attempt): Promise<TrimBody> {

@@ -1,5 +1,6 @@
 import { ReaderHolds } from '../../common/collections/reader-holds.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
+import { type BatchChunk, takeChunk } from '../../formats/batch-chunks.ts';
 import {
   type ArchivedBatch,
   type BatchTransform,
@@ -94,9 +95,13 @@ export class SimulatedArchive implements Archive {
     for (const batch of this.#batches) if (endOf(batch) > from) yield batch;
   }
 
-  async *select(selection: BatchSelection): AsyncGenerator<ArchivedBatch> {
-    const batches = this.#batches.filter(batch => isSelected(selection, batch));
-    yield* selection.isDescending ? batches.reverse() : batches;
+  select(selection: BatchSelection, count: number): Promise<BatchChunk> {
+    const found = this.#batches
+      .filter(batch => isSelected(selection, batch))
+      .map(batch => ({ ...batch, sizeBytes: batch.data.length }));
+    if (selection.isDescending) found.reverse();
+    const { places: batches, rest } = takeChunk(found, selection, count, selection);
+    return Promise.resolve({ batches, rest });
   }
 
   clear(): void {

@@ -59,6 +59,13 @@ export class SimulatedLog implements CompactableLog {
     return lifetime.resolveAfter(env.options.disk.latencyMs, () => this.#store.readNow(range));
   }
 
+  readParts(parts: Parameters<LogStore['readParts']>[0]): ReturnType<LogStore['readParts']> {
+    const { lifetime, random, env } = this.#options;
+    env.flushPromises();
+    if (random.chance(cacheHitRate)) return this.#store.readParts(parts);
+    return lifetime.resolveAfter(env.options.disk.latencyMs, () => this.#store.readPartsNow(parts));
+  }
+
   /**
    * Compacts the log but may keep a few entries, as the real log deletes only complete segments.
    */

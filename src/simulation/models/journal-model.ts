@@ -346,7 +346,7 @@ export const randomJournalFilter = (random: Random, wallMs: number): JournalFilt
 /** Returns every entry that a read selects, by a scan. */
 export function selectModelEntries(
   entries: readonly ModelJournalEntry[],
-  read: JournalFilter & { readonly from: number; readonly isDescending?: boolean },
+  read: JournalFilter & { readonly from: number; readonly isDescending?: boolean | undefined },
 ): ModelJournalEntry[] {
   const matches = entries
     .filter(({ stream }) => stream === (read.stream ?? stream))

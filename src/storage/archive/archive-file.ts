@@ -1,4 +1,5 @@
 import { basename, join } from 'node:path';
+import { binarySearch } from '../../common/collections/binary-search.ts';
 import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError, type FramePosition, FrameReader } from '../fs/frames.ts';
@@ -29,18 +30,14 @@ export const parseFileName = (name: string): number[] | undefined =>
   archiveNamePattern.exec(name)?.slice(1).map(Number);
 
 /** Lists a directory's archive files in sequence order. */
-export async function listArchiveFiles(
-  fileSystem: FileSystem,
-  directory: string,
-): Promise<ArchiveFile[]> {
+export function listArchiveFiles(fileSystem: FileSystem, directory: string): ArchiveFile[] {
   const files: ArchiveFile[] = [];
   for (const name of fileSystem.list(directory)) {
     const [throughIndex, firstSeq, lastSeq, wallMs] = parseFileName(name) ?? [];
     if (throughIndex === undefined || firstSeq === undefined) continue;
     if (lastSeq === undefined || wallMs === undefined) continue;
     const path = join(directory, name);
-    const file = await fileSystem.openToRead(path);
-    const sizeBytes = await file.sizeBytes().finally(() => file.close());
+    const sizeBytes = fileSystem.getSize(path);
     files.push({ path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes });
   }
   return files.sort((a, b) => a.firstSeq - b.firstSeq);
@@ -65,6 +62,17 @@ export function withoutReplacedFiles(
   const kept: ArchiveFile[] = [];
   for (const file of widestFirst) if (file.lastSeq > (kept.at(-1)?.lastSeq ?? 0)) kept.push(file);
   return kept;
+}
+
+/** Returns the file that holds entry `seq`, or else the next one. */
+export const findFileFrom = (files: readonly ArchiveFile[], seq: number): ArchiveFile | undefined =>
+  files[binarySearch(0, files.length, at => (files[at]?.lastSeq ?? 0) >= seq)];
+
+export function requireFile(files: readonly ArchiveFile[], seq: number): ArchiveFile {
+  const file = findFileFrom(files, seq);
+  if (file === undefined || file.firstSeq > seq)
+    throw new CorruptFileError(`the file with journal entry ${seq} is missing`);
+  return file;
 }
 
 /** Receives a batch, and the position after it in its file. */

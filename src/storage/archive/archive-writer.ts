@@ -4,7 +4,7 @@ import { type ArchivedBatch, encodeBatchHeader } from '../../formats/journal-bat
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import { FrameWriter } from '../fs/frames.ts';
 import { type ArchiveFile, archiveMagic } from './archive-file.ts';
-import { IndexBuilder } from './index-builder.ts';
+import { IndexBuilder } from './index/builder.ts';
 
 const flushThresholdBytes = mebibyte;
 export const temporaryName = 'entries.new';

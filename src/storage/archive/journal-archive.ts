@@ -1,9 +1,9 @@
-import { basename, join } from 'node:path';
-import { binarySearch } from '../../common/collections/binary-search.ts';
+import { join } from 'node:path';
 import { ReaderHolds } from '../../common/collections/reader-holds.ts';
-import { type BatchSelection, continueAfter } from '../../common/journal-filter.ts';
+import type { BatchSelection } from '../../common/journal-filter.ts';
 import { findSizeLimit } from '../../common/journal-limits.ts';
 import { mebibyte } from '../../common/types.ts';
+import { type BatchChunk, readChunks } from '../../formats/batch-chunks.ts';
 import {
   type ArchivedBatch,
   type BatchTransform,
@@ -15,15 +15,13 @@ import type { ArchiveManifest } from '../metadata/metadata-document.ts';
 import {
   type ArchiveFile,
   type BatchListener,
-  isIndexName,
   listArchiveFiles,
   nameDamagedFiles,
   parseRange,
   readArchiveFile,
-  toIndexPath,
+  requireFile,
   withoutReplacedFiles,
 } from './archive-file.ts';
-import { ArchiveIndex } from './archive-index.ts';
 import {
   type ArchiveManifestStore,
   computeManifest,
@@ -32,6 +30,7 @@ import {
   type SeqRange,
 } from './archive-manifest.ts';
 import { ArchiveWriter, type PendingFile, temporaryName } from './archive-writer.ts';
+import { ArchiveIndex } from './index/archive-index.ts';
 
 /*
  * Journal batches are copied to archive files before the log is compacted. A file gets its final
@@ -67,7 +66,6 @@ export class JournalArchive {
   #writeQueue: Promise<void> = Promise.resolve();
   readonly #writer: ArchiveWriter;
   readonly #index: ArchiveIndex;
-  #indexesAhead = false;
   #expiredBefore = 1;
 
   private constructor(
@@ -79,12 +77,12 @@ export class JournalArchive {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
     this.#writer = new ArchiveWriter(fileSystem, directory);
-    this.#index = new ArchiveIndex(fileSystem, {
+    this.#files = files;
+    this.#index = new ArchiveIndex(fileSystem, directory, {
       scan: (file, onBatch) => this.readFile(file, fileSystem, onBatch),
       takeIndex: file => this.#writer.takeIndex(file),
-      includes: file => this.#files.includes(file),
+      list: () => this.#files,
     });
-    this.#files = files;
     this.#manifestStore = store;
     this.#manifest = computeManifest(files, store.archiveFloor);
   }
@@ -95,12 +93,10 @@ export class JournalArchive {
     store: ArchiveManifestStore = createMemoryManifestStore(),
   ): Promise<JournalArchive> {
     fileSystem.remove(join(directory, temporaryName));
-    const foundFiles = await listArchiveFiles(fileSystem, directory);
+    const foundFiles = listArchiveFiles(fileSystem, directory);
     const files = withoutReplacedFiles(foundFiles, store.archiveFloor?.firstSeq ?? 1);
-    for (const file of foundFiles) if (!files.includes(file)) fileSystem.remove(file.path);
-    const indexNames = new Set(files.map(({ path }) => basename(toIndexPath(path))));
-    for (const name of fileSystem.list(directory).filter(isIndexName))
-      if (!indexNames.has(name)) fileSystem.remove(join(directory, name));
+    const keptFiles = new Set(files);
+    for (const file of foundFiles) if (!keptFiles.has(file)) fileSystem.remove(file.path);
     const archive = new JournalArchive(fileSystem, directory, files, store);
     if (files.length > 0) await archive.#saveManifest(archive.#manifest);
     // Finish any removal that a crash interrupted.
@@ -108,19 +104,26 @@ export class JournalArchive {
     return archive;
   }
 
-  /** Indexes the present and all later files in the background, instead of at their first read. */
-  indexAhead(): void {
-    this.#indexesAhead = true;
-    for (const file of this.#files.toReversed()) this.#index.prepare(file);
+  /**
+   * Indexes the present and all later files in the background, instead of at their first read.
+   * Resolves once no such work is due, and never rejects.
+   */
+  indexAhead(): Promise<void> {
+    return this.#index.maintain();
   }
 
   close(): Promise<void> {
     return this.#index.close();
   }
 
-  #addFile(file: ArchiveFile): void {
+  #addFile(file: ArchiveFile, options?: { readonly isRewritten: boolean }): void {
     this.#files = [...this.#files, file].sort((a, b) => a.firstSeq - b.firstSeq);
-    if (this.#indexesAhead) this.#index.prepare(file);
+    this.#index.add(file, options);
+  }
+
+  #unlistFile(file: ArchiveFile): void {
+    this.#files = this.#files.filter(other => other !== file);
+    this.#index.forget(file);
   }
 
   async #removeFile(path: string): Promise<void> {
@@ -350,35 +353,28 @@ export class JournalArchive {
     }
   }
 
-  /** Yields batches from the one containing `fromSeq` on. Throws a CorruptFileError at a gap. */
-  async *read(fromSeq: number): AsyncGenerator<ArchivedBatch> {
-    let nextSeq = Math.max(fromSeq, this.#manifest.firstSeq);
+  /**
+   * Yields batches from the one containing `fromSeq` on. Throws a CorruptFileError at a gap. With
+   * `limit`, it reads ahead only as far as that many entries need.
+   */
+  async *read(fromSeq: number, limit?: number): AsyncGenerator<ArchivedBatch> {
+    const startSeq = Math.max(fromSeq, this.#manifest.firstSeq);
     // Files are added and replaced during a long read, so each is looked up when it is needed.
-    while (nextSeq <= this.lastSeq) {
-      const file = this.#requireFile(nextSeq);
-      yield* nextSeq <= file.firstSeq
-        ? this.readFile(file)
-        : this.#index.select(file, { firstSeq: nextSeq, lastSeq: file.lastSeq });
+    for (let nextSeq = startSeq; nextSeq <= this.lastSeq; ) {
+      const file = requireFile(this.#files, nextSeq);
+      if (limit === undefined && nextSeq <= file.firstSeq) yield* this.readFile(file);
+      else {
+        const part = { firstSeq: nextSeq, lastSeq: file.lastSeq };
+        const count = Math.max(1, (limit ?? 1) - (nextSeq - startSeq));
+        for await (const batches of readChunks(part, count, this.select)) yield* batches;
+      }
       nextSeq = file.lastSeq + 1;
     }
   }
 
-  /** Yields the selected batches. Throws a CorruptFileError at a gap, which might hold some. */
-  async *select(selection: BatchSelection): AsyncGenerator<ArchivedBatch> {
-    for (let rest = selection; rest.firstSeq <= rest.lastSeq; ) {
-      const file = this.#requireFile(rest.isDescending ? rest.lastSeq : rest.firstSeq);
-      if (this.#index.mayMatch(file, rest)) yield* this.#index.select(file, rest);
-      rest = continueAfter(rest, file);
-    }
-  }
-
-  #requireFile(seq: number): ArchiveFile {
-    const files = this.#files;
-    const file = files[binarySearch(0, files.length, at => (files[at]?.lastSeq ?? 0) >= seq)];
-    if (file === undefined || file.firstSeq > seq)
-      throw new CorruptFileError(`the file with journal entry ${seq} is missing`);
-    return file;
-  }
+  /** Reads about the first `count` selected entries. Throws a CorruptFileError at a gap. */
+  readonly select = (selection: BatchSelection, count: number): Promise<BatchChunk> =>
+    this.#index.select(selection, count);
 
   /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
   async *readFile(
@@ -394,7 +390,7 @@ export class JournalArchive {
       // Retention dropped the file during the read, which is not corruption.
       if (!this.#files.includes(file)) throw error;
       this.#corruptFiles.set(file.path, (error as Error).message);
-      this.#files = this.#files.filter(other => other !== file);
+      this.#unlistFile(file);
       throw new CorruptFileError((error as Error).message);
     }
   }
@@ -446,7 +442,7 @@ export class JournalArchive {
   rewrite(seq: number, transform: BatchTransform): Promise<void> {
     return this.#enqueue(async () => {
       if (seq < this.#manifest.firstSeq) return;
-      const file = this.#requireFile(seq);
+      const file = requireFile(this.#files, seq);
       const small = this.#files.find(
         ({ lastSeq, sizeBytes }) => lastSeq === file.firstSeq - 1 && sizeBytes < smallFileBytes,
       );
@@ -464,8 +460,8 @@ export class JournalArchive {
     batches: AsyncIterable<ArchivedBatch>,
   ): Promise<void> {
     const copy = await this.#writeRangeFile(name, batches, name);
-    this.#files = this.#files.filter(other => !originals.includes(other));
-    this.#addFile(copy);
+    for (const original of originals) this.#unlistFile(original);
+    this.#addFile(copy, { isRewritten: true });
     for (const { path } of originals) await this.#removeFile(path);
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
   }
@@ -493,6 +489,7 @@ export class JournalArchive {
     for (let oldestFile = this.#files[0]; oldestFile !== undefined; oldestFile = this.#files[0]) {
       if (oldestFile.lastSeq >= firstSeq) return;
       this.#files.shift();
+      this.#index.forget(oldestFile);
       await this.#removeFile(oldestFile.path);
       await syncDirectory(this.#directory);
     }

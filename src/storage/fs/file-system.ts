@@ -2,6 +2,7 @@ import * as fs from 'node:fs';
 import { copyFile, type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
+import { ReadThread } from './read-thread-client.ts';
 
 /** An open file. The interface is minimal so that tests can inject a fault into every operation. */
 export type LogFile = {
@@ -25,6 +26,8 @@ export type FileSystem = {
   openLogFile(path: string): Promise<LogFile>;
   /** Rejects if the file does not exist. */
   openToRead(path: string): Promise<LogFile>;
+  /** Reads many small ranges for less than `LogFile.read` costs. */
+  readonly readThread?: Pick<ReadThread, 'read' | 'release'>;
   list(directory: string): readonly string[];
   readTextIfPresent(path: string): string | undefined;
   /** Fsyncs a directory. Until then, a created or renamed file can be lost in a power failure. */
@@ -170,6 +173,7 @@ export const nodeFileSystem: FileSystem = {
   async openToRead(path) {
     return new NodeLogFile(await open(path, fs.constants.O_RDONLY));
   },
+  readThread: new ReadThread(),
   list: directory => fs.readdirSync(directory),
   readTextIfPresent(path) {
     try {

@@ -68,20 +68,13 @@ export class FrameWriter {
 /** The start of a frame, and the checksum to which it is chained. */
 export type FramePosition = { readonly offset: number; readonly crc: number };
 
-/** Splits whole frames that follow the checksum `previousCrc`. Throws a CorruptFileError. */
-export function splitFrames(bytes: Buffer, previousCrc: number): Buffer[] {
-  const payloads: Buffer[] = [];
-  let [offset, crc] = [0, previousCrc];
-  while (offset + frameHeaderBytes <= bytes.length) {
-    const end = offset + frameHeaderBytes + bytes.readUInt32LE(offset);
-    const payload = bytes.subarray(offset + frameHeaderBytes, end);
-    crc = crc32(payload, crc);
-    if (crc !== bytes.readUInt32LE(offset + 4)) break;
-    payloads.push(payload);
-    offset = end;
-  }
-  if (offset !== bytes.length) throw new CorruptFileError('a frame has a wrong checksum');
-  return payloads;
+/** Returns the payload of one whole frame that follows `previousCrc`, or undefined if it is corrupt. */
+export function openFrame(frame: Buffer, previousCrc: number): Buffer | undefined {
+  const payload = frame.subarray(frameHeaderBytes);
+  const isIntact =
+    frame.readUInt32LE(0) === payload.length &&
+    crc32(payload, previousCrc) === frame.readUInt32LE(4);
+  return isIntact ? payload : undefined;
 }
 
 export class FrameReader {

@@ -1,43 +1,117 @@
 import { readOpenFilesMax } from '../../common/platform/descriptors.ts';
 import type { FileSystem, LogFile } from './file-system.ts';
-import { CorruptFileError } from './frames.ts';
+import type { FileRange } from './read-thread-client.ts';
+import { keepOpenMs } from './read-thread-protocol.ts';
 
-/** An open file keeps its disk space after an operator deletes it, so none stays open for long. */
-const keepOpenMs = 5000;
+/** Reading this many unwanted bytes costs less than another system call. */
+const gapMaxBytes = 256;
+/** A read with this many spans does not wait to share a trip with others. */
+const sharedTripMaxSpans = 16;
+/** Node.js has four threads for files, and the log must not wait for one. */
+const poolReadsMax = 3;
+const unreadableCodes: readonly unknown[] = ['ENOENT', 'EIO'];
 
 type OpenFile = { readonly file: Promise<LogFile>; readonly reads: Set<Promise<unknown>> };
+type Span = { readonly path: string; offset: number; sizeBytes: number };
+type Contents = (Buffer | undefined)[];
 
-/** Reads parts of immutable files. It keeps files open, because opening costs more than reading. */
+/** Reads scattered parts of files. It keeps files open, because opening costs more than reading. */
 export class RangeReader {
-  readonly #fileSystem: Pick<FileSystem, 'openToRead'>;
-  /** A quarter of the descriptors that `DescriptorBudget` keeps from clients, or less. */
-  readonly #openFilesMax = Math.min(512, readOpenFilesMax() / 32);
+  readonly #fileSystem: Pick<FileSystem, 'openToRead' | 'readThread'>;
+  /** An eighth of the descriptors that `DescriptorBudget` keeps from clients, or less. */
+  readonly #openFilesMax = Math.min(256, readOpenFilesMax() / 64);
   readonly #openFiles = new Map<string, OpenFile>();
+  readonly #poolWaiters: (() => void)[] = [];
+  #poolReadCount = 0;
+  #sharedTrip: { readonly spans: Span[]; readonly contents: Promise<Contents> } | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(fileSystem: Pick<FileSystem, 'openToRead'>) {
+  constructor(fileSystem: Pick<FileSystem, 'openToRead' | 'readThread'>) {
     this.#fileSystem = fileSystem;
   }
 
-  /** Rejects with a CorruptFileError if the file ends within the range. */
-  async read(path: string, offset: number, sizeBytes: number): Promise<Buffer> {
-    const { file, reads } = this.#openFiles.get(path) ?? this.#open(path);
-    const buffer = Buffer.allocUnsafeSlow(sizeBytes);
-    const read = file.then(opened => opened.read(buffer, offset));
-    reads.add(read);
-    try {
-      if ((await read) < sizeBytes) throw new CorruptFileError(`${path} is truncated`);
-      return buffer;
-    } catch (error) {
-      this.release(path);
-      throw error;
-    } finally {
-      reads.delete(read);
-    }
+  /** The result has undefined for a range that is missing or on an unreadable sector. */
+  async read(ranges: readonly FileRange[]): Promise<Contents> {
+    if (ranges.length === 0) return [];
+    const { spans, spanIndexes } = joinNeighbours(ranges);
+    const contents = await this.#readInThread(spans);
+    const readRest = async (span: Span, at: number): Promise<void> => {
+      contents[at] = await this.#readInPool(span);
+    };
+    const reads: Promise<void>[] = [];
+    for (let at = 0; at < spans.length; at += 1)
+      if (contents[at] === undefined) reads.push(readRest(spans[at] as Span, at));
+    if (reads.length > 0) await Promise.all(reads);
+    if (spans.length === ranges.length) return contents;
+    return ranges.map(({ offset, sizeBytes }, at) => {
+      const index = spanIndexes[at] ?? 0;
+      const start = offset - (spans[index] as Span).offset;
+      return contents[index]?.subarray(start, start + sizeBytes);
+    });
   }
 
   /** Closes a file once its reads have ended. */
   release(path: string): void {
+    this.#fileSystem.readThread?.release(path);
+    this.#close(path);
+  }
+
+  releaseAll(): void {
+    this.#fileSystem.readThread?.release();
+    this.#closeAll();
+  }
+
+  /** The small reads that start together share one trip to the thread. */
+  #readInThread(spans: readonly Span[]): Promise<Contents> | Contents {
+    const { readThread } = this.#fileSystem;
+    if (readThread === undefined) return [];
+    if (spans.length >= sharedTripMaxSpans) return readThread.read(spans);
+    if (this.#sharedTrip === undefined) {
+      const shared: Span[] = [];
+      const contents = new Promise(resolve => process.nextTick(resolve)).then(() => {
+        this.#sharedTrip = undefined;
+        return readThread.read(shared);
+      });
+      this.#sharedTrip = { spans: shared, contents };
+    }
+    const end = this.#sharedTrip.spans.push(...spans);
+    return this.#sharedTrip.contents.then(all => all.slice(end - spans.length, end));
+  }
+
+  async #readInPool(span: Span): Promise<Buffer | undefined> {
+    if (this.#poolReadCount < poolReadsMax) this.#poolReadCount += 1;
+    else await new Promise<void>(resolve => this.#poolWaiters.push(resolve));
+    const { path, offset, sizeBytes } = span;
+    const { file, reads } = this.#openFiles.get(path) ?? this.#open(path);
+    const buffer = Buffer.allocUnsafe(sizeBytes);
+    const read = file.then(opened => opened.read(buffer, offset));
+    reads.add(read);
+    try {
+      if ((await read) === sizeBytes) return buffer;
+      this.#close(path);
+      return undefined;
+    } catch (error) {
+      this.#close(path);
+      if (unreadableCodes.includes((error as NodeJS.ErrnoException).code)) return undefined;
+      throw error;
+    } finally {
+      reads.delete(read);
+      const startNext = this.#poolWaiters.shift();
+      if (startNext === undefined) this.#poolReadCount -= 1;
+      else startNext();
+    }
+  }
+
+  #open(path: string): OpenFile {
+    const [oldestPath = ''] = this.#openFiles.keys();
+    if (this.#openFiles.size >= this.#openFilesMax) this.#close(oldestPath);
+    const open: OpenFile = { file: this.#fileSystem.openToRead(path), reads: new Set() };
+    this.#openFiles.set(path, open);
+    this.#timer ??= setTimeout(() => this.#closeAll(), keepOpenMs).unref();
+    return open;
+  }
+
+  #close(path: string): void {
     const open = this.#openFiles.get(path);
     if (open === undefined) return;
     this.#openFiles.delete(path);
@@ -46,18 +120,28 @@ export class RangeReader {
       .catch(() => undefined);
   }
 
-  releaseAll(): void {
+  #closeAll(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    for (const path of this.#openFiles.keys()) this.release(path);
+    for (const path of this.#openFiles.keys()) this.#close(path);
   }
+}
 
-  #open(path: string): OpenFile {
-    const [oldestPath = ''] = this.#openFiles.keys();
-    if (this.#openFiles.size >= this.#openFilesMax) this.release(oldestPath);
-    const open: OpenFile = { file: this.#fileSystem.openToRead(path), reads: new Set() };
-    this.#openFiles.set(path, open);
-    this.#timer ??= setTimeout(() => this.releaseAll(), keepOpenMs).unref();
-    return open;
-  }
+/** Joins ranges that follow each other closely, in either direction, into spans. */
+function joinNeighbours(ranges: readonly FileRange[]): { spans: Span[]; spanIndexes: number[] } {
+  const spans: Span[] = [];
+  const spanIndexes = ranges.map(({ path, offset, sizeBytes }) => {
+    const span = spans.at(-1);
+    if (span?.path === path) {
+      const start = Math.min(span.offset, offset);
+      const joinedBytes = Math.max(span.offset + span.sizeBytes, offset + sizeBytes) - start;
+      if (joinedBytes <= span.sizeBytes + sizeBytes + gapMaxBytes) {
+        span.offset = start;
+        span.sizeBytes = joinedBytes;
+        return spans.length - 1;
+      }
+    }
+    return spans.push({ path, offset, sizeBytes }) - 1;
+  });
+  return { spans, spanIndexes };
 }

@@ -1,7 +1,7 @@
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import { encodeEntry, recordBytes } from './record.ts';
-import { addCheckpoint, type Segment } from './segment.ts';
+import { type Segment, setEntryOffset } from './segment.ts';
 
 /** Larger buffers are not retained for reuse. */
 const retainedBufferMaxBytes = mebibyte;
@@ -25,7 +25,7 @@ export class GroupEncoder {
     let lastCrc = segment.lastCrc;
     for (const entry of entries) {
       lastCrc = encodeEntry(buffer, offset, entry, { previousCrc: lastCrc, durableBefore });
-      addCheckpoint(segment, entry.index, segment.endOffset + offset);
+      setEntryOffset(segment, entry.index, segment.endOffset + offset);
       offset += recordBytes(entry);
     }
     return { bytes: buffer.subarray(0, sizeBytes), lastCrc };

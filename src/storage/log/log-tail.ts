@@ -77,6 +77,10 @@ export class LogTail {
     this.#evictableThroughIndex = lastIndex;
   }
 
+  entryAt(index: number): Entry | undefined {
+    return index < this.firstIndex ? undefined : this.#entries[index - this.firstIndex];
+  }
+
   /** Returns undefined if the first entry of the range has been evicted. */
   read(range: { fromIndex: number; throughIndex: number; maxBytes: number }): Entry[] | undefined {
     if (range.fromIndex > Math.min(this.#lastIndex, range.throughIndex)) return [];

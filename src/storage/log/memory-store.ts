@@ -1,7 +1,13 @@
 import { assert } from '../../common/assert.ts';
 import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import type { Entry, LogIndex, Position, Term } from '../../consensus/state/types.ts';
-import type { LogStore, LogStoreListener, RecoveredLog } from '../log-store.ts';
+import {
+  type LogStore,
+  type LogStoreListener,
+  type PayloadPart,
+  type RecoveredLog,
+  slicePayload,
+} from '../log-store.ts';
 import { recordBytes } from './record.ts';
 
 /** Contiguous entries and the position that precedes them. */
@@ -105,6 +111,14 @@ export class MemoryStore implements LogStore {
       startOffset,
       Math.min(endOffset, range.throughIndex - this.#base.index),
     );
+  }
+
+  readParts(parts: readonly PayloadPart[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return Promise.resolve(this.readPartsNow(parts));
+  }
+
+  readPartsNow(parts: readonly PayloadPart[]): readonly (Uint8Array | undefined)[] {
+    return parts.map(part => slicePayload(this.entryAt(part.index), part));
   }
 
   entryAt(index: number): Entry | undefined {

@@ -4,12 +4,12 @@ import type { Entry } from '../../consensus/state/types.ts';
 import type { LogFile } from '../fs/file-system.ts';
 import { decodeRecord, type LogRecord } from './record.ts';
 import {
-  addCheckpoint,
   decodeDirectoryId,
   encodeSegmentHeader,
   type Segment,
   segmentFormatVersion,
   segmentHeaderBytes,
+  setEntryOffset,
 } from './segment.ts';
 
 /** The result of scanning a segment: its valid prefix, and what follows that prefix. */
@@ -67,7 +67,7 @@ export async function scanSegment(
     record = nextRecord(content, segment)
   ) {
     if (record.type === 'entry') {
-      addCheckpoint(segment, record.entry.index, record.offset);
+      setEntryOffset(segment, record.entry.index, record.offset);
       segment.lastIndex = record.entry.index;
       onEntry(record.entry);
     }
@@ -100,7 +100,7 @@ const newSegment = (
   filledBytes,
   isSynced: false,
   lastCrc: 0,
-  checkpoints: [],
+  entryOffsets: new Uint32Array(0),
 });
 
 /**

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { binarySearch } from '../../common/collections/binary-search.ts';
 import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
@@ -27,8 +26,6 @@ import {
 export const segmentHeaderBytes = 96;
 const segmentMagic = 'GRAFTLOG';
 export const segmentFormatVersion = 1;
-/** Spacing of the sparse offset index. A lookup scans forward from the nearest checkpoint. */
-const checkpointSpacingBytes = 64 * 1024;
 /** Maximum size of one group commit. Further entries go into the next write. */
 export const groupCommitMaxBytes = 8 * mebibyte;
 /** Number of zero bytes preallocated at a time. */
@@ -39,8 +36,6 @@ const preallocationZeros = Buffer.alloc(preallocateBytes);
 /** Default size of one read. */
 const defaultReadBytes = 256 * 1024;
 const readMaxBytes = mebibyte;
-
-export type EntryOffset = { readonly index: number; readonly offset: number };
 
 /** An open log segment and its in-memory bookkeeping. */
 export type Segment = {
@@ -55,9 +50,8 @@ export type Segment = {
   /** Whether everything written so far is durable. */
   isSynced: boolean;
   lastCrc: number;
-  readonly checkpoints: EntryOffset[];
-  /** Where the previous read ended, cached because most reads are sequential. */
-  readEnd?: EntryOffset | undefined;
+  /** The offset of each entry's record, from `firstIndex` to `lastIndex`. */
+  entryOffsets: Uint32Array;
 };
 
 export const segmentName = (firstIndex: number): string =>
@@ -119,43 +113,49 @@ export async function createSegment(
     filledBytes: initialContent.length,
     isSynced: true,
     lastCrc: 0,
-    checkpoints: [],
+    entryOffsets: new Uint32Array(0),
   };
 }
 
-export function addCheckpoint(segment: Segment, index: number, offset: number): void {
-  const lastCheckpoint = segment.checkpoints.at(-1);
-  if (lastCheckpoint !== undefined && offset - lastCheckpoint.offset < checkpointSpacingBytes)
-    return;
-  segment.checkpoints.push({ index, offset });
+export function setEntryOffset(segment: Segment, index: number, offset: number): void {
+  const slot = index - segment.firstIndex;
+  if (slot >= segment.entryOffsets.length) {
+    const grown = new Uint32Array(2 * slot + 256);
+    grown.set(segment.entryOffsets);
+    segment.entryOffsets = grown;
+  }
+  segment.entryOffsets[slot] = offset;
 }
 
-/**
- * Reads entries from `fromIndex` onward, stopping early at an invalid record. Also returns the
- * offset of the first unread record.
- */
+/** Returns the offset of an entry's record, or the nearer end of the segment if it lacks the entry. */
+export const findEntryOffset = (segment: Segment, index: number): number =>
+  index > segment.lastIndex
+    ? segment.endOffset
+    : (segment.entryOffsets[index - segment.firstIndex] ?? segmentHeaderBytes);
+
+/** Reads entries from `fromIndex` onward, stopping early at an invalid record. */
 export async function readSegment(
   segment: Segment,
   range: { fromIndex: number; throughIndex: number; maxBytes: number; buffer?: Buffer | undefined },
-): Promise<{ readonly entries: readonly Entry[]; readonly endOffset: number }> {
+): Promise<readonly Entry[]> {
   const entries: Entry[] = [];
+  const endOffset = findEntryOffset(segment, range.throughIndex + 1);
+  let offset = findEntryOffset(segment, range.fromIndex);
   // Read one extra header, to learn the size of the record that exceeds the limit.
-  const chunkBytes = Math.min(range.maxBytes, readMaxBytes) + recordHeaderBytes;
+  const chunkBytes = Math.min(range.maxBytes, readMaxBytes, endOffset - offset) + recordHeaderBytes;
   const reader = new RecordReader(segment, chunkBytes, range.buffer);
-  let offset = findScanOffset(segment, range.fromIndex);
   let bytes = 0;
-  while (offset < segment.endOffset) {
+  while (offset < Math.min(endOffset, segment.endOffset)) {
     if (entries.length > 0 && bytes + reader.sizeAt(offset) > range.maxBytes) break;
     const record = await reader.at(offset);
     if (record === undefined) break;
-    if (record.type === 'entry' && record.entry.index >= range.fromIndex) {
-      if (record.entry.index > range.throughIndex) break;
+    if (record.type === 'entry') {
       bytes += record.sizeBytes;
       entries.push(record.entry);
     }
     offset += record.sizeBytes;
   }
-  return { entries, endOffset: offset };
+  return entries;
 }
 
 /** A buffered reader for sequential access to records. */
@@ -211,34 +211,15 @@ export class RecordReader {
   }
 }
 
-/** Returns the offset of a record at or before the entry with this index. */
-export function findScanOffset(segment: Segment, index: number): number {
-  const { checkpoints, readEnd } = segment;
-  if (readEnd?.index === index) return readEnd.offset;
-  const nextCheckpointIndex = binarySearch(
-    0,
-    checkpoints.length,
-    slot => (checkpoints[slot]?.index ?? 0) > index,
-  );
-  return checkpoints[nextCheckpointIndex - 1]?.offset ?? segmentHeaderBytes;
-}
-
 /** Finds an entry's exact offset and the preceding record's CRC, for truncating the file there. */
 export async function findTruncationPoint(
   segment: Segment,
   fromIndex: number,
 ): Promise<{ offset: number; previousCrc: number } | undefined> {
-  const reader = new RecordReader(segment);
-  let offset = findScanOffset(segment, fromIndex);
-  while (offset < segment.endOffset) {
-    const record = await reader.at(offset);
-    if (record === undefined) return undefined;
-    if (record.type === 'entry' && record.entry.index === fromIndex) {
-      return { offset, previousCrc: record.previousCrc };
-    }
-    offset += record.sizeBytes;
-  }
-  return undefined;
+  const offset = findEntryOffset(segment, fromIndex);
+  const record = await new RecordReader(segment).at(offset);
+  const isEntry = record?.type === 'entry' && record.entry.index === fromIndex;
+  return isEntry ? { offset, previousCrc: record.previousCrc } : undefined;
 }
 
 /**
@@ -306,9 +287,6 @@ export async function truncateSegment(segment: Segment, offset: number): Promise
   await segment.file.datasync();
   segment.endOffset = offset;
   segment.filledBytes = offset;
-  const keptCheckpoints = segment.checkpoints.filter(checkpoint => checkpoint.offset < offset);
-  segment.checkpoints.splice(0, segment.checkpoints.length, ...keptCheckpoints);
-  segment.readEnd = undefined;
 }
 
 /** Returns the exclusive end of the entries, starting at `from`, that fit in one group commit. */

@@ -3,14 +3,23 @@ import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
 import { type FileSystem, isOutOfSpace, type LogFile } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
-import type { LogStore, LogStoreListener } from '../log-store.ts';
+import { RangeReader } from '../fs/range-reader.ts';
+import type { FileRange } from '../fs/read-thread-client.ts';
+import {
+  type LogStore,
+  type LogStoreListener,
+  type PayloadPart,
+  slicePayload,
+} from '../log-store.ts';
 import { findSegmentCorruption, type LogCorruption } from './check-log.ts';
 import { GroupEncoder } from './group-encoder.ts';
 import type { LogTail } from './log-tail.ts';
 import { WatermarkTracker } from './log-watermark.ts';
+import { recordHeaderBytes } from './record.ts';
 import { type OpenedFiles, type RecoverOptions, recoverLog } from './recover-log.ts';
 import {
   createSegment,
+  findEntryOffset,
   findGroupCommitEnd,
   findTruncationPoint,
   preallocateBytes,
@@ -53,6 +62,7 @@ export class WriteAheadLog implements LogStore {
   readonly #segments: Segment[];
   readonly #tail: LogTail;
   readonly #encoder = new GroupEncoder();
+  readonly #partReader: RangeReader;
   #durableIndex: number;
   #generation = 0;
   #diskTasks: DiskTask[] = [];
@@ -77,6 +87,7 @@ export class WriteAheadLog implements LogStore {
     this.#options = options;
     this.#segments = segments;
     this.#tail = tail;
+    this.#partReader = new RangeReader(options.fileSystem);
     this.#durableIndex = tail.lastIndex;
     this.#watermark = new WatermarkTracker(options.watermarkStore);
   }
@@ -184,6 +195,7 @@ export class WriteAheadLog implements LogStore {
       this.#retireSegment(oldestSegment);
       // Remove the oldest first, so that a crash leaves no gap.
       await remove(oldestSegment.path);
+      this.#partReader.release(oldestSegment.path);
       await syncDirectory(directory);
       [oldestSegment, nextSegment] = this.#segments;
     }
@@ -232,17 +244,33 @@ export class WriteAheadLog implements LogStore {
     const throughIndex = Math.min(range.throughIndex, this.#tail.firstIndex - 1);
     const pendingRead = readSegment(segment, { ...range, throughIndex }).catch((error: Error) => {
       this.#fail(error);
-      return { entries: [], endOffset: 0 };
+      return [];
     });
     this.#activeReads = Promise.all([this.#activeReads, pendingRead]).then(() => undefined);
-    const { entries, endOffset } = await pendingRead;
+    const entries = await pendingRead;
     if (generation !== this.#generation) return [];
     if (entries[0]?.index !== range.fromIndex) {
       this.#fail(new CorruptFileError(`${segment.path} has lost entry ${range.fromIndex}`));
       return [];
     }
-    segment.readEnd = { index: range.fromIndex + entries.length, offset: endOffset };
     return entries;
+  }
+
+  async readParts(parts: readonly PayloadPart[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const contents = parts.map(part => slicePayload(this.#tail.entryAt(part.index), part));
+    const [ranges, slots]: [FileRange[], number[]] = [[], []];
+    for (let slot = 0; slot < parts.length && !this.#isClosed; slot += 1) {
+      if (contents[slot] !== undefined) continue;
+      const { index, offset, sizeBytes } = parts[slot] as PayloadPart;
+      const segment = this.#segments.findLast(({ firstIndex }) => firstIndex <= index);
+      if (segment === undefined || index > segment.lastIndex || index <= this.#resetIndex) continue;
+      const payloadOffset = findEntryOffset(segment, index) + recordHeaderBytes;
+      ranges.push({ path: segment.path, offset: payloadOffset + offset, sizeBytes });
+      slots.push(slot);
+    }
+    const stored = await this.#partReader.read(ranges).catch(() => []);
+    for (let at = 0; at < slots.length; at += 1) contents[slots[at] ?? 0] = stored[at];
+    return contents;
   }
 
   async close(): Promise<void> {
@@ -251,6 +279,7 @@ export class WriteAheadLog implements LogStore {
     clearTimeout(this.#markerTimer);
     await this.#activeDrain;
     await this.#activeReads;
+    this.#partReader.releaseAll();
     if (!this.#hasFailed) await this.#recordDurableIndex().catch(() => undefined);
     for (const { file } of this.#segments) await file.close();
   }
@@ -436,6 +465,7 @@ export class WriteAheadLog implements LogStore {
       await this.#activeReads;
       await lastSegment.file.close();
       await fileSystem.inBackground.remove(lastSegment.path);
+      this.#partReader.release(lastSegment.path);
       await fileSystem.inBackground.syncDirectory(directory);
     }
   }

@@ -170,7 +170,13 @@ export class JournalFixture {
     return new Compactor({
       sources: {
         ...this.sources,
-        log: { firstIndex, read: range => log.read(range), compact, dropThrough: compact },
+        log: {
+          firstIndex,
+          read: range => log.read(range),
+          readParts: parts => log.readParts(parts),
+          compact,
+          dropThrough: compact,
+        },
       },
       snapshotIndex: this.#snapshots.at(-1)?.index ?? 0,
       compacted: () => undefined,

@@ -58,6 +58,14 @@ export const checkers: readonly Checker[] = [
     'consumers',
     async () => (await import('../../host/consumers/consumer-cases.ts')).consumerCases,
   ),
+  fromCases(
+    'reads from the log',
+    async () => (await import('../../host/journal/log-selection-cases.ts')).logSelectionCases,
+  ),
+  fromCases(
+    'journal index',
+    async () => (await import('../../storage/archive/index-cases.ts')).indexCases,
+  ),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases(
     'step replay',

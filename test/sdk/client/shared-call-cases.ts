@@ -111,6 +111,28 @@ export const sharedCallCases: readonly Case[] = [
       }),
   },
   {
+    title: 'after many small pages, shared reads start together until one is large',
+    run: () =>
+      withGateway(async ({ client, url, queries }) => {
+        await client.kv.put('large', 'x'.repeat(40_000));
+        const countQueries = async (search: string): Promise<number> => {
+          queries.length = 0;
+          await (
+            await shareReads(
+              url,
+              range(64).map(() => search),
+            )
+          ).text();
+          return queries.length;
+        };
+        for (const _ of range(4)) await countQueries('prefix=small');
+        assert.deepEqual(
+          [await countQueries('prefix=large'), await countQueries('prefix=large')],
+          [64, 1],
+        );
+      }),
+  },
+  {
     title: 'a shared read that waits behind a slow page is told to travel alone',
     run: () =>
       withGateway(async ({ url }) => {

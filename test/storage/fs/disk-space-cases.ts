@@ -154,8 +154,8 @@ export const diskSpaceCases: readonly Case[] = [
         new Map(Object.entries(files).map(([name, size]) => [`/data/${name}`, Buffer.alloc(size)])),
       );
       const segments = [
-        { lastIndex: 5, endOffset: 10_096, checkpoints: [] },
-        { lastIndex: 20, endOffset: 3000, checkpoints: [{ index: 11, offset: 1000 }] },
+        { firstIndex: 1, lastIndex: 5, endOffset: 10_096, entryOffsets: [96] },
+        { firstIndex: 10, lastIndex: 20, endOffset: 3000, entryOffsets: [96, 1000] },
       ];
       const estimate = (throughIndex: number): number =>
         estimateCompactionBytes({

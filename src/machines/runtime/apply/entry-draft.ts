@@ -19,6 +19,7 @@ export const toApplyPoint = (
   item,
   nowMs: clock.nowMs,
   wallMs: clock.wallMs,
+  payload: entry.payload,
 });
 
 export const createDraft = (

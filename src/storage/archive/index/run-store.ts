@@ -1,0 +1,219 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { LruCache } from '../../../common/collections/lru-cache.ts';
+import { mebibyte } from '../../../common/types.ts';
+import type { FileSystem, LogFile } from '../../fs/file-system.ts';
+import type { RangeReader } from '../../fs/range-reader.ts';
+import { type ArchiveFile, type BatchListener, findFileFrom } from '../archive-file.ts';
+import { IndexBuilder } from './builder.ts';
+import { mergeRuns } from './merge.ts';
+import { DamagedRunError, IndexRun, PageCache } from './run.ts';
+import { attach, detachAncestors, type IndexNode } from './tree.ts';
+
+/** The runs that a full or read-only disk could not take stay in memory, up to this size. */
+const unsavedMaxBytes = 32 * mebibyte;
+
+export type IndexedFiles = {
+  /** Reads a whole file. If it is damaged, records that and throws. */
+  scan(file: ArchiveFile, onBatch: BatchListener): AsyncIterable<unknown>;
+  /** Returns the index that was collected while the file was written, if that is still available. */
+  takeIndex(file: ArchiveFile): IndexBuilder | undefined;
+  /** Returns the readable files in sequence order. */
+  list(): readonly ArchiveFile[];
+};
+
+/** `done` is set once the merge has a file. */
+type Merge = { readonly node: IndexNode; isCancelled: boolean; done?: Promise<unknown> };
+
+/**
+ * Opens, writes and deletes runs. They are derived data with their own checksums, so a crash may
+ * damage them. The run of a file is built whenever it is missing or damaged.
+ */
+export class RunStore {
+  readonly #fileSystem: FileSystem;
+  readonly #reader: RangeReader;
+  readonly #files: IndexedFiles;
+  readonly #cache = new PageCache();
+  readonly #runs = new WeakMap<IndexNode, Promise<IndexRun | undefined>>();
+  readonly #nodes = new WeakMap<IndexRun, IndexNode>();
+  readonly #unsaved = new LruCache<IndexNode, Buffer>(unsavedMaxBytes);
+  /** The paths of the merged runs that have left the tree, until they are deleted. */
+  readonly #obsoletePaths = new Set<string>();
+  /** Builds run one at a time, which bounds their memory. */
+  #builds: Promise<unknown> = Promise.resolve();
+  #merge: Merge | undefined;
+  #isClosed = false;
+
+  constructor(fileSystem: FileSystem, reader: RangeReader, files: IndexedFiles) {
+    this.#fileSystem = fileSystem;
+    this.#reader = reader;
+    this.#files = files;
+  }
+
+  /** Resolves to undefined if a merged run is unusable. It has then left the tree. */
+  get(node: IndexNode): Promise<IndexRun | undefined> {
+    return this.#runs.get(node) ?? this.#track(node, this.#open(node));
+  }
+
+  /** Builds the run of a new file. A file with the same name may have left another behind. */
+  replace(node: IndexNode): Promise<IndexRun | undefined> {
+    return this.#runs.get(node) ?? this.#track(node, this.#build(node));
+  }
+
+  /** Stops using a damaged run. A new build reads the whole archive file, and so checks that too. */
+  async discard(run: IndexRun): Promise<void> {
+    const node = this.#nodes.get(run);
+    // Concurrent reads find the same damage.
+    if (node === undefined) return;
+    this.#nodes.delete(run);
+    if (node.level === 0) await this.#track(node, this.#build(node));
+    else this.#dropMerged(node);
+  }
+
+  /** Takes the merged runs above a node out of use. `deleteObsolete` deletes their files. */
+  invalidate(node: IndexNode): void {
+    const merge = this.#merge;
+    if (merge && merge.node.firstSeq <= node.lastSeq && merge.node.lastSeq >= node.firstSeq)
+      this.#cancel(merge);
+    for (const { path } of detachAncestors(node)) this.#obsoletePaths.add(path);
+  }
+
+  async deleteObsolete(): Promise<void> {
+    if (this.#merge?.isCancelled) await this.#merge.done;
+    for (const path of this.#obsoletePaths) {
+      await this.delete(path);
+      this.#obsoletePaths.delete(path);
+    }
+  }
+
+  async delete(path: string): Promise<void> {
+    await this.#fileSystem.inBackground.remove(path);
+    this.#reader.release(path);
+  }
+
+  /** Writes a merged run and adds it to the tree, unless one of its files changes meanwhile. */
+  async merge(node: IndexNode): Promise<void> {
+    const merge: Merge = { node, isCancelled: false };
+    this.#merge = merge;
+    const requireWanted = (): void => {
+      if (merge.isCancelled || this.#isClosed) throw new Error('the merge was cancelled');
+    };
+    try {
+      const runs: (IndexRun | undefined)[] = [];
+      for (const child of node.children) runs.push(await this.get(child));
+      await this.deleteObsolete();
+      // An unusable child has cancelled the merge too.
+      requireWanted();
+      const task = this.#write(node.path, file =>
+        mergeRuns(runs as IndexRun[], node, file, requireWanted),
+      );
+      merge.done = task.catch(ignore);
+      await task;
+      requireWanted();
+      attach(node);
+    } catch (error) {
+      if (error instanceof DamagedRunError) await this.discard(error.run);
+      if (!merge.isCancelled) throw error;
+    } finally {
+      this.#merge = undefined;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([this.#builds, this.#merge?.done]);
+  }
+
+  #cancel(merge: Merge): void {
+    merge.isCancelled = true;
+    this.#obsoletePaths.add(merge.node.path);
+  }
+
+  #track(node: IndexNode, run: Promise<IndexRun | undefined>): Promise<IndexRun | undefined> {
+    this.#runs.set(node, run);
+    run.then(
+      opened => opened && this.#nodes.set(opened, node),
+      () => this.#runs.delete(node),
+    );
+    return run;
+  }
+
+  async #open(node: IndexNode): Promise<IndexRun | undefined> {
+    const run = await this.#openSaved(node);
+    if (run !== undefined) return run;
+    if (node.level === 0) return this.#build(node);
+    this.#dropMerged(node);
+    return undefined;
+  }
+
+  #dropMerged(node: IndexNode): void {
+    const [child] = node.children;
+    if (child?.parent === node) this.invalidate(child);
+  }
+
+  #openSaved(node: IndexNode): Promise<IndexRun | undefined> {
+    const read = async (offset: number, sizeBytes: number): Promise<Buffer | undefined> =>
+      (await this.#reader.read([{ path: node.path, offset, sizeBytes }]))[0];
+    return IndexRun.open(node, read, this.#cache);
+  }
+
+  #build(node: IndexNode): Promise<IndexRun | undefined> {
+    const task = this.#builds.then(async () => {
+      const bytes = await this.#encode(node);
+      const saved = await this.#save(node, bytes).catch(ignore);
+      if (saved !== undefined) return saved;
+      this.#unsaved.set(node, bytes, bytes.length);
+      return this.#openUnsaved(node);
+    });
+    this.#builds = task.then(ignore, ignore);
+    return task;
+  }
+
+  #openUnsaved(node: IndexNode): Promise<IndexRun | undefined> {
+    const read = async (offset: number, sizeBytes: number): Promise<Buffer | undefined> =>
+      this.#unsaved.get(node)?.subarray(offset, offset + sizeBytes);
+    return IndexRun.open(node, read, this.#cache);
+  }
+
+  async #encode(node: IndexNode): Promise<Buffer> {
+    const file = node.files[0] as ArchiveFile;
+    // The damage may be in a copy of the file that is still open.
+    this.#reader.release(file.path);
+    const steps = (this.#files.takeIndex(file) ?? (await this.#scan(file))).encode(node);
+    let step = steps.next();
+    for (; !step.done; step = steps.next()) await yieldToEventLoop();
+    return step.value;
+  }
+
+  async #scan(file: ArchiveFile): Promise<IndexBuilder> {
+    const builder = new IndexBuilder();
+    for await (const _ of this.#files.scan(file, (batch, end) => builder.add(batch, end))) {
+      if (this.#isClosed) throw new Error('the archive is closed');
+    }
+    return builder;
+  }
+
+  async #save(node: IndexNode, bytes: Buffer): Promise<IndexRun | undefined> {
+    // The names of streams must not outlive an archive file that was deleted during the build.
+    const requireWanted = (): void => {
+      if (this.#isClosed || findFileFrom(this.#files.list(), node.firstSeq) !== node.files[0])
+        throw new Error('the archive file is no longer in use');
+    };
+    requireWanted();
+    await this.#write(node.path, file => file.write(bytes, 0).then(requireWanted));
+    return this.#openSaved(node);
+  }
+
+  /** Leaves no file behind if `fill` fails. */
+  async #write(path: string, fill: (file: LogFile) => Promise<void>): Promise<void> {
+    await this.delete(path);
+    try {
+      const file = await this.#fileSystem.openLogFile(path);
+      await fill(file).finally(() => file.close());
+    } catch (error) {
+      await this.delete(path);
+      throw error;
+    }
+  }
+}
+
+const ignore = (): undefined => undefined;
