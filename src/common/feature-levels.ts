@@ -127,6 +127,8 @@ export const featureLevels = {
 
   /** A group of appends can follow one that repeats an idempotency key. */
   repeatedGroups: 17,
+  /** A stream counts against the memory quota with the size of its packed row. */
+  packedStreams: 17,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -1,11 +1,17 @@
+import { randomUUID } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { mebibyte } from '../../src/common/types.ts';
+import { getState } from '../../src/machines/contract/draft.ts';
 import { patchKinds } from '../../src/machines/custom/patch.ts';
+import { PositionTable } from '../../src/machines/journal/position-table.ts';
+import { journalSlot } from '../../src/machines/journal/state.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import { addEffects } from '../../src/machines/runtime/encoding/effects-envelope.ts';
 import { totalMachineBytes } from '../../src/machines/runtime/quota/memory-usage.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { sessionsMemoryBytes } from '../../src/machines/runtime/retries/sessions.ts';
 import {
   addBullJobs,
@@ -28,7 +34,7 @@ function heapBytes(): number {
 }
 
 const estimate = ({ state, keys }: ServicesHarness): number =>
-  totalMachineBytes(state.states) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
+  totalMachineBytes(state) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
 
 type Grow = (log: ServicesHarness, step: number) => unknown;
 
@@ -52,10 +58,22 @@ const fillMachine =
     if (!outcome?.hadEffect) throw new Error(JSON.stringify(outcome));
   };
 
+const appendTo = (stream: string): Operation => ({
+  op: 'journal.appendToStream',
+  ...{ batchId: 'batch', count: 1, data: Buffer.from('[{}]') },
+  ...{ stream, after: undefined, history: undefined },
+});
+
 const workloads: Readonly<Record<string, Grow>> = {
   ...Object.fromEntries<Grow>(
     stateFillers.map(filler => [filler.kind, (log, step) => log.do(...createBatch(filler, step))]),
   ),
+  'streams with UUIDs in their names': (log, step) => {
+    if (step === 0) log.run({ type: 'raiseLevel', level: supportedFeatureLevel });
+    log.do(...Array.from({ length: 100 }, () => appendTo(`orders/${randomUUID()}`)));
+    // A server drops these positions when it archives the entries.
+    Object.assign(getState(log.state.states, journalSlot), { places: new PositionTable() });
+  },
   'jobs spread over 100 queues': (log, step) =>
     log.do(addJob(`j${step}`, { queue: `q${step % 100}` })),
   'job queues created after a restore from backup': (log, step) => {

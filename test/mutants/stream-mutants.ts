@@ -13,6 +13,18 @@ export const streamMutants: readonly Mutant[] = [
     inFile('machines/journal/appends.ts', '!findDivergence(before, history, after)', 'true'),
   ),
   mutant(
+    'streams: the smaller weights apply below their feature level',
+    inFile('machines/journal/stream-map.ts', 'level < featureLevels.packedStreams', 'level < 0'),
+  ),
+  mutant(
+    'streams: a trim of a prefix forgets the other streams of a page',
+    inFile('machines/journal/stream-map.ts', ' || !isInRange(name, range)) kept', ') kept'),
+  ),
+  mutant(
+    'streams: a name is found within the row of another stream',
+    inFile('machines/journal/stream-rows.ts', 'if (start !== match) continue;', 'start = match;'),
+  ),
+  mutant(
     'streams: a trim forgets a stream that still has an entry',
     inFile(
       'machines/journal/streams.ts',

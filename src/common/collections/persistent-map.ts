@@ -86,6 +86,18 @@ export class PersistentMap<Value extends object> {
     return node.keys[index] === key ? node.values[index] : undefined;
   }
 
+  /** Returns the value of the greatest key that is at most `key`. */
+  getAtOrBefore(key: string): Value | undefined {
+    let node: Node<Value> | undefined = this.#root;
+    while (node?.children !== undefined) node = node.children[findChildIndex(node, key)];
+    if (node === undefined) return undefined;
+    const index = lowerBound(node.keys, key);
+    const value = node.values[node.keys[index] === key ? index : index - 1];
+    if (value !== undefined) return value;
+    const [previous] = this.entriesBefore(key);
+    return previous?.[1];
+  }
+
   has(key: string): boolean {
     return this.get(key) !== undefined;
   }

@@ -114,7 +114,8 @@ const listQuotaConditions = (
 
 /** The journal is on disk, so users do not expect its streams to fill the quota. */
 function describeStreamShare(state: MeteredState): string {
-  const { streams, streamBytes } = getState(state.states, journalSlot);
+  const { streams } = getState(state.states, journalSlot);
+  const streamBytes = streams.weigh(state.level);
   if (streamBytes < usedBytes(state) / 4) return '';
   return `; ${streams.size} streams of the journal take ${formatBytes(streamBytes)}`;
 }

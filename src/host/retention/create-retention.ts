@@ -59,6 +59,6 @@ export function createRetention(
 function getPurgeDelayMs({ host, applyLoop }: HostContext): number {
   const { config, identity } = host.view();
   const rank = config?.members.filter(({ id, isVoter }) => isVoter && id < identity.id).length ?? 0;
-  const seconds = Math.floor(totalMachineBytes(applyLoop.state.states) / snapshotBytesPerSecond);
+  const seconds = Math.floor(totalMachineBytes(applyLoop.state) / snapshotBytesPerSecond);
   return (rank % purgeTurnCount) * Math.min(seconds, turnMaxSeconds) * 1000;
 }

@@ -161,6 +161,8 @@ export type SnapshotRule<Value> = {
    */
   capture(value: Value): Iterable<unknown>;
   restore(rows: readonly unknown[]): Value;
+  /** Adds rows to a restored value. A section with this rule never holds all its decoded rows at once. */
+  extend?(value: Value, rows: readonly unknown[]): Value;
   /**
    * Set if correct replicas can hold different rows. The state hash covers every other section, so
    * its rows must depend only on the log, and not on whether the state was loaded from a snapshot.
@@ -264,7 +266,7 @@ export type MachineRules<State extends object> = {
    * Estimated memory of the state, for the quota. Runs for every transaction, so it must not scan
    * the state, and must be equal on all replicas (see memory-estimate.ts).
    */
-  memoryBytes(state: State): number;
+  memoryBytes(state: State, level: number): number;
   /** Returns gauges for status output and monitoring. */
   metrics(state: State): Readonly<Record<string, number>>;
 };
@@ -329,6 +331,7 @@ export const persisted = <Value, Row>(rule: {
   readonly row: Codec<Row>;
   readonly capture: (value: Value) => Iterable<Row>;
   readonly restore: (rows: readonly Row[]) => Value;
+  readonly extend?: (value: Value, rows: readonly Row[]) => Value;
   readonly isLocal?: boolean;
   readonly toCompared?: (row: Row) => Row;
 }): SnapshotRule<Value> => rule as SnapshotRule<Value>;

@@ -12,7 +12,7 @@ import { refused, unlimitedQuota } from '../contract/when-full.ts';
 import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
 import { findDivergence, historyCodec, type JournalState, journalSlot } from './state.ts';
-import { streamNameCodec, weighStream } from './streams.ts';
+import { streamNameCodec } from './streams.ts';
 
 export const batchIdMaxBytes = 256;
 const checksumStepBytes = 256 * 1024;
@@ -66,19 +66,14 @@ export const appendToStream = stepwiseOperation({
   *apply(draft, input) {
     const { stream, after, history } = input;
     const before = draft.get(journalSlot);
-    const {
-      name = stream,
-      first = before.lastSeq + 1,
-      last = 0,
-    } = before.streams.get(stream) ?? {};
+    const { first = before.lastSeq + 1, last = 0 } = before.streams.get(stream) ?? {};
     if (after !== undefined) {
       draft.require(!findDivergence(before, history, after), `streamRestored ${last}`);
       draft.require(after === last, `streamConflict ${last}`);
     }
-    const batch = yield* appendBatch(draft, input, name);
+    const batch = yield* appendBatch(draft, input, stream);
     const state = getOwnState(draft);
-    state.streams = state.streams.with(name, { name, first, last: batch.last });
-    if (last === 0) state.streamBytes += weighStream({ name });
+    state.streams = state.streams.with({ name: stream, first, last: batch.last });
     return batch;
   },
   text: ({ stream, data, after }) =>

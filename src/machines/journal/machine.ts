@@ -2,7 +2,6 @@ import type { Codec } from '../../common/codec/codec.ts';
 import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import {
-  derived,
   machine,
   noLeases,
   noTimers,
@@ -12,7 +11,6 @@ import {
   query,
   unitCost,
 } from '../contract/machine.ts';
-import { sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { append, appendToStream, batchId, endGroup } from './appends.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
@@ -43,7 +41,7 @@ import {
   selectStreamsQuery,
 } from './select.ts';
 import { indexedBatchesMax, type JournalState, journalSlot } from './state.ts';
-import { streamCodec, streamsQuery, weighStream } from './streams.ts';
+import { streamsQuery, streamsSection } from './streams.ts';
 import { planTrimQuery, trim, trimStreams } from './trims.ts';
 
 const batchRowBytes = 56;
@@ -131,8 +129,7 @@ export const journal = machine(journalSlot, {
     checksum: persistedOnceChanged(uint32Codec, initialChecksum),
     validFrom: persistedOnceChanged(count(), 0),
     histories: historiesSection,
-    streams: persistedMap(streamCodec, ({ name }) => name),
-    streamBytes: derived(({ streams }: JournalState) => sumBytes(streams.values(), weighStream)),
+    streams: streamsSection,
     forgottenBefore: persistedOnceChanged(count({ min: 1 }), 1),
     consumers: persistedMap(consumerCodec, ({ name }) => name),
     consumerErrors: persistedMap(consumerErrorCodec, ({ name }) => name),
@@ -176,9 +173,9 @@ export const journal = machine(journalSlot, {
   }),
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.
-  memoryBytes: ({ byBatchId, streamBytes, consumers, consumerErrors, floors }) =>
+  memoryBytes: ({ byBatchId, streams, consumers, consumerErrors, floors }, level) =>
     byBatchId.size * batchRowBytes +
-    streamBytes +
+    streams.weigh(level) +
     (consumers.size + consumerErrors.size) * consumerRowBytes +
     floors.size * floorRowBytes,
   metrics: ({ lastSeq, streams }) => ({ entries: lastSeq, streams: streams.size }),

@@ -6,6 +6,7 @@ import { initialChecksum } from './checksum.ts';
 import { findHistoryEnd, type HistoryStart } from './histories.ts';
 import { PositionTable } from './position-table.ts';
 import { createRetentionState, type RetentionState } from './retention-state.ts';
+import { StreamMap } from './stream-map.ts';
 import type { StreamTable } from './streams.ts';
 
 export type Consumer = {
@@ -56,8 +57,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     places: new PositionTable(),
     byBatchId: new BatchTable(indexedBatchesMax),
     histories: [],
-    streams: PersistentMap.empty(),
-    streamBytes: 0,
+    streams: StreamMap.empty,
     forgottenBefore: 1,
     floors: PersistentMap.empty(),
     ...createRetentionState(),

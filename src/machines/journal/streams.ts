@@ -1,4 +1,3 @@
-import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list, optional, refined, text } from '../../common/codec/codecs.ts';
 import { MinimumSearch, type TreeRange } from '../../common/collections/btree-minimum.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
@@ -10,42 +9,41 @@ import {
   streamNameRule,
 } from '../../common/journal-filter.ts';
 import type { Steps } from '../../common/steps.ts';
-import { query } from '../contract/machine.ts';
-import { stringBytes } from '../contract/memory-estimate.ts';
+import { persisted, query } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { type Floor, toFloorKey } from './floors.ts';
+import { StreamMap } from './stream-map.ts';
+import type { StreamRecord } from './stream-rows.ts';
 
 /* The table of streams. It decides conditional appends; the entries are found through the index. */
 
-const streamRowBytes = 96;
 const pageMaxStreams = 1000;
 
 const anyName = text({ max: streamNameMaxBytes });
 export const streamNameCodec = refined(anyName, isStreamName, `expected ${streamNameRule}`);
 export const streamFilterFields = { stream: optional(streamNameCodec), prefix: optional(anyName) };
 
-/** A stream with the sequence numbers of its first and last entry. */
-export const streamCodec = fields({ name: anyName, first: count(), last: count() });
-export type StreamRecord = ValueOf<typeof streamCodec>;
+const streamCodec = fields({ name: anyName, first: count(), last: count() });
+
+export const streamsSection = persisted({
+  row: streamCodec,
+  capture: (streams: StreamMap) => streams.values(),
+  restore: rows => StreamMap.empty.withLater(rows),
+  extend: (streams, rows) => streams.withLater(rows),
+});
 
 export type StreamTable = {
-  readonly streams: PersistentMap<StreamRecord>;
-  /** Their estimated memory. */
-  readonly streamBytes: number;
+  readonly streams: StreamMap;
   /** The streams that ended before this sequence number have left the table. */
   readonly forgottenBefore: number;
   readonly floors: PersistentMap<Floor>;
 };
 
-export const weighStream = ({ name }: Pick<StreamRecord, 'name'>): number =>
-  streamRowBytes + stringBytes(name);
-
 export const needsStreams = ({ stream, prefix }: StreamFilter): Permission =>
   needs.stream('read', stream ?? prefix ?? '');
 
-const byLastEntry = new MinimumSearch<StreamRecord>(({ last }) => last);
 const byFloor = new MinimumSearch<Floor>(({ before }) => before);
-const leavesPerStep = 16;
+const pagesPerStep = 16;
 
 /** Returns the range of the names that pass a filter. */
 export function toNameRange({ stream, prefix = '' }: StreamFilter): TreeRange {
@@ -55,10 +53,8 @@ export function toNameRange({ stream, prefix = '' }: StreamFilter): TreeRange {
   return { start: prefix, end: stem === '' ? undefined : stem.slice(0, -1) + nextUnit };
 }
 
-export function countStreams({ streams }: StreamTable, filter: StreamFilter): number {
-  const { start, end } = toNameRange(filter);
-  return streams.count(start, end);
-}
+export const hasStreams = ({ streams }: StreamTable, filter: StreamFilter): boolean =>
+  streams.hasAny(toNameRange(filter));
 
 /** Removes the streams that pass a filter and have no entry from `before` on. */
 export function* forgetStreams(
@@ -66,19 +62,16 @@ export function* forgetStreams(
   before: number,
   filter: StreamFilter = {},
 ): Steps<StreamTable> {
-  let { streams, streamBytes, forgottenBefore, floors } = table;
-  let leafCount = 0;
-  for (const names of table.streams.keysBelow(byLastEntry, toNameRange(filter), before)) {
-    const { rest, removedEntries } = streams.extract(names);
+  let { streams, forgottenBefore, floors } = table;
+  let pageCount = 0;
+  for (const { rest, removed } of table.streams.withoutEnded(toNameRange(filter), before)) {
     streams = rest;
-    floors = floors.withoutAll(names.map(stream => toFloorKey({ stream })));
-    for (const [, record] of removedEntries) {
-      streamBytes -= weighStream(record);
-      if (!isFiltered(filter)) forgottenBefore = Math.max(forgottenBefore, record.last + 1);
-    }
-    if (++leafCount % leavesPerStep === 0) yield;
+    floors = floors.withoutAll(removed.map(({ name }) => toFloorKey({ stream: name })));
+    if (!isFiltered(filter))
+      forgottenBefore = Math.max(forgottenBefore, ...removed.map(({ last }) => last + 1));
+    if (++pageCount % pagesPerStep === 0) yield;
   }
-  return { streams, streamBytes, forgottenBefore, floors };
+  return { streams, forgottenBefore, floors };
 }
 
 /** Like `forgetStreams`, but also removes the floors that a trim to `before` replaces. */
@@ -106,7 +99,8 @@ export const streamsQuery = query({
   execute: (table: StreamTable, { prefix, start, limit }) => {
     const streams: StreamRecord[] = [];
     const isStartLater = start > prefix;
-    for (const [name, record] of table.streams.entries(isStartLater ? start : prefix)) {
+    for (const record of table.streams.values(isStartLater ? start : prefix)) {
+      const { name } = record;
       if (!name.startsWith(prefix)) break;
       if (streams.length === limit) return { streams, next: name };
       streams.push(record);

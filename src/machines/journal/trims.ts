@@ -13,7 +13,13 @@ import { findFloor, toFloorKey } from './floors.ts';
 import { countTrims, quietRangeCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
-import { countStreams, streamFilterFields, streamNameCodec, trimTable } from './streams.ts';
+import {
+  hasStreams,
+  streamFilterFields,
+  streamNameCodec,
+  toNameRange,
+  trimTable,
+} from './streams.ts';
 
 /* Trims hide entries at once. Each server then deletes them from its files. */
 
@@ -28,14 +34,14 @@ export const adminRules = {
   resultBytes: noResultBytes,
 } as const;
 
-/** Each removed stream had an entry in the trimmed range. The search can visit each leaf once. */
+/** Each removed stream had an entry in the trimmed range. The search can visit each page once. */
 export function estimateTrim(
   trim: StreamFilter & { readonly before: number },
   states: States,
 ): number {
   const journal = getState(states, journalSlot);
   const first = Math.max(journal.firstSeq, journal.expiredBefore, findFloor(journal.floors, trim));
-  const streamCount = trim.before > first ? countStreams(journal, trim) : 0;
+  const streamCount = trim.before > first ? journal.streams.estimateCount(toNameRange(trim)) : 0;
   return (
     1 +
     Math.min(streamCount, Math.max(0, trim.before - first)) +
@@ -83,8 +89,9 @@ export const trimStreams = stepwiseOperation({
     if (before <= first) return {};
     const table = yield* trimTable(state, before, filter);
     const key = toFloorKey(filter);
-    const floors =
-      countStreams(table, filter) > 0 ? table.floors.with(key, { key, before }) : table.floors;
+    const floors = hasStreams(table, filter)
+      ? table.floors.with(key, { key, before })
+      : table.floors;
     const last = (target.isPrefix ? undefined : state.streams.get(target.name)?.last) ?? before;
     const listed = {
       number: countTrims(state) + 1,
@@ -104,7 +111,7 @@ export const trimStreams = stepwiseOperation({
 export function findStreamStart(journal: JournalState, filter: StreamFilter): number {
   const { streams, floors, lastSeq } = journal;
   if (filter.stream === undefined)
-    return countStreams(journal, filter) === 0 ? lastSeq + 1 : findFloor(floors, filter);
+    return hasStreams(journal, filter) ? findFloor(floors, filter) : lastSeq + 1;
   const record = streams.get(filter.stream);
   return record === undefined ? lastSeq + 1 : Math.max(record.first, findFloor(floors, filter));
 }

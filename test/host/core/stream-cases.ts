@@ -136,7 +136,10 @@ export const streamCases: readonly Case[] = [
       assert.equal(server.run(put('a', { after: 0 })), 'streamConflict 1');
       assert.equal(server.run(put('c', { after: 0 }), put('c', { after: 4 })), undefined);
       server.trim(2);
-      assert.equal(getJournalState(server.state).streamBytes, 2 * 122);
+      assert.deepEqual(
+        [16, 17].map(level => getJournalState(server.state).streams.weigh(level)),
+        [2 * 122, 2 * 17],
+      );
       assert.equal(server.run(put('a', { after: 1 })), 'streamConflict 0');
       assert.equal(server.run(put('b', { after: 2 })), undefined);
     },
@@ -190,9 +193,10 @@ export const streamCases: readonly Case[] = [
       leader.archive.expireBefore(2);
       assert.equal(leader.run(put('a', { after: 0 })), 'streamConflict 1');
       follower.run({ op: 'journal.forgetStreams', before: 2 });
-      assert.deepEqual(getJournalState(follower.state).streams.values(), [
-        { name: 'b', first: 2, last: 2 },
-      ]);
+      assert.deepEqual(
+        [...getJournalState(follower.state).streams.values()],
+        [{ name: 'b', first: 2, last: 2 }],
+      );
       assert.deepEqual(await read(follower, { stream: 'a' }), {
         entries: [],
         next: undefined,
@@ -229,7 +233,7 @@ export const streamCases: readonly Case[] = [
       const getCost = (before: number) =>
         transactionCost(state.states, singleOperation({ op: 'journal.trim', before }));
       assert.deepEqual([getCost(2), getCost(3)], [1, 2]);
-      getJournalState(state).streams.keysBelow = () => assert.fail('the streams were visited');
+      getJournalState(state).streams.withoutEnded = () => assert.fail('the streams were visited');
       server.trim(2);
     },
   },

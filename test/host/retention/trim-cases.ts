@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { findGap } from '../../../src/client/read/journal-page.ts';
 import { MinimumSearch } from '../../../src/common/collections/btree-minimum.ts';
 import { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { isFiltered } from '../../../src/common/journal-filter.ts';
 import { isHole } from '../../../src/formats/journal-batch.ts';
 import { toConsecutivePage } from '../../../src/host/journal/journal-queries.ts';
@@ -243,7 +244,7 @@ export const trimCases: readonly Case[] = [
     async run() {
       const server = await createServer('secret');
       await server.save();
-      const bytes = getJournalOf(server).streamBytes;
+      const bytes = getJournalOf(server).streams.weigh(supportedFeatureLevel);
       server.run(
         trimOf('secret', 2),
         put('a', { data: Buffer.from(`[{"a":"${'x'.repeat(2 ** 20)}"}]`) }),
@@ -254,7 +255,8 @@ export const trimCases: readonly Case[] = [
       await purge(server);
       assert.ok(!readDisk(server).includes('secret'));
       assert.ok(
-        getJournalOf(server).streamBytes <= bytes && getJournalOf(server).floors.size === 0,
+        getJournalOf(server).streams.weigh(supportedFeatureLevel) <= bytes &&
+          getJournalOf(server).floors.size === 0,
       );
       assert.ok(server.archive.sizeBytes < 2 ** 20 + 500, 'adjacent holes are joined');
     },

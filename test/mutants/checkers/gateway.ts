@@ -66,6 +66,10 @@ export const checkers: readonly Checker[] = [
     'journal index',
     async () => (await import('../../storage/archive/index-cases.ts')).indexCases,
   ),
+  fromCases(
+    'packed streams',
+    async () => (await import('../../machines/journal/stream-map-cases.ts')).streamMapCases,
+  ),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases(
     'step replay',

@@ -237,6 +237,8 @@ export function countKeysInRecord(record: Uint8Array): number {
 export class StateBuilder {
   readonly #limits: StateLimits;
   readonly #rowsBySection = new Map<string, unknown[]>();
+  /** The values so far of the sections that are restored one record at a time. */
+  readonly #partialValues = new Map<SectionRule, unknown>();
   #legacyBuilder: LegacyStateBuilder | undefined;
 
   constructor(limits: StateLimits = stateLimits) {
@@ -261,6 +263,9 @@ export class StateBuilder {
     for (let remainingRows = reader.count(); remainingRows > 0; remainingRows -= 1)
       rows.push(rule.row.read(reader));
     reader.end();
+    if (rule.extend === undefined) return;
+    const value = this.#partialValues.get(rule) ?? rule.restore([]);
+    this.#partialValues.set(rule, rule.extend(value, rows.splice(0)));
   }
 
   /** The snapshot's feature level. Available once the first record has been added. */
@@ -353,7 +358,7 @@ export class StateBuilder {
     const values: Record<string, unknown> = {};
     for (const [name, rule] of this.#getSections(code)) {
       if (!isPersisted(rule)) continue;
-      values[name] = rule.restore(this.#getRows(code, name));
+      values[name] = this.#partialValues.get(rule) ?? rule.restore(this.#getRows(code, name));
       this.#rowsBySection.delete(`${code} ${name}`);
     }
     for (const [name, rule] of this.#getSections(code)) {

@@ -9,6 +9,7 @@ import { type Sessions, sessionsMemoryBytes } from '../retries/sessions.ts';
 /** The parts of the replicated state that the quota covers. */
 export type MeteredState = {
   readonly quotaBytes: number | undefined;
+  readonly level: number;
   readonly states: States;
   readonly sessions: Sessions;
   readonly idempotency: IdempotencyKeys;
@@ -45,9 +46,12 @@ export function historyReserveBytes(state: MeteredState): number {
 }
 
 /** Estimated memory of all state machines. */
-export function totalMachineBytes(states: States): number {
+export function totalMachineBytes({
+  states,
+  level,
+}: Pick<MeteredState, 'states' | 'level'>): number {
   let bytes = 0;
-  for (const { name, memoryBytes } of machines) bytes += memoryBytes(states[name] ?? {});
+  for (const { name, memoryBytes } of machines) bytes += memoryBytes(states[name] ?? {}, level);
   return bytes;
 }
 
@@ -60,7 +64,7 @@ export const bookkeepingBytes = (state: MeteredState): number =>
 
 /** Returns the total estimated bytes that count against the memory quota. */
 export const usedBytes = (state: MeteredState): number =>
-  totalMachineBytes(state.states) + bookkeepingBytes(state);
+  totalMachineBytes(state) + bookkeepingBytes(state);
 
 /** Usage in total and by kind. `quotaBytes` is 0 while there is no quota. */
 export const memoryMetrics = (state: MeteredState): Readonly<Record<string, number>> => ({
@@ -73,7 +77,7 @@ export const memoryMetrics = (state: MeteredState): Readonly<Record<string, numb
   ...Object.fromEntries(
     machines.map(({ name, memoryBytes }) => [
       `${name}Bytes`,
-      memoryBytes(state.states[name] ?? {}),
+      memoryBytes(state.states[name] ?? {}, state.level),
     ]),
   ),
 });

@@ -26,14 +26,14 @@ export function createQuotaMeter(
   const scripted = state.limits.scriptUsage?.(state.appliedIndex, transaction);
   const { quotaBytes } = scripted ?? state;
   if (quotaBytes === undefined) return undefined;
-  const beforeBytes = totalMachineBytes(state.states);
+  const beforeBytes = totalMachineBytes(state);
   const toUsedBytes = (machineBytes: number): number =>
     scripted?.usedBytes ?? machineBytes + bookkeepingBytes(state);
   return {
     quotaBytes,
-    measure: draft => ({ usedBytes: toUsedBytes(totalMachineBytes(draft.states)), quotaBytes }),
+    measure: draft => ({ usedBytes: toUsedBytes(totalMachineBytes(draft)), quotaBytes }),
     check(draft) {
-      const afterBytes = totalMachineBytes(draft.states);
+      const afterBytes = totalMachineBytes(draft);
       if (afterBytes <= beforeBytes) return;
       const neededBytes = toUsedBytes(afterBytes);
       const exceedsQuota = (operation: Operation): boolean =>

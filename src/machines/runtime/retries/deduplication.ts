@@ -31,7 +31,7 @@ import { bytesPerRecord } from './idempotency-table.ts';
 
 /* Deduplicates writes by their idempotency keys, across sessions. */
 
-type RecordingState = MeteredState & { readonly level: number; readonly clock: LogClock };
+type RecordingState = MeteredState & { readonly clock: LogClock };
 
 /** The result of a write that does not run, with the size of the record that it was decoded from. */
 type Answer = { readonly type: 'answer'; readonly result: Result; readonly resultBytes: number };
