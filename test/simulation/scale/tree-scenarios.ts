@@ -93,6 +93,17 @@ export const treeScenarios: readonly ClusterScenario[] = [
     },
   },
   {
+    title: 'a source frees the place of a follower as soon as it learns that the follower has left',
+    async holds() {
+      const cluster = await SimulatedCluster.start({ voters: 5, nonVoters: 15 });
+      const feedsOther = (): boolean =>
+        cluster.replicas.some(({ identity, pullers, facts }) =>
+          [...pullers.keys()].some(id => facts.get(id)?.fact.source !== identity.id),
+        );
+      return !(await cluster.run(2500, feedsOther));
+    },
+  },
+  {
     title: 'the leader feeds the voters, and sends no heartbeats to non-voters',
     async holds() {
       const cluster = await startSettled(5, 9);
