@@ -1,11 +1,14 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
 import { status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
 import { systemTimers } from '../../src/common/scheduling/system-timers.ts';
 import { mebibyte } from '../../src/common/types.ts';
 import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/state/types.ts';
+import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
 import { journalSlot } from '../../src/machines/journal/state.ts';
 import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
@@ -28,6 +31,8 @@ import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
 import { ChunkAssembler, chunkMaxBytes } from '../../src/transport/wire/chunks.ts';
 import { readEnvelope } from '../../src/transport/wire/gossip.ts';
 import {
+  BatchGroupWriter,
+  readBatchGroup,
   readTransferHeader,
   readTransferRequest,
   readTransferredBatch,
@@ -209,6 +214,75 @@ test('a fetched snapshot and its journal entries are rejected if the snapshot is
   await until('all snapshot streams are closed', () => fileServer.openCount === 0);
 });
 
+/** Returns 6,000 small batches between holes, and one batch that needs chunks in their middle. */
+const createBatches = (): ArchivedBatch[] =>
+  Array.from({ length: 12_000 }, (_, at) => {
+    const header = { index: at + 1, term: 1, wallMs: 1.7e12 + at, firstSeq: at + 1, count: 1 };
+    const text = 'x'.repeat(at === 5000 ? 2 * chunkMaxBytes : 100);
+    return at % 2 === 1
+      ? { ...header, data: Buffer.alloc(0) }
+      : { ...header, data: Buffer.from(`["${text}"]`), stream: `orders/é${at}` };
+  });
+
+for (const takesGroups of [true, false]) {
+  test(`a peer that takes ${takesGroups ? 'groups gets a message per chunk' : 'no groups gets a message per batch'}, and the same journal`, async t => {
+    const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-transfer-'));
+    t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+    const [batches, state] = [createBatches(), createReplicatedState()];
+    const lastSeq = batches.length;
+    state.states = { ...state.states, [journalSlot.name]: { ...journalSlot.create(), lastSeq } };
+    const archive = await JournalArchive.open(nodeFileSystem, directory);
+    await archive.add(Readable.from(batches), lastSeq);
+    const log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
+    const source = new SnapshotSource({
+      isMember: () => true,
+      directory,
+      sources: { state, log, archive, timers: systemTimers },
+      getRepair: () => healthyRepair,
+    });
+    let messageCount = 0;
+    const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call => {
+      const write = call.write.bind(call);
+      call.write = (reply: object) => ++messageCount > 0 && write(reply);
+      call.request.takesGroups &&= takesGroups;
+      source.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
+    };
+    const [port = 0] = await freePorts(1);
+    const services = [{ definition: ServerToServer.service, implementation: { FetchSnapshot } }];
+    const server = await startGrpcServer({ host: 'localhost', port }, services);
+    t.teardown(() => server.close());
+    const fetcher = new SnapshotFetcher({
+      envelope: to => ({ ...makeMessage({ type: 'requestVote' }, [fact('n0')]).envelope, to }),
+      ...{ directory, archive, log: () => undefined },
+      addressOf: id => ({ id, host: 'localhost', port }),
+    });
+    const received: ArchivedBatch[] = [];
+    await fetcher.fill('n1' as NodeId, { firstSeq: 1, lastSeq }, async fetched => {
+      for await (const batch of fetched) received.push({ ...batch, data: Buffer.from(batch.data) });
+    });
+    t.true(isDeepStrictEqual(received, batches));
+    t.true(takesGroups ? messageCount < 100 : messageCount > lastSeq, `${messageCount} messages`);
+  });
+}
+
+test('readBatchGroup rejects a group with a wrong count or an invalid batch', t => {
+  const read = (fields: object, count = 1) => {
+    const writer = new BatchGroupWriter();
+    const data = Buffer.from('[1]');
+    writer.tryAdd({ index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 1, data, ...fields });
+    return readBatchGroup({ count, batches: writer.take()?.group?.batches as Buffer });
+  };
+  t.is(read({ stream: 'a' })[0]?.stream, 'a');
+  for (const count of [0, 2, 2 ** 32 - 1]) t.throws(() => read({}, count));
+  for (const fields of [
+    { firstSeq: 0 },
+    { count: 0 },
+    { stream: '\n' },
+    { stream: 'a'.repeat(257) },
+  ])
+    t.throws(() => read(fields));
+});
+
 test('a snapshot request from a non-member is rejected', async t => {
   const [port = 0] = await freePorts(1);
   const snapshotSource = new SnapshotSource({
@@ -283,11 +357,12 @@ test('a snapshot transfer splits a large batch of journal entries into chunks on
 
 test('readTransferRequest rejects a snapshot request whose offset or sequence numbers are negative, fractional, NaN or too large', t => {
   const numbers = { offset: 40, afterSeq: 3, throughSeq: 0, minIndex: 7 };
-  const request = { envelope: null, position, ...numbers, takesParts: true };
+  const request = { envelope: null, position, ...numbers, takesParts: true, takesGroups: true };
   t.deepEqual(readTransferRequest(request), {
     known: position,
     ...numbers,
     takesParts: true,
+    takesGroups: true,
   });
   t.is(readTransferRequest({ ...request, position: null }).known, undefined);
   for (const field of ['offset', 'afterSeq', 'throughSeq', 'minIndex']) {

@@ -17,7 +17,11 @@ import { ServerToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
 import { ChunkAssembler } from '../../transport/wire/chunks.ts';
 import { writeEnvelope } from '../../transport/wire/gossip.ts';
-import { readTransferHeader, readTransferredBatch } from '../../transport/wire/snapshot.ts';
+import {
+  readBatchGroup,
+  readTransferHeader,
+  readTransferredBatch,
+} from '../../transport/wire/snapshot.ts';
 import { requirePresent } from '../../transport/wire/validate.ts';
 import { DownloadProgress } from './download-progress.ts';
 import { readState } from './load-state.ts';
@@ -26,6 +30,8 @@ import { readState } from './load-state.ts';
 const idleTimeoutMs = 10_000;
 /** About what an archive file adds to each batch. The source estimates the total from its files. */
 const batchOverheadBytes = 48;
+/** A group already holds about a third of that. */
+const groupedOverheadBytes = 32;
 const partialFileName = 'snapshot.part';
 
 export type SnapshotFetcherOptions = {
@@ -101,6 +107,7 @@ export class SnapshotFetcher {
         afterSeq: gap.firstSeq - 1,
         throughSeq: gap.lastSeq,
         takesParts: true,
+        takesGroups: true,
       });
       this.#journalCall = call;
       await withReplies(call, async replies =>
@@ -161,6 +168,7 @@ export class SnapshotFetcher {
       afterSeq: minIndex > 0 ? 0 : this.#options.archive.lastSeq,
       minIndex,
       takesParts: true,
+      takesGroups: true,
     });
     this.#snapshotCall = call;
     const fetchedSnapshot = await withReplies(call, replies =>
@@ -174,9 +182,7 @@ export class SnapshotFetcher {
 
   async *#measure(replies: AsyncGenerator<Reply>): AsyncGenerator<Reply> {
     for await (const reply of replies) {
-      const { data, batch } = reply;
-      const bytes = batch ? batch.data.length + batchOverheadBytes : (data?.length ?? 0);
-      this.#progress?.add(bytes, performance.now());
+      this.#progress?.add(estimateStoredBytes(reply), performance.now());
       yield reply;
     }
   }
@@ -252,6 +258,11 @@ export class SnapshotFetcher {
   }
 }
 
+function estimateStoredBytes({ data, batch, group }: Reply): number {
+  if (group) return group.batches.length + group.count * groupedOverheadBytes;
+  return batch ? batch.data.length + batchOverheadBytes : (data?.length ?? 0);
+}
+
 /** Checks the cluster ID inside the file: even a genuine peer may hold a foreign snapshot. */
 function requireSameCluster(
   ownClusterId: ClusterId | undefined,
@@ -291,8 +302,10 @@ async function* receiveBatches(
   const assembler = new ChunkAssembler();
   let reply = firstJournalReply;
   for (; reply.part !== 'isComplete'; reply = await nextReply(replies)) {
-    const batch = readTransferredBatch(reply, assembler);
-    if (batch !== undefined) yield batch;
+    const batches = reply.group
+      ? readBatchGroup(reply.group)
+      : [readTransferredBatch(reply, assembler)];
+    for (const batch of batches) if (batch !== undefined) yield batch;
   }
   onComplete?.(reply);
 }

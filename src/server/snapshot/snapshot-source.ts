@@ -15,13 +15,14 @@ import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/Fe
 import type { FetchSnapshotRequest__Output as FetchSnapshotRequest } from '../../transport/generated/gossipraft/FetchSnapshotRequest.ts';
 import { writeWithBackpressure } from '../../transport/grpc/backpressure.ts';
 import {
+  BatchGroupWriter,
   readTransferRequest,
   type TransferRequest,
   writeTransferredBatch,
 } from '../../transport/wire/snapshot.ts';
 
 const chunkBytes = 256 * 1024;
-/** The interval of empty replies while a snapshot is taken, so that the peer keeps waiting. */
+/** The longest wait for a snapshot or a full group without a reply, so that the peer keeps waiting. */
 const keepAliveIntervalMs = 1000;
 
 type Call = ServerWritableStream<FetchSnapshotRequest, FetchSnapshotReply>;
@@ -71,10 +72,8 @@ export class SnapshotSource {
     assertAgrees();
     if (throughSeq > 0) {
       // The peer is repairing its archive and needs only a range of journal entries.
-      for await (const batch of readBatches(this.#journalSources, afterSeq + 1, throughSeq)) {
-        assertAgrees();
-        await sendBatch(call, batch, request);
-      }
+      const batches = readBatches(this.#journalSources, afterSeq + 1, throughSeq);
+      await sendBatches(call, batches, { ...request, assertAgrees });
       await writeWithBackpressure(call, { isComplete: true });
       return;
     }
@@ -84,11 +83,8 @@ export class SnapshotSource {
     const position = await this.#sendFile(call, path, request);
     // Skip entries that retention has already dropped. The peer treats them as dropped too.
     const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#journalSources));
-    for await (const batch of readBatches(this.#journalSources, fromSeq)) {
-      if (batch.index > position.index || call.cancelled) break;
-      assertAgrees();
-      await sendBatch(call, batch, request);
-    }
+    const batches = readBatches(this.#journalSources, fromSeq);
+    await sendBatches(call, batches, { ...request, assertAgrees }, position.index);
     assertAgrees();
     await writeWithBackpressure(call, { isComplete: true, firstKeptSeq: fromSeq });
   }
@@ -139,11 +135,29 @@ export class SnapshotSource {
   }
 }
 
-async function sendBatch(
+/** Sends the batches up to a log index, in groups if the peer accepts them. */
+async function sendBatches(
   call: Call,
-  batch: ArchivedBatch,
-  request: TransferRequest,
+  batches: AsyncIterable<ArchivedBatch>,
+  transfer: TransferRequest & { readonly assertAgrees: () => void },
+  throughIndex = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  for (const reply of writeTransferredBatch(batch, request))
+  const group = new BatchGroupWriter();
+  let sentAtMs = performance.now();
+  const send = async (reply: FetchSnapshotReply | undefined): Promise<void> => {
+    if (reply === undefined) return;
+    transfer.assertAgrees();
     await writeWithBackpressure(call, reply);
+    sentAtMs = performance.now();
+  };
+  for await (const batch of batches) {
+    if (batch.index > throughIndex || call.cancelled) break;
+    // Trimmed entries are read but not sent, so filling a group can outlast the peer's patience.
+    const isDue = performance.now() - sentAtMs >= keepAliveIntervalMs;
+    if (transfer.takesGroups && !isDue && group.tryAdd(batch)) continue;
+    await send(group.take());
+    if (transfer.takesGroups && !isDue && group.tryAdd(batch)) continue;
+    for (const reply of writeTransferredBatch(batch, transfer)) await send(reply);
+  }
+  await send(group.take());
 }

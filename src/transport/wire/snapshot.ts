@@ -1,6 +1,9 @@
+import { ByteReader } from '../../common/codec/byte-reader.ts';
 import { asBuffer } from '../../common/codec/byte-string.ts';
-import { isStreamName } from '../../common/journal-filter.ts';
+import { ByteWriter } from '../../common/codec/byte-writer.ts';
+import { isStreamName, streamNameMaxBytes } from '../../common/journal-filter.ts';
 import type { Position } from '../../consensus/state/types.ts';
+import type { BatchGroup__Output as WireGroup } from '../generated/gossipraft/BatchGroup.ts';
 import type {
   FetchSnapshotReply as WireReply,
   FetchSnapshotReply__Output as WireReplyRead,
@@ -24,18 +27,20 @@ export type TransferRequest = {
   /** The last journal sequence number to send. 0 requests the snapshot and the journal up to it. */
   readonly throughSeq: number;
   readonly takesParts: boolean;
+  readonly takesGroups: boolean;
   /** The log index that the snapshot must cover, or 0 for the newest snapshot. */
   readonly minIndex: number;
 };
 
 export function readTransferRequest(request: WireRequest): TransferRequest {
-  const { position, offset, afterSeq, throughSeq, takesParts, minIndex } = request;
+  const { position, offset, afterSeq, throughSeq, takesParts, takesGroups, minIndex } = request;
   return {
     known: position === null ? undefined : readPosition(position, 'position'),
     offset: requireCount(offset, 'offset'),
     afterSeq: requireCount(afterSeq, 'after_seq'),
     throughSeq: requireCount(throughSeq, 'through_seq'),
     takesParts,
+    takesGroups,
     minIndex: requireCount(minIndex, 'min_index'),
   };
 }
@@ -85,6 +90,50 @@ export function* writeTransferredBatch(
   }
 }
 
+/** Collects small batches, because a message costs far more than a batch's bytes. */
+export class BatchGroupWriter {
+  readonly #writer = new ByteWriter();
+  #count = 0;
+
+  /** Adds the batch unless it would make the message larger than a chunk. */
+  tryAdd({ index, term, wallMs, firstSeq, count, stream = '', data }: TransferredBatch): boolean {
+    const writer = this.#writer;
+    if (writer.length + data.length > chunkMaxBytes) return false;
+    for (const number of [index, term, wallMs, firstSeq, count]) writer.count(number);
+    writer.utf8(stream);
+    writer.count(data.length);
+    writer.raw(data);
+    this.#count += 1;
+    return true;
+  }
+
+  /** Returns the message with the batches since the last call, if there are any. */
+  take(): WireReply | undefined {
+    const count = this.#count;
+    this.#count = 0;
+    return count === 0 ? undefined : { group: { count, batches: this.#writer.take() } };
+  }
+}
+
+/** Decodes and validates a group. The data of its batches are views of the message. */
+export function readBatchGroup({ count: batchCount, batches }: WireGroup): TransferredBatch[] {
+  const reader = new ByteReader(batches);
+  const group: TransferredBatch[] = [];
+  while (group.length < batchCount) {
+    const batch = {
+      index: reader.count(),
+      term: reader.count(),
+      wallMs: reader.count(),
+      firstSeq: reader.count(),
+      count: reader.count(),
+      stream: reader.utf8(streamNameMaxBytes),
+    };
+    group.push(validateBatch(batch, reader.raw(reader.count())));
+  }
+  reader.end();
+  return group;
+}
+
 type TransferredBatch = {
   readonly index: number;
   readonly term: number;
@@ -101,6 +150,12 @@ export function readTransferredBatch(
   assembler: ChunkAssembler,
 ): TransferredBatch | undefined {
   const batch = requirePresent(wireBatch, 'batch');
+  const data =
+    piece === null ? batch.data : assembler.add(String(batch.firstSeq), batch.data, piece);
+  return data === undefined ? undefined : validateBatch(batch, data);
+}
+
+function validateBatch(batch: Omit<TransferredBatch, 'data'>, data: Uint8Array): TransferredBatch {
   const firstSeq = requireCount<number>(batch.firstSeq, 'first_seq');
   const entryCount = requireCount<number>(batch.count, 'count');
   if (firstSeq === 0 || entryCount === 0)
@@ -108,8 +163,6 @@ export function readTransferredBatch(
   const { stream } = batch;
   if (stream && !isStreamName(stream))
     throw new MalformedMessage('the stream of a journal batch has an invalid name');
-  const data = piece === null ? batch.data : assembler.add(String(firstSeq), batch.data, piece);
-  if (data === undefined) return undefined;
   return {
     index: requireCount(batch.index, 'index'),
     term: requireCount(batch.term, 'term'),
