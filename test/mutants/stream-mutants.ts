@@ -25,6 +25,22 @@ export const streamMutants: readonly Mutant[] = [
     inFile('machines/journal/stream-rows.ts', 'if (start !== match) continue;', 'start = match;'),
   ),
   mutant(
+    'read-ahead: a consumer gets entries that were trimmed before its commit',
+    inFile('sdk/client/read-ahead.ts', ' && this.#epoch === previousEpoch', ''),
+  ),
+  mutant(
+    'read-ahead: a consumer gets entries that its handler trimmed after the commit',
+    inFile('sdk/client/read-ahead.ts', 'this.#confirmation === confirmation', 'false'),
+  ),
+  mutant(
+    "read-ahead: the journal's epoch ignores trims of streams",
+    inFile('host/journal/journal-epoch.ts', 'countTrims(journal)', '0'),
+  ),
+  mutant(
+    'read-ahead: a consumer ignores that it was moved',
+    inFile('sdk/client/read-ahead.ts', 'from !== this.#from || ', ''),
+  ),
+  mutant(
     'streams: a trim forgets a stream that still has an entry',
     inFile(
       'machines/journal/streams.ts',

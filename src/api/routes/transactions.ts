@@ -52,6 +52,12 @@ export const transactionsGroup = {
           results: z.array(operationResult),
           index: logIndex,
           leader,
+          journal_epoch: z
+            .string()
+            .optional()
+            .describe(
+              'Set after a `move_consumer`. It changes when entries are trimmed or restored.',
+            ),
         }),
       }),
       errors: [

@@ -12,13 +12,14 @@ import type { OperationBody, TransactionBody } from './schema.ts';
 /** Builds the response of `POST /v1/txn`. Throws a RequestProblem if the transaction aborted. */
 export function toTransactionBody(
   request: TransactionBody,
-  { result, index, leader }: TransactResponse,
+  { result, index, leader, journalEpoch }: TransactResponse,
 ) {
   if (result.type === 'aborted') throw abortProblem(result.reason, result.place);
   const { succeeded, answers } = result;
   const operations = succeeded ? request.then : request.else;
   const results = operations.map((operation, i) => toResultBody(operation, answers[i]));
-  return { succeeded, revision: findLatestRevision(answers) ?? null, results, index, leader };
+  const body = { succeeded, revision: findLatestRevision(answers) ?? null, results, index, leader };
+  return journalEpoch === undefined ? body : { ...body, journal_epoch: journalEpoch };
 }
 
 /** Returns the key-value revision after a transaction, or undefined if no keys were involved. */

@@ -316,7 +316,7 @@ export class CommandPipeline {
     this.#flush();
   }
 
-  #resolveCommand(command: PendingCommand, { position, result: bytes }: Ack): void {
+  #resolveCommand(command: PendingCommand, { position, result: bytes, journalEpoch }: Ack): void {
     try {
       const result = decodeOrThrow(() => decodeResult(bytes));
       if (result.type === 'sessionExpired') {
@@ -325,7 +325,8 @@ export class CommandPipeline {
       }
       const { term, index } = position ?? { term: 0, index: 0 };
       if (command.rejection && isEmptyResult(result)) command.reject(command.rejection);
-      else command.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
+      else
+        command.resolve({ result, term, index, leader: this.#streams?.server ?? '', journalEpoch });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       command.reject(unknownOutcomeError(error.message));

@@ -17,6 +17,8 @@ export type CommandResponse = {
   readonly term: number;
   readonly index: number;
   readonly leader: string;
+  /** Set if the command has moved a consumer. It changes when entries are trimmed or restored. */
+  readonly journalEpoch?: string | undefined;
 };
 
 export type EncodedWrite = {

@@ -16,6 +16,7 @@ export type TransactResponse = {
   readonly isReplay: boolean;
   /** Milliseconds for which idempotency keys are retained. Undefined if no key was given. */
   readonly windowMs: number | undefined;
+  readonly journalEpoch?: CommandResponse['journalEpoch'];
 };
 
 /** Converts a command's result to the public response, or throws its ClusterError. */
@@ -24,6 +25,7 @@ export function toTransactResponse({
   leader,
   term,
   index,
+  journalEpoch,
 }: CommandResponse): TransactResponse {
   const quotaError = result.type === 'aborted' ? parseQuotaError(result.reason) : undefined;
   if (quotaError !== undefined) throw quotaError;
@@ -36,10 +38,10 @@ export function toTransactResponse({
   switch (result.type) {
     case 'done':
     case 'aborted':
-      return { result, leader, term, index, isReplay: false, windowMs: undefined };
+      return { result, leader, term, index, isReplay: false, windowMs: undefined, journalEpoch };
     case 'remembered': {
       const { type: _, ...storedResponse } = result;
-      return { leader, ...storedResponse };
+      return { leader, journalEpoch, ...storedResponse };
     }
     case 'keyReused':
       throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');

@@ -25,10 +25,12 @@ import { checkTtl, defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
 import { pageMaxItems, type TxnOperation } from './operations.ts';
 import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
+import { ReadAhead } from './read-ahead.ts';
 import {
+  decodeTransaction,
   prepareTransaction,
-  runTransaction,
   sendOperation,
+  sendPrepared,
   type TxnRequest,
   type TxnResult,
 } from './transaction.ts';
@@ -136,6 +138,7 @@ export class Consumer<Data> {
   readonly #options: ConsumeOptions;
   readonly #scope: AbortScope;
   readonly #size: BatchSize;
+  readonly #reader: ReadAhead<Data>;
   #failures = 0;
   #storedError: string | undefined;
 
@@ -150,6 +153,10 @@ export class Consumer<Data> {
     this.#handler = handler;
     this.#options = copyOptions(options);
     this.#size = new BatchSize(options.limit ?? defaultLimit);
+    const { stream, prefix, timeoutMs } = options;
+    this.#reader = new ReadAhead((range, signal) =>
+      readPage(session, { stream, prefix, timeoutMs, signal, ...range }),
+    );
     this.#scope = new AbortScope(options.signal, session.closing);
   }
 
@@ -216,20 +223,14 @@ export class Consumer<Data> {
       }
     } finally {
       waiter.stop();
+      this.#reader.stop();
     }
   }
 
   async #readBatch({ next, from, history }: Position, signal: AbortSignal): Promise<Batch<Data>> {
-    const { stream, prefix, timeoutMs } = this.#options;
     const range = { from: from || undefined, history, limit: this.#size.value };
     try {
-      const page = await readPage<Data>(this.#session, {
-        stream,
-        prefix,
-        timeoutMs,
-        signal,
-        ...range,
-      });
+      const page = await this.#reader.read(range, signal);
       return { ...page, from: next, end: page.next ?? page.last + 1 };
     } catch (error) {
       const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
@@ -409,11 +410,10 @@ export class Consumer<Data> {
     const { timeoutMs } = this.#options;
     // That branch does not store the position, so each retry would apply its writes again.
     const write = request.failure.find(({ op }) => op !== 'get' && op !== 'list');
-    const result = await runTransaction(
-      this.#session,
-      { ...request, success, failure: write ? [] : request.failure },
-      { fence, timeoutMs },
-    );
+    const transaction = { ...request, success, failure: write ? [] : request.failure };
+    const response = await sendPrepared(this.#session, transaction, { fence, timeoutMs });
+    this.#reader.confirm(response.journal_epoch);
+    const result = decodeTransaction<Operations, Operations>(transaction, response);
     if (result.succeeded) return { ...result, results: result.results.slice(0, -1) };
     if (write === undefined) return result;
     throw new InvalidArgumentError(

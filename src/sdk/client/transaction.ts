@@ -97,13 +97,20 @@ export async function runTransaction<Success extends Operations, Failure extends
   patience?: PatientOptions,
 ): Promise<TxnResult<Success, Failure>> {
   checkFencedWriteOptions(options, 'transaction: options');
-  const { succeeded, revision, results } = await sendPrepared(
+  const response = await sendPrepared(
     session,
     transaction,
     patience
       ? { ...options, ...patience, signal: options.signal ?? patience.signal }
       : copyOptions(options),
   );
+  return decodeTransaction(transaction, response);
+}
+
+export function decodeTransaction<Success extends Operations, Failure extends Operations>(
+  transaction: PreparedTransaction,
+  { succeeded, revision, results }: TransactionResponseBody,
+): TxnResult<Success, Failure> {
   const branch = succeeded ? transaction.success : transaction.failure;
   return {
     succeeded,
@@ -112,7 +119,7 @@ export async function runTransaction<Success extends Operations, Failure extends
   } as TxnResult<Success, Failure>;
 }
 
-async function sendPrepared(
+export async function sendPrepared(
   session: ClientSession,
   transaction: PreparedTransaction,
   options: SendOptions,

@@ -60,6 +60,7 @@ export type TransactionResponseBody = {
   readonly succeeded: boolean;
   readonly revision: number | null;
   readonly results: readonly object[];
+  readonly journal_epoch?: string | undefined;
 };
 
 export type ItemBody = {

@@ -70,6 +70,48 @@ test.serial('idle consumers share their requests, and neither read nor commit', 
   await appendAndAwait(direct, 'c7', 1);
 });
 
+test.serial('a consumer that is behind reads ahead, and still obeys trims and moves', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const { url, paths } = await startProxy(t, cluster);
+  const admin = open(t, [cluster.url]);
+  const { log } = admin;
+  for (const stream of ['a', 'b', 'c', 'd', 'e'])
+    await log.append(
+      range(1000).map(() => ({})),
+      { stream },
+    );
+  const starts: number[] = [];
+  const consumed = open(t, [url]).log.consume(
+    'behind',
+    async ([first], { commit }) => {
+      const seq = first?.seq ?? 0;
+      starts.push(seq);
+      if (seq === 961) await log.trim({ stream: 'b', before: 1501 });
+      if (seq === 2501)
+        await admin.transaction({ success: [{ op: 'moveConsumer', name: 'behind', next: 2801 }] });
+      await commit();
+      if (seq === 2981) await log.trim({ stream: 'd' });
+      if (seq === 4501) await log.trim({ before: 4601 });
+    },
+    { limit: 20, onError },
+  );
+  await t.throwsAsync(consumed, { code: 'forgotten' });
+  const listStarts = (first: number, last: number): number[] =>
+    range((last - first) / 20 + 1).map(index => first + 20 * index);
+  const expected = [
+    [1, 981],
+    [1501, 2501],
+    [2801, 2981],
+    [4001, 4501],
+  ] as const;
+  t.deepEqual(
+    starts,
+    expected.flatMap(([first, last]) => listStarts(first, last)),
+  );
+  const readCount = paths.filter(path => path === '/v1/entries').length;
+  t.true(readCount < starts.length / 2, `${readCount} reads for ${starts.length} batches`);
+});
+
 test.serial('an idle consumer resumes when its endpoint or the leader freezes', async t => {
   const cluster = await TestCluster.start(t);
   const proxy = await startProxy(t, cluster);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { type PageRequest, readPage } from '../../../src/host/journal/journal-page.ts';
 import { rejectIfRestored, startSelect } from '../../../src/host/journal/journal-queries.ts';
 import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
@@ -184,6 +185,29 @@ export const streamCases: readonly Case[] = [
       assert.equal(server.run(put('a', { after: 4, history: '0' })), 'streamRestored 4');
       assert.equal(server.run(move({ from: 0, next: 4, history: '0' })), 'consumerRestored');
       assert.equal(server.run(move({ from: 0, next: 3, history: '0' })), undefined);
+    },
+  },
+  {
+    title: "the journal's epoch changes with each trim, expiry and restore, and not with appends",
+    async run() {
+      const server = await createServer('a', 'a', 'b', 'b', 'c', 'c');
+      const epochs = new Set<string>();
+      const isNew = (): boolean => epochs.size < epochs.add(getJournalEpoch(server.sources)).size;
+      isNew();
+      server.run(put('d'));
+      await server.save();
+      assert.ok(!isNew());
+      server.trim(2);
+      assert.ok(isNew());
+      server.run({ op: 'journal.trimStreams', name: 'c', isPrefix: false, before: 6 });
+      assert.ok(isNew());
+      server.archive.expireBefore(3);
+      assert.ok(isNew());
+      server.run({ op: 'journal.expire', before: 4 });
+      assert.ok(isNew());
+      const journal = beginHistory(getJournalState(server.state), 7);
+      server.state.states = { ...server.state.states, journal };
+      assert.ok(isNew());
     },
   },
   {

@@ -70,6 +70,10 @@ export const checkers: readonly Checker[] = [
     'packed streams',
     async () => (await import('../../machines/journal/stream-map-cases.ts')).streamMapCases,
   ),
+  fromCases(
+    'reading ahead',
+    async () => (await import('../../sdk/client/read-ahead-cases.ts')).readAheadCases,
+  ),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases(
     'step replay',

@@ -1,5 +1,6 @@
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import type { NodeId } from '../../../common/types.ts';
+import { getJournalEpoch } from '../../../host/journal/journal-epoch.ts';
 import { authorizeSession } from '../../../machines/runtime/access/authorize.ts';
 import { encodeResult, type Result } from '../../../machines/runtime/result.ts';
 import type { AckEntriesReply } from '../../../transport/generated/gossipraft/AckEntriesReply.ts';
@@ -45,7 +46,10 @@ export const ackEntries =
         // Check for every result that the subscriber owns the session. A session opened anonymously
         // passes to the first authenticated client that writes to it.
         if (!isSessionOwner(context, subscriber, sessionId)) return;
-        ackStream.push({ sequence, position, result: encodeResultOrEmpty(context, result) });
+        const ack = { sequence, position, result: encodeResultOrEmpty(context, result) };
+        if (!hasMovedConsumer(result)) return ackStream.push(ack);
+        const journalEpoch = getJournalEpoch({ state: applyLoop.state, archive: context.archive });
+        ackStream.push({ ...ack, journalEpoch });
       },
       ended: leader => ackStream.end(notLeaderRefusal(leader ?? host.view().leader)),
     });
@@ -75,6 +79,11 @@ export const ackEntries =
     call.on('error', stop);
     call.on('close', stop);
   };
+
+const hasMovedConsumer = (result: Result): boolean =>
+  result.type === 'remembered'
+    ? hasMovedConsumer(result.result)
+    : result.type === 'done' && result.answers.some(({ op }) => op === 'journal.moveConsumer');
 
 const isSessionOwner = ({ access, applyLoop }: ServerContext, caller: RpcCaller, session: number) =>
   !access.isEnabled ||

@@ -12,6 +12,7 @@ type AckMessage = {
   readonly sequence: number;
   readonly position: { readonly term: number; readonly index: number };
   readonly result: Buffer;
+  readonly journalEpoch?: string;
 };
 
 /** Maximum size of the responses buffered for a client that is not reading. */
