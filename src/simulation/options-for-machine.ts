@@ -1,3 +1,4 @@
+import { supportedFeatureLevel } from '../common/feature-levels.ts';
 import type { MachineDefinition } from '../machines/contract/definition.ts';
 import type { SimulationOptions } from './core/options.ts';
 import { Random } from './core/random.ts';
@@ -16,9 +17,10 @@ export function optionsForMachine(
   const { timings, workload, serverCount, spareCount } = options;
   const random = new Random(seed, 61);
   const stormMs = 20 * timings.electionTimeoutMs;
-  const faultKinds = options.faultKinds.filter(kind => kind !== 'mixUp');
+  const faultKinds = options.faultKinds.filter(kind => kind !== 'mixUp' && kind !== 'cutClient');
   return {
     ...options,
+    level: supportedFeatureLevel - Number(hasUpgrade),
     machines: [machine],
     stormMs,
     neighbour: 'none',
@@ -36,7 +38,7 @@ export function optionsForMachine(
       ...workload,
       ttlMs: 0,
       watcherCount: 0,
-      pipelineDepth: 0,
+      hasShippedClients: false,
       holderCount: 0,
       hasStore: false,
       hasJobs: false,

@@ -1,3 +1,4 @@
+import { featureLevels, supportedFeatureLevel } from '../common/feature-levels.ts';
 import { defaultHistoryLimits } from '../machines/kv/state.ts';
 import { stateLimits } from '../machines/runtime/replicated-state.ts';
 import { bytesPerRecord } from '../machines/runtime/retries/idempotency-table.ts';
@@ -12,11 +13,15 @@ import { mixSeed, Random } from './core/random.ts';
 import { withFaultSchedules } from './faults/fault-plan.ts';
 import { sampleMachine } from './models/custom/sample-machine.ts';
 
-/**
- * Seeds up to this one have no jobs, non-voters or divergence. They are quick, and the search for a
- * seed that kills a mutant begins with them.
- */
-const lastBasicSeed = 500;
+/** The level from which a cluster of the previous release upgrades. */
+const previousLevel = supportedFeatureLevel - 1;
+/** An upgrade to these levels changes how members, retries, user code or appends are handled. */
+const delicateLevels = [
+  featureLevels.nonVoters,
+  featureLevels.sharedRetryRecords,
+  featureLevels.customEffects,
+  featureLevels.appendGroups,
+] as const;
 
 /** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
 export const targetsLeaderLeases = (seed: number): boolean =>
@@ -42,16 +47,31 @@ export function optionsForSeed(seed: number): SimulationOptions {
   const chosenOptions = { ...membershipOptions, faultKinds: kinds, compactionKeeps };
   // Configure the servers with the actual bound on clock drift.
   const timings = { ...chosenOptions.timings, clockDriftMax: chosenOptions.clockDrift };
-  const optionsWithDiskFaults = withDiskRollback(
-    withForeignCluster(withLogLoss(withLargerCluster({ ...chosenOptions, timings }))),
-  );
-  const withWorkloads = withServices(
-    withJobs(
-      withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(optionsWithDiskFaults)))),
-    ),
-  );
-  return withFaultSchedules(withDivergence(withNonVoters(withSampleMachine(withWorkloads))));
+  return variations.reduce<SimulationOptions>((varied, vary) => vary(varied), {
+    ...chosenOptions,
+    timings,
+  });
 }
+
+/** Each changes the options of some seeds, and may depend on those before it. */
+const variations = [
+  withLargerCluster,
+  withLogLoss,
+  withForeignCluster,
+  withDiskRollback,
+  withLostSnapshots,
+  withSmallIdempotencyTable,
+  withUpgrades,
+  withOlderLevel,
+  withStore,
+  withJobs,
+  withServices,
+  withSampleMachine,
+  withNonVoters,
+  withDivergence,
+  withShippedClients,
+  withFaultSchedules,
+];
 
 /** Picks the basic options for a seed. */
 export function chooseBaseOptions(seed: number, extraRandom: Random): SimulationOptions {
@@ -60,6 +80,7 @@ export function chooseBaseOptions(seed: number, extraRandom: Random): Simulation
   const delayMs = random.pick([0.1, 1, 5, electionTimeoutMs / 12] as const);
   return {
     seed,
+    level: supportedFeatureLevel,
     serverCount: random.pick([3, 3, 3, 4, 5, 5, 7] as const),
     spareCount: 0,
     timings: {
@@ -117,7 +138,7 @@ function chooseWorkload(seed: number, electionTimeoutMs: number): Workload {
     hasIdempotencyKeys: random.chance(0.3),
     idempotencyMaxBytes: stateLimits.idempotency.maxBytes,
     watcherCount: random.pick([0, 0, 1, 2] as const),
-    pipelineDepth: random.pick([0, 0, 0, 3, 10] as const),
+    hasShippedClients: false,
     hasStore: false,
     hasJobs: false,
     hasServices: false,
@@ -157,12 +178,13 @@ function withDiskRollback(options: SimulationOptions): SimulationOptions {
 /** Sometimes loads a custom state machine. A rolling upgrade then also migrates it. */
 function withSampleMachine(options: SimulationOptions): SimulationOptions {
   const random = new Random(mixSeed(options.seed, 1340));
-  const isEnabledForSeed = random.chance(options.upgradesAtMs.length > 0 ? 0.2 : 0.04);
-  if (!isEnabledForSeed) return options;
+  const { level, upgradesAtMs, workload } = options;
   const withMachine = { ...options, machines: [sampleMachine] };
-  if (options.workload.hasStore || random.chance(0.3)) {
-    return { ...withMachine, startsBeforeEffects: random.chance(0.7) };
-  }
+  // At this level, every server still runs the commands.
+  if (level === featureLevels.customEffects - 1) return withMachine;
+  const isEnabledForSeed = random.chance(upgradesAtMs.length > 0 ? 0.2 : 0.06);
+  if (level < featureLevels.customEffects || !isEnabledForSeed) return options;
+  if (workload.hasStore || random.chance(0.1)) return withMachine;
   // Commands must overlap, so that the leader runs them on states that are not applied yet.
   const clients = { ...options.clients, count: Math.max(4, options.clients.count) };
   return { ...withMachine, hasLottery: true, clients };
@@ -170,16 +192,19 @@ function withSampleMachine(options: SimulationOptions): SimulationOptions {
 
 /** Sometimes bootstraps with non-voters, and lets the operator promote and demote members. */
 function withNonVoters(options: SimulationOptions): SimulationOptions {
-  const { seed, serverCount, spareCount, upgradesAtMs } = options;
+  const { seed, level, serverCount, spareCount, upgradesAtMs } = options;
   const random = new Random(mixSeed(seed, 239));
   const changesVoters = spareCount > 0;
-  const isIncompatible = options.neighbour !== 'none' || options.faultKinds.includes('olderDisk');
-  if (seed <= lastBasicSeed || isIncompatible || !random.chance(changesVoters ? 0.3 : 0.1))
-    return options;
+  // During this upgrade, the operator requests non-voters while some servers do not support them.
+  if (level === featureLevels.nonVoters - 1 && upgradesAtMs.length > 0)
+    return { ...options, changesVoters };
+  const isIncompatible =
+    level < featureLevels.nonVoters ||
+    options.neighbour !== 'none' ||
+    options.faultKinds.includes('olderDisk');
+  if (isIncompatible || !random.chance(changesVoters ? 0.3 : 0.1)) return options;
   if (!changesVoters) return { ...options, nonVoterCount: 1 + random.below(serverCount - 1) };
-  // An upgrade to the first version with non-voters starts without them.
-  const nonVoterCount = upgradesAtMs.length > 0 ? 0 : random.below(serverCount);
-  return { ...options, nonVoterCount, changesVoters };
+  return { ...options, nonVoterCount: random.below(serverCount), changesVoters };
 }
 
 /**
@@ -188,7 +213,7 @@ function withNonVoters(options: SimulationOptions): SimulationOptions {
  */
 function withDivergence(options: SimulationOptions): SimulationOptions {
   const { seed, spareCount, neighbour, faultKinds: kinds, workload, timings } = options;
-  const isEnabledForSeed = seed > lastBasicSeed && new Random(mixSeed(seed, 4033)).chance(0.15);
+  const isEnabledForSeed = new Random(mixSeed(seed, 4033)).chance(0.15);
   const isIncompatible =
     spareCount > 0 || neighbour !== 'none' || workload.hasServices || kinds.includes('olderDisk');
   if (isIncompatible || !isEnabledForSeed) return options;
@@ -205,13 +230,40 @@ function withUpgrades(options: SimulationOptions): SimulationOptions {
     stormMs: faultPhaseMs,
     neighbour: foreignClusterState,
   } = options;
-  if (foreignClusterState !== 'none' || !random.chance(0.2)) return options;
+  if (foreignClusterState !== 'none' || !random.chance(0.25)) return options;
   const totalServerCount = serverCount + spareCount;
   const upgradesAtMs = Array.from(
     { length: totalServerCount },
     () => faultPhaseMs * random.between(0, 0.9),
   );
   return { ...options, upgradesAtMs };
+}
+
+/** Most upgrades start from the previous release. A few other seeds stay at an older level. */
+function withOlderLevel(options: SimulationOptions): SimulationOptions {
+  const random = new Random(mixSeed(options.seed, 35));
+  const anyOlderLevel = 1 + random.below(previousLevel);
+  if (options.upgradesAtMs.length === 0)
+    return random.chance(0.08) ? { ...options, level: anyOlderLevel } : options;
+  if (random.chance(0.55)) return { ...options, level: previousLevel };
+  const level = random.pick([anyOlderLevel, ...delicateLevels.map(next => next - 1)]);
+  return { ...options, level };
+}
+
+/**
+ * Often runs the shipped clients in seeds whose election timeout is not far below the default. Many of
+ * their time limits are fixed, and would outlast a faster run.
+ */
+function withShippedClients(options: SimulationOptions): SimulationOptions {
+  const { seed, timings, workload, clients } = options;
+  const isIncompatible = timings.electionTimeoutMs < 300 || workload.hasServices;
+  if (isIncompatible || !new Random(mixSeed(seed, 36)).chance(0.6)) return options;
+  return {
+    ...options,
+    faultKinds: [...options.faultKinds, 'cutClient'],
+    workload: { ...workload, hasShippedClients: true },
+    clients: { ...clients, pauseMs: Math.max(clients.pauseMs, 0.1 * timings.electionTimeoutMs) },
+  };
 }
 
 /**
@@ -229,7 +281,7 @@ function withStore(options: SimulationOptions): SimulationOptions {
 /** Sometimes enables jobs. */
 function withJobs(options: SimulationOptions): SimulationOptions {
   const isEnabledForSeed =
-    options.seed > lastBasicSeed && new Random(mixSeed(options.seed, 319)).chance(0.25);
+    options.level >= previousLevel && new Random(mixSeed(options.seed, 319)).chance(0.25);
   if (!isEnabledForSeed) return options;
   const { workload, timings } = options;
   const ttlMs = workload.ttlMs === 0 ? timings.electionTimeoutMs : workload.ttlMs;
@@ -247,7 +299,8 @@ function withJobs(options: SimulationOptions): SimulationOptions {
  */
 function withServices(options: SimulationOptions): SimulationOptions {
   const { workload, seed, spareCount, neighbour: foreignClusterState } = options;
-  const isEnabledForSeed = seed > 2000 && new Random(mixSeed(seed, 82)).chance(0.25);
+  const isEnabledForSeed =
+    options.level >= previousLevel && new Random(mixSeed(seed, 82)).chance(0.2);
   const isIncompatible =
     workload.hasJobs || workload.hasStore || spareCount > 0 || foreignClusterState !== 'none';
   if (isIncompatible || !isEnabledForSeed) return options;

@@ -1,9 +1,9 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import type { ByteString } from '../common/codec/byte-string.ts';
-import { isMember, isMembershipStable } from '../consensus/state/quorum.ts';
 import type { Message, NodeId } from '../consensus/state/types.ts';
 import { InvariantChecker } from './checkers/invariant-checker.ts';
 import { QuotaChecker } from './checkers/quota-checker.ts';
+import { ShippedClients } from './clients/shipped-clients.ts';
+import { withVirtualSystem } from './clients/virtual-system.ts';
 import { describeServer } from './cluster/describe-server.ts';
 import type { Environment } from './cluster/environment.ts';
 import { SimulatedServer } from './cluster/server.ts';
@@ -11,20 +11,25 @@ import { Coverage } from './core/coverage.ts';
 import { EventQueue } from './core/event-queue.ts';
 import { assertInvariant } from './core/failure.ts';
 import { Network, type NetworkTotals } from './core/network.ts';
-import { getInitialLevel, isListedAsNonVoter, type SimulationOptions } from './core/options.ts';
+import { areMembersChanging, isListedAsNonVoter, type SimulationOptions } from './core/options.ts';
 import { QuotaScript } from './core/quota-script.ts';
 import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
-import { type Fault, listRepairTimes } from './faults/fault-plan.ts';
+import { type Fault, getPreludeMs } from './faults/fault-plan.ts';
 import { assertDatesFollowClock } from './faults/final-clock-step.ts';
+import {
+  assertConvergence,
+  assertLeasesExpire,
+  assertLevelRises,
+  assertReadable,
+} from './faults/final-convergence.ts';
 import { assertHashesAgree, assertRepaired } from './faults/final-hashes.ts';
 import { ForeignCluster } from './faults/foreign-cluster.ts';
-import { findLatestLeader, SimulatedOperator } from './faults/operator.ts';
+import { SimulatedOperator } from './faults/operator.ts';
 import { BullmqWorkload } from './workloads/bullmq.ts';
 import { SimulatedClient } from './workloads/client.ts';
 import { JobWorkload } from './workloads/jobs.ts';
 import { SimulatedLeaseHolder } from './workloads/lease-holder.ts';
-import { SimulatedPipeline } from './workloads/pipeline.ts';
 import { SimulatedReader } from './workloads/reader.ts';
 import { ServiceWorkload } from './workloads/services.ts';
 import { SimulatedStoreReader } from './workloads/store-reader.ts';
@@ -32,6 +37,8 @@ import { SimulatedWatcher } from './workloads/watcher.ts';
 
 /** A run in which the servers process more events than this is considered livelocked. */
 const stepsMax = 400_000;
+/** The election timeouts in which a cluster settles before a lasting fault. */
+const settlingTimeouts = 4;
 
 /** The constructor signature shared by all workloads. */
 type WorkloadClass<Instance> = new (
@@ -78,7 +85,6 @@ export class World {
   readonly #readers: readonly SimulatedReader[];
   readonly #storeReaders: readonly SimulatedStoreReader[];
   readonly #watchers: readonly SimulatedWatcher[];
-  readonly #pipelines: readonly SimulatedPipeline[];
   readonly #leaseHolders: readonly SimulatedLeaseHolder[];
   readonly #jobWorkloads: readonly (BullmqWorkload | JobWorkload)[];
   readonly #serviceWorkloads: readonly ServiceWorkload[];
@@ -86,6 +92,7 @@ export class World {
   readonly #faultInjector: FaultInjector;
   readonly #operator: SimulatedOperator;
   readonly #foreignCluster: ForeignCluster | undefined;
+  #shippedClients: ShippedClients | undefined;
   #nowMs = 0;
   /** False if the last event may have left promise callbacks to run. */
   #arePromisesFlushed = true;
@@ -125,7 +132,7 @@ export class World {
       WorkloadClass: WorkloadClass<Instance>,
     ): Instance[] =>
       Array.from({ length: count }, (_, index) => new WorkloadClass(index, this.#servers, env));
-    const { watcherCount, pipelineDepth, ttlMs, holderCount } = options.workload;
+    const { watcherCount, ttlMs, holderCount } = options.workload;
     const { hasStore, hasJobs, hasBullmq, hasServices } = options.workload;
     this.#clients = createMany(options.clients.count, SimulatedClient);
     this.#extraClients = extension?.createClients(this.#servers, env) ?? [];
@@ -133,7 +140,6 @@ export class World {
     this.#leaseHolders = createMany(ttlMs > 0 ? holderCount : 0, SimulatedLeaseHolder);
     this.#watchers = createMany(watcherCount, SimulatedWatcher);
     this.#storeReaders = createMany(hasStore ? 1 : 0, SimulatedStoreReader);
-    this.#pipelines = createMany(pipelineDepth > 0 ? 1 : 0, SimulatedPipeline);
     this.#jobWorkloads = [
       ...createMany(hasBullmq ? 1 : 0, BullmqWorkload),
       ...createMany(hasJobs ? 1 : 0, JobWorkload),
@@ -185,7 +191,23 @@ export class World {
    * Runs the fault plan and all checks. Throws `SimulationFailure` on a safety or liveness
    * violation.
    */
-  async run(plan: readonly Fault[]): Promise<WorldReport> {
+  run(plan: readonly Fault[]): Promise<WorldReport> {
+    if (!this.#options.workload.hasShippedClients) return this.#runPhases(plan);
+    return withVirtualSystem(this.#env, async () => {
+      const clients = new ShippedClients(this.#servers, this.#env, this.#runUntil.bind(this));
+      this.#shippedClients = clients;
+      try {
+        clients.start();
+        const report = await this.#runPhases(plan);
+        clients.check();
+        return report;
+      } finally {
+        clients.close();
+      }
+    });
+  }
+
+  #start(): void {
     const { electionTimeoutMs } = this.#options.timings;
     for (const server of this.#servers) {
       this.#queue.push(this.#random.next() * electionTimeoutMs, () => server.start());
@@ -193,18 +215,23 @@ export class World {
     this.#operator.start();
     this.#foreignCluster?.start();
     for (const client of [...this.#clients, ...this.#extraClients]) client.start();
-    for (const workload of [...this.#readers, ...this.#watchers, ...this.#pipelines])
-      workload.start();
+    for (const workload of [...this.#readers, ...this.#watchers]) workload.start();
     for (const workload of [...this.#leaseHolders, ...this.#storeReaders, ...this.#jobWorkloads])
       workload.start();
     for (const workload of this.#serviceWorkloads) workload.start();
     for (const [index, atMs] of this.#options.upgradesAtMs.entries())
       this.#queue.push(atMs, () => this.#servers[index]?.upgrade());
-    for (const fault of plan) this.#queue.push(fault.atMs, () => this.#faultInjector.inject(fault));
-    for (const endMs of listRepairTimes(plan, this.#options)) {
-      await this.#runUntil(endMs);
-      this.#faultInjector.repairAll();
-    }
+  }
+
+  async #runPhases(plan: readonly Fault[]): Promise<WorldReport> {
+    const { electionTimeoutMs } = this.#options.timings;
+    this.#start();
+    const lastingFault = plan.find(({ lastsWhile }) => lastsWhile !== undefined);
+    for (const fault of plan.filter(other => other !== lastingFault))
+      this.#queue.push(fault.atMs, () => this.#faultInjector.inject(fault));
+    await this.#runUntil(this.#options.stormMs);
+    this.#faultInjector.repairAll();
+    if (lastingFault?.lastsWhile === 'busy') await this.#runLastingFault(lastingFault);
     this.#env.quota?.endAt(this.#checker.committedCount + 1);
     await this.#runLivenessPhase();
     const runUntil = (endMs: number, isDone?: () => boolean) => this.#runUntil(endMs, isDone);
@@ -217,10 +244,21 @@ export class World {
       await runUntil(this.#nowMs + 50 * electionTimeoutMs, this.#extension.hasDoneEnough);
     }
     await this.#converge();
+    if (lastingFault?.lastsWhile === 'idle') await this.#runLastingFault(lastingFault);
     this.#checker.checkJournal();
     this.#checker.keys.check();
     this.#checker.store.check();
     return this.#buildReport();
+  }
+
+  /** Injects a fault into a cluster without others, and checks that clients are still served. */
+  async #runLastingFault(fault: Fault): Promise<void> {
+    this.#network.stabilize();
+    await this.#runUntil(this.#nowMs + settlingTimeouts * this.#options.timings.electionTimeoutMs);
+    this.#faultInjector.inject(fault);
+    await this.#runUntil(this.#nowMs + getPreludeMs(fault, this.#options) + 1);
+    await this.#shippedClients?.assertServed();
+    this.#faultInjector.repairAll();
   }
 
   #buildReport(): WorldReport {
@@ -235,11 +273,6 @@ export class World {
     };
   }
 
-  get #areMembersChanging(): boolean {
-    const { spareCount, faultKinds } = this.#options;
-    return spareCount > 0 || faultKinds.includes('olderDisk');
-  }
-
   #countSteps(): number {
     return this.#servers.reduce((sum, { stepCount }) => sum + stepCount, 0);
   }
@@ -250,7 +283,9 @@ export class World {
       if (event === undefined) return false;
       this.#nowMs = Math.max(this.#nowMs, event.atMs);
       event.run();
-      if (!this.#arePromisesFlushed) await this.#flushPromises();
+      // The streams and promises of the shipped code can continue after any event.
+      if (!this.#arePromisesFlushed || this.#shippedClients !== undefined)
+        await this.#flushPromises();
       assertInvariant(this.#violation === undefined, this.#violation ?? '');
       if (this.#nowMs >= endMs || this.#countSteps() > stepsMax) return isDone();
     }
@@ -272,7 +307,7 @@ export class World {
     for (const client of this.#clients) client.stabilize();
     const isBootstrapped = this.#servers.some(({ hasJoined }) => hasJoined);
     // Add no permanent faults during membership changes, because the majority may still change.
-    if (isBootstrapped && !this.#areMembersChanging) this.#leavePermanentFault();
+    if (isBootstrapped && !areMembersChanging(this.#options)) this.#leavePermanentFault();
     const initialAckCounts = this.#clients.map(({ ackedCount }) => ackedCount);
     const haveClientsProgressed = (): boolean =>
       this.#clients.every(
@@ -345,76 +380,23 @@ export class World {
    */
   async #converge(): Promise<void> {
     this.#faultInjector.repairAll();
-    const writers = [
-      ...this.#clients,
-      ...this.#pipelines,
-      ...this.#leaseHolders,
-      ...this.#jobWorkloads,
-    ];
+    const writers = [...this.#clients, ...this.#leaseHolders, ...this.#jobWorkloads];
     for (const writer of [...writers, ...this.#extraClients]) writer.stop();
+    await this.#shippedClients?.stop();
     const runUntil = this.#runUntil.bind(this);
     await assertRepaired(this.#servers, this.#env, runUntil);
-    await this.#assertConvergence();
+    await assertConvergence(this.#servers, this.#env, runUntil);
     this.#servers.find(({ isLeader }) => isLeader)?.crash(true);
     this.#faultInjector.repairAll();
-    await this.#assertConvergence();
-    await this.#assertReadable();
-    await this.#assertLeasesExpire();
-    await this.#assertLevelRises();
+    await assertConvergence(this.#servers, this.#env, runUntil);
+    await assertReadable(this.#servers, this.#env, runUntil);
+    await assertLeasesExpire(this.#servers, this.#env, runUntil);
+    await assertLevelRises(this.#servers, this.#env, runUntil);
     for (const workload of this.#jobWorkloads) await workload.drain(runUntil);
     await assertDatesFollowClock(this.#servers, this.#env, runUntil);
     await this.#assertWatchersCatchUp();
     await this.#assertForeignClusterHealthy();
     await assertHashesAgree(this.#servers, this.#env, runUntil);
-  }
-
-  async #assertReadable(): Promise<void> {
-    const { electionTimeoutMs } = this.#options.timings;
-    let isAnswered = false;
-    const tryRead = (): void => {
-      const leader = this.#servers.find(({ isLeader }) => isLeader);
-      leader?.endpoint.read(
-        { consistency: 'quorum', maxStalenessMs: 0 },
-        'a' as ByteString,
-        result => {
-          isAnswered ||= result !== undefined;
-        },
-      );
-      if (!isAnswered) this.#queue.push(this.#nowMs + electionTimeoutMs, tryRead);
-    };
-    tryRead();
-    await this.#runUntil(this.#nowMs + 60 * electionTimeoutMs, () => isAnswered);
-    assertInvariant(isAnswered, 'liveness: a healthy cluster did not serve a quorum read');
-  }
-
-  /** Checks that every lease expires on every member without client writes. */
-  async #assertLeasesExpire(): Promise<void> {
-    const { timings, workload, clockDrift } = this.#options;
-    const longestTtlMs = (2 * workload.ttlMs) / (1 - clockDrift);
-    const timeoutMs = longestTtlMs + 20 * timings.electionTimeoutMs;
-    const allExpired = (): boolean => {
-      const { config } = findLatestLeader(this.#servers) ?? {};
-      return this.#servers.every(server => server.leaseCount === 0 || !isMember(config, server));
-    };
-    const haveExpired = await this.#runUntil(this.#nowMs + timeoutMs, allExpired);
-    assertInvariant(haveExpired, 'liveness: some leases never expired');
-  }
-
-  /** Checks that the feature level rises once all members are upgraded. */
-  async #assertLevelRises(): Promise<void> {
-    // Skip the check if a server has lost its data. Until it rejoins, it cannot report which
-    // feature level it supports, so the cluster's level cannot rise.
-    const areAllIntact = this.#servers.every(({ hasLostData }) => !hasLostData);
-    if (this.#options.upgradesAtMs.length === 0 || !areAllIntact) return;
-    const timeoutMs = 5000 + 20 * this.#options.timings.electionTimeoutMs;
-    const level = getInitialLevel(this.#options) + 1;
-    const isLevelRaised = (): boolean => {
-      const { config } = findLatestLeader(this.#servers) ?? {};
-      return this.#servers.every(server => server.level === level || !isMember(config, server));
-    };
-    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, isLevelRaised);
-    assertInvariant(isDone, 'liveness: the feature level did not rise after the upgrade');
-    this.#coverage.increment('feature level raised');
   }
 
   async #assertForeignClusterHealthy(): Promise<void> {
@@ -432,32 +414,5 @@ export class World {
     const timeoutMs = 20 * this.#options.timings.electionTimeoutMs;
     const isDone = await this.#runUntil(this.#nowMs + timeoutMs, areCaughtUp);
     assertInvariant(isDone, 'liveness: a watcher did not receive all committed changes');
-  }
-
-  async #assertConvergence(): Promise<void> {
-    const isConverged = (): boolean => {
-      const leader = findLatestLeader(this.#servers);
-      const committedCount = this.#checker.committedCount;
-      return (
-        leader?.config !== undefined &&
-        leader.commit.index === leader.log.lastIndex &&
-        leader.commit.index === committedCount &&
-        isMembershipStable(leader.config) &&
-        this.#servers.every(server =>
-          isMember(leader.config, server)
-            ? server.appliedIndex === committedCount
-            : server.replica?.departure.state !== 'awaited',
-        )
-      );
-    };
-    const { timings, clients } = this.#options;
-    const electionTimeoutCount =
-      60 + 40 * (this.#areMembersChanging ? Math.max(1, this.#options.spareCount) : 0);
-    const timeoutMs = electionTimeoutCount * timings.electionTimeoutMs + 10 * clients.timeoutMs;
-    const hasConverged = await this.#runUntil(this.#nowMs + timeoutMs, isConverged);
-    assertInvariant(
-      hasConverged,
-      'liveness: the servers did not converge after all faults were repaired',
-    );
   }
 }

@@ -77,7 +77,12 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
     ],
     types: ['config', 'consensus'],
   },
-  simulation: { values: ['host', 'consensus', 'machines', 'storage', 'formats', 'orchestrator'] },
+  simulation: {
+    values: [
+      ...['sdk', 'requests', 'api', 'client', 'server', 'transport'],
+      ...['host', 'consensus', 'machines', 'storage', 'formats', 'orchestrator'],
+    ],
+  },
 };
 
 /** The modules that each module of `src` may import. Every module may also import `common`. */

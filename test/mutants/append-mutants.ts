@@ -1,10 +1,11 @@
 import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const mutant = withFocus('gateway');
+const clientMutant = withFocus('clients');
 
 /** Mutants of the merging and ordering of appends. */
 export const appendMutants: readonly Mutant[] = [
-  mutant(
+  clientMutant(
     'appends: a group is stored without its predecessor',
     inFile('machines/journal/appends.ts', 'isInOrder(draft.get(journalSlot), follows)', 'true'),
   ),
@@ -12,11 +13,11 @@ export const appendMutants: readonly Mutant[] = [
     'appends: a repeated group lets its successors pass its predecessor',
     inFile('machines/journal/appends.ts', 'isInOrder(state, follows) &&', ''),
   ),
-  mutant(
+  clientMutant(
     'appends: a call passes a waiting one',
     inFile('sdk/client/appends/append-queue.ts', 'blocked.add(stream);', ''),
   ),
-  mutant(
+  clientMutant(
     'appends: returned calls keep the order of their responses',
     inFile('sdk/client/appends/append-queue.ts', 'this.#hasReturnedCalls = true;', ''),
   ),
@@ -24,7 +25,7 @@ export const appendMutants: readonly Mutant[] = [
     'appends: a group follows one that has no ID',
     inFile('sdk/client/appends/append-queue.ts', ' || last.link.batchId === undefined', ''),
   ),
-  mutant(
+  clientMutant(
     'appends: a group forgets one of two predecessors',
     inFile('sdk/client/appends/append-queue.ts', ' && !followsOther(newest, lane)', ''),
   ),

@@ -1,3 +1,6 @@
+/** Only a seed with the shipped clients may kill a mutant with such a focus. */
+export const clientFocuses = ['clients', 'cutClient', 'frozenLeader', 'brokenPort'] as const;
+
 /** A deliberate bug, defined by text replacements in the source. */
 export type Mutant = {
   readonly name: string;
@@ -11,6 +14,7 @@ export type Mutant = {
    * dedicated checkers that replace the simulator (see `checkers.ts`).
    */
   readonly focus?:
+    | (typeof clientFocuses)[number]
     | 'access'
     | 'leases'
     | 'members'

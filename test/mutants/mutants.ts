@@ -33,6 +33,7 @@ import { memberMutants } from './member-mutants.ts';
 import { midEntryMutants } from './mid-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
+import { promiseMutants } from './promise-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
 import { regressionMutants } from './regression-mutants.ts';
@@ -59,6 +60,7 @@ export const mutants: readonly Mutant[] = [
   ...coreMutants,
   ...accessMutants,
   ...clockMutants,
+  ...promiseMutants,
   ...credentialMutants,
   ...backupMutants,
   ...restoreMutants,

@@ -5,7 +5,14 @@ import { runSeed } from '../../src/simulation/run-seed.ts';
 const hasFault = (seed: number, kind: FaultKind): boolean =>
   optionsForSeed(seed).faultKinds.includes(kind);
 
+const hasLastingFault = (seed: number, ...kinds: FaultKind[]): boolean =>
+  kinds.some(kind => kind === optionsForSeed(seed).lastingFaultKind);
+
 const seedFilters: Readonly<Record<string, (seed: number) => boolean>> = {
+  clients: seed => optionsForSeed(seed).workload.hasShippedClients,
+  cutClient: seed => hasLastingFault(seed, 'cutClient'),
+  frozenLeader: seed => hasLastingFault(seed, 'freezeAfterPauses'),
+  brokenPort: seed => hasLastingFault(seed, 'closePort', 'loseLargeMessages'),
   leases: targetsLeaderLeases,
   members: seed => optionsForSeed(seed).spareCount > 0,
   nonVoters: seed => optionsForSeed(seed).changesVoters === true,

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { seedRange } from '../../src/simulation/run-seeds.ts';
-import { findFailures, gateSeedsPath, listServiceSeeds, requiredCoverage } from './fixed-seeds.ts';
+import { findFailures, gateSeedsPath, requiredCoverage } from './fixed-seeds.ts';
 
 type Candidate = { readonly seed: number; readonly events: number; readonly counters: string[] };
 
@@ -16,10 +16,7 @@ assert(
   'COUNT must be a positive integer',
 );
 
-/** Lower seeds have no jobs, non-voters or divergence. */
-const firstSeed = 501;
 const seedsPerRound = 50;
-const serviceSeedsPerRound = 4;
 const roundsMax = 30;
 
 const listMissing = (candidates: readonly Candidate[]): string[] =>
@@ -31,10 +28,7 @@ const listMissing = (candidates: readonly Candidate[]): string[] =>
 async function findCandidates(): Promise<Candidate[]> {
   const candidates: Candidate[] = [];
   for (let round = 0; round < roundsMax; round += 1) {
-    const seeds = [
-      ...listServiceSeeds((round + 1) * serviceSeedsPerRound).slice(-serviceSeedsPerRound),
-      ...seedRange({ from: firstSeed + round * seedsPerRound, count: seedsPerRound }),
-    ];
+    const seeds = seedRange({ from: 1 + round * seedsPerRound, count: seedsPerRound });
     const failures = await findFailures(seeds, ({ events, coverage }, seed) => {
       const counters = requiredCoverage.filter(name => coverage.count(name) > 0);
       candidates.push({ seed, events, counters });

@@ -17,7 +17,7 @@ test('a leader, a follower and a non-voter with a planted divergence are repaire
   t.timeout(120_000);
   const coverage = new Coverage();
   const listMissing = (): string[] => requiredCoverage.filter(name => coverage.count(name) === 0);
-  for (const seed of seedRange({ from: 501, count: 5000 })) {
+  for (const seed of seedRange({ from: 1, count: 5000 })) {
     const { faultKinds, nonVoterCount = 0, serverCount } = optionsForSeed(seed);
     if (!faultKinds.includes('diverge') || nonVoterCount === 0 || serverCount - nonVoterCount < 3)
       continue;

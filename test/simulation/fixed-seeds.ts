@@ -1,4 +1,3 @@
-import { optionsForSeed } from '../../src/simulation/options-for-seed.ts';
 import { runSeeds, seedRange } from '../../src/simulation/run-seeds.ts';
 import type { WorldReport } from '../../src/simulation/world.ts';
 import { chunk } from '../fixtures/chunk.ts';
@@ -6,20 +5,9 @@ import { chunk } from '../fixtures/chunk.ts';
 /** The seeds that the gate runs. `choose-gate-seeds.ts` writes this file. */
 export const gateSeedsPath = 'test/simulation/gate-seeds.txt';
 
-/** Returns the first seeds with the services workload, which is slow. */
-export function listServiceSeeds(count: number): readonly number[] {
-  const seeds: number[] = [];
-  for (let seed = 1; seeds.length < count; seed += 1) {
-    if (optionsForSeed(seed).workload.hasServices) seeds.push(seed);
-  }
-  return seeds;
-}
-
 /** Returns the seeds that every full run repeats, in groups that take a few minutes each. */
-export const groupFixedSeeds = (): readonly (readonly number[])[] => [
-  ...chunk(seedRange({ from: 1, count: 600 }), 100),
-  ...chunk(listServiceSeeds(60), 20),
-];
+export const groupFixedSeeds = (): readonly (readonly number[])[] =>
+  chunk(seedRange({ from: 1, count: 660 }), 60);
 
 /** Runs the seeds, and returns a description of each failure. */
 export async function findFailures(
@@ -40,7 +28,20 @@ export const requiredCoverage = [
   'bounded read',
   'local read',
   'watch event delivered',
-  'pipelined request acknowledged',
+  'client append stored',
+  'client append rejected',
+  'client append unknown',
+  'client append repeated',
+  'client lock lost',
+  'client tried a relay',
+  'client served within its bound',
+  'entry consumed',
+  'consumer stopped within a batch',
+  'consumer overtaken',
+  'leader frozen after pauses of followers',
+  'fault: blockDial',
+  'fault: closePort',
+  'fault: loseLargeMessages',
   'retried write deduplicated',
   'requests batched in one entry',
   'transaction across machines done',

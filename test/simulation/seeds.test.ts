@@ -1,6 +1,28 @@
+import assert from 'node:assert/strict';
 import test from 'ava';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import type { SimulationOptions } from '../../src/simulation/core/options.ts';
+import { optionsForSeed } from '../../src/simulation/options-for-seed.ts';
 import { runSeed } from '../../src/simulation/run-seed.ts';
 import { seedRange } from '../../src/simulation/run-seeds.ts';
+
+const allOptions = seedRange({ from: 1, count: 1000 }).map(optionsForSeed);
+const findSeed = (matches: (options: SimulationOptions) => boolean): number =>
+  allOptions.find(matches)?.seed ?? assert.fail('no seed has these options');
+
+test('most seeds run the newest rules, and every feature is in the mix', t => {
+  const count = (matches: (options: SimulationOptions) => unknown): number =>
+    allOptions.filter(matches).length;
+  t.true(count(({ level }) => level === supportedFeatureLevel) > 600);
+  t.true(
+    count(({ level, upgradesAtMs }) => level === supportedFeatureLevel - 1 && upgradesAtMs.length) >
+      80,
+  );
+  t.true(count(({ workload }) => workload.hasShippedClients) > 300);
+  t.true(count(({ workload }) => workload.hasJobs) > 150);
+  t.true(count(({ workload }) => workload.hasServices) > 40);
+  t.true(count(({ faultKinds }) => faultKinds.includes('diverge')) > 40);
+});
 
 test.serial('the cluster simulation violates no invariant with random seeds 1 to 20', async t => {
   for (const seed of seedRange({ from: 1, count: 20 })) {
@@ -16,9 +38,17 @@ test.serial(
       await runSeed(seed, undefined, line => lines.push(line));
       return lines;
     };
-    // Seed 11 runs a custom state machine that is not deterministic.
-    for (const seed of [3, 11, 17, 99]) {
-      const once = await trace(seed);
+    const seeds = [
+      findSeed(({ workload }) => workload.hasShippedClients),
+      findSeed(({ workload }) => workload.hasShippedClients && workload.hasJobs),
+      // This custom state machine is not deterministic.
+      findSeed(({ hasLottery }) => hasLottery === true),
+    ];
+    const traces: string[][] = [];
+    for (const seed of seeds) traces.push(await trace(seed));
+    // The other order shows that no run depends on what an earlier one left in the process.
+    for (const seed of seeds.toReversed()) {
+      const once = traces.pop() ?? [];
       t.true(once.length > 20);
       t.deepEqual(await trace(seed), once);
     }

@@ -81,6 +81,11 @@ export class LeaseChecker {
     trackedLease.earliestExpiryMs = Math.max(trackedLease.earliestExpiryMs, earliestExpiryMs);
   }
 
+  /** Whether a leader has let the lease expire. */
+  hasExpired(lease: number): boolean {
+    return this.#expiredLeases.has(lease);
+  }
+
   /** Returns the earliest time at which the lease may expire, given the keep-alives so far. */
   earliestExpiryMs(lease: number): number {
     return this.#trackedLeases.get(lease)?.earliestExpiryMs ?? 0;

@@ -88,6 +88,7 @@ export class StateChecker {
   readonly #lastReadIndexes = new Map<string, number>();
   /** All journal entries, in order. */
   readonly #journal: ModelJournalEntry[] = [];
+  readonly #leasesByLockToken = new Map<number, number>();
   readonly #leaseChecker: LeaseChecker;
   readonly #clockChecker: ClockChecker;
   readonly jobs: JobChecker;
@@ -104,6 +105,11 @@ export class StateChecker {
     const latestState = this.#modelLog.at();
     assertInvariant(latestState !== undefined, 'the reference models must have a current state');
     return latestState;
+  }
+
+  /** Every committed journal entry, including the trimmed ones. */
+  get journal(): readonly ModelJournalEntry[] {
+    return this.#journal;
   }
 
   get level(): number {
@@ -130,8 +136,9 @@ export class StateChecker {
   #recordChanges({ before, after }: ModelStep): void {
     for (const { entries } of getJournalData(after).appendedBatches) this.#journal.push(...entries);
     const { keys: keysBefore } = getKeysData(before);
-    const { keys: keysAfter, hasChanges } = getKeysData(after);
+    const { keys: keysAfter, locks, hasChanges } = getKeysData(after);
     if (!hasChanges) return;
+    for (const { token, lease } of locks.values()) this.#leasesByLockToken.set(token, lease);
     const revision = getRevision(after);
     this.#keysByRevision[revision] = keysAfter;
     const allKeys = [...new Set([...keysBefore.keys(), ...keysAfter.keys()])].sort((a, b) =>
@@ -296,6 +303,12 @@ export class StateChecker {
           `lease ${lease} was reported as expired too early`,
         );
     }
+  }
+
+  /** Whether a leader has let the lease expire with which a lock had this token. */
+  hasLockExpired(token: number): boolean {
+    const lease = this.#leasesByLockToken.get(token);
+    return lease === undefined || this.#leaseChecker.hasExpired(lease);
   }
 
   /** Returns the earliest time at which any of the leases may expire. */

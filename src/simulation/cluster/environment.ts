@@ -54,6 +54,9 @@ export type Environment = {
     | undefined;
 };
 
+/** Runs events until `isDone` holds or the time is up, and returns whether it holds. */
+export type RunUntil = (endMs: number, isDone: () => boolean) => Promise<boolean>;
+
 /** Schedules work within one process lifetime. Pending work is dropped when the process exits. */
 export type ProcessLifetime = {
   readonly hasExited: boolean;

@@ -16,12 +16,12 @@ import type { QueryReply } from '../../host/queries.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { defaultJobsMaxBytes } from '../../machines/jobs/state.ts';
 import { defaultHistoryLimits } from '../../machines/kv/state.ts';
-import { isStale } from '../../machines/runtime/apply/machine-calls.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import { MemoryStore } from '../../storage/log/memory-store.ts';
 import type { SimulatedClock } from '../core/clock.ts';
 import { getServerOptions } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
+import { countResults } from './count-results.ts';
 import type { SimulatedDisk } from './disk.ts';
 import type { Environment, ProcessLifetime } from './environment.ts';
 import { SimulatedLog } from './log.ts';
@@ -97,6 +97,7 @@ export class SimulatedProcess implements ProcessLifetime {
   readonly #extraRandom: Random;
   /** Decides the pauses within entries, without changing the other generators' sequences. */
   readonly #entryRandom: Random;
+  readonly #exitListeners: (() => void)[] = [];
   #deferredTasks: (() => void)[] = [];
   /** The process is stalled and handles no events until this time. */
   #busyUntilMs = 0;
@@ -161,6 +162,11 @@ export class SimulatedProcess implements ProcessLifetime {
     this.#countIfMidEntry('crash');
     this.#options.disk.log = this.store.crash(survivingWriteCount);
     this.host.stop().catch(() => undefined);
+    for (const listener of this.#exitListeners) listener();
+  }
+
+  onExit(listener: () => void): void {
+    this.#exitListeners.push(listener);
   }
 
   /**
@@ -300,7 +306,7 @@ export class SimulatedProcess implements ProcessLifetime {
           this.stall(owner.slowness.applyMs);
           env.applied?.(id, entry, items, this.host.applyLoop.state);
           env.checker.checkApply(id, index, items);
-          if (items.some(({ result }) => isStale(result))) env.coverage.increment('stale effects');
+          countResults(items, env.coverage);
           if (workload.hasJobs && index % entriesPerJobCheck === 0) this.checkJobs();
         },
         skippedTo: () => owner.planted.onSnapshotInstalled(this.host.applyLoop.state),

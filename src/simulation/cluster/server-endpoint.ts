@@ -2,7 +2,6 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { NodeId } from '../../common/types.ts';
 import { type AdmissionRejection, checkAdmission } from '../../host/core/admission.ts';
 import { MachineWatch, type Watcher, type WatchLimits } from '../../host/core/machine-watch.ts';
-import type { AckSubscriber } from '../../host/core/pending-requests.ts';
 import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import type { DispatcherConnection } from '../../host/jobs/claim-connection.ts';
 import { type EntryPage, type PageRequest, readPage } from '../../host/journal/journal-page.ts';
@@ -51,7 +50,7 @@ type SubmittedWrite = {
   readonly sendClaims?: ((server: NodeId) => void) | undefined;
 };
 
-/** The client API of a simulated server. Replaces the RPC layer and calls the current process. */
+/** The API of a simulated server for the workloads that bypass the RPC layer. */
 export class ServerEndpoint {
   readonly #server: EndpointServer;
   readonly #env: Environment;
@@ -121,21 +120,6 @@ export class ServerEndpoint {
         sendClaims(this.#server.id);
         propose();
       });
-    });
-  }
-
-  /**
-   * Proposes a command without reporting the outcome. The client retries unacknowledged commands.
-   */
-  propose(payload: Uint8Array): void {
-    this.#receiveWrite(({ host }) => {
-      const command = decodeCommand(payload);
-      const isTransact = command.type === 'transact';
-      const { reason } = (isTransact && checkAdmission(host, [command])) || {};
-      // Drop commands that need a higher feature level than the cluster has enabled. Snapshots
-      // would omit the state that they create.
-      if (reason === 'level' || reason === 'raising') return;
-      proposeWrites(host, [payload], [command], () => undefined);
     });
   }
 
@@ -252,10 +236,6 @@ export class ServerEndpoint {
         unsubscribe();
       },
     };
-  }
-
-  subscribe(session: number, subscriber: AckSubscriber): (() => void) | undefined {
-    return this.#dial()?.host.requests.subscribe(session, subscriber);
   }
 
   /** Reads journal entries from the archive or the log. */

@@ -14,7 +14,6 @@ import type { LeasesState } from '../../machines/leases/lease-table.ts';
 import type { ObservedServer } from '../checkers/invariant-checker.ts';
 import { SimulatedClock } from '../core/clock.ts';
 import type { NetworkNode } from '../core/network.ts';
-import { getInitialLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { createLottery, ticketCount } from '../models/custom/lottery-machine.ts';
 import type { SimulatedArchive } from './archive.ts';
@@ -99,7 +98,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
 
   /** The feature level that the server will support at its next start. It never decreases. */
   get commandLevel(): number {
-    const level = getInitialLevel(this.#env.options);
+    const { level } = this.#env.options;
     return this.#env.now() < this.#upgradedAtMs ? level : level + 1;
   }
 

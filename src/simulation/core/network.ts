@@ -45,6 +45,9 @@ const reorderProbability = 0.1;
  */
 export type PortFault = 'closed' | 'losesLargeMessages';
 
+/** The machines on which the shipped clients run. */
+export const clientIds = ['c0', 'c1'] as [NodeId, NodeId];
+
 export type NetworkTotals = { sent: number; lost: number; duplicated: number };
 
 /**

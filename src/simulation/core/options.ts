@@ -1,26 +1,9 @@
-import { featureLevels, supportedFeatureLevel } from '../../common/feature-levels.ts';
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import { jobs } from '../../machines/jobs/machine.ts';
 import { mixSeed, Random } from './random.ts';
 
-/** Returns the feature level that servers support initially. An upgrade adds one level. */
-export function getInitialLevel(options: SimulationOptions): number {
-  const { machines, nonVoterCount = 0, changesVoters = false, upgradesAtMs } = options;
-  if (options.startsBeforeEffects) return featureLevels.customEffects - 1;
-  if (machines !== undefined || nonVoterCount > 0) return supportedFeatureLevel;
-  // With an upgrade, SDK writes are retried across the level that changes their records.
-  const callsLevel = featureLevels.sharedRetryRecords - (upgradesAtMs.length > 0 ? 1 : 0);
-  if (!changesVoters)
-    return Math.max(hasSdkCalls(options) ? callsLevel : 0, getWorkloadLevel(options));
-  // With an upgrade, the operator requests non-voters while some servers do not support them.
-  const level = upgradesAtMs.length > 0 ? featureLevels.nonVoters - 1 : featureLevels.nonVoters;
-  return Math.max(level, getWorkloadLevel(options));
-}
-
-/** Whether clients send writes with the SDK's idempotency keys. */
-export const hasSdkCalls = ({ seed, workload }: SimulationOptions): boolean =>
-  workload.hasIdempotencyKeys && new Random(mixSeed(seed, 96)).chance(0.35);
+export const areMembersChanging = ({ spareCount, faultKinds }: SimulationOptions): boolean =>
+  spareCount > 0 || faultKinds.includes('olderDisk');
 
 /** Whether configuration files list the server with `"voter": false`. */
 export function isListedAsNonVoter(
@@ -30,14 +13,6 @@ export function isListedAsNonVoter(
   const index = Number(id.slice(1));
   return index >= serverCount - nonVoterCount && index < serverCount;
 }
-
-/**
- * Returns the feature level of random transactions and queries. Without a workload that removes
- * them, random schedules would keep the log from ever becoming idle.
- */
-export const getWorkloadLevel = ({
-  workload: { hasJobs, hasServices },
-}: SimulationOptions): number => (hasJobs || hasServices ? supportedFeatureLevel : jobs.since - 1);
 
 /** Faults after which a server can still dial its peers and exchange heartbeats with them. */
 export const pathFaultKinds = ['blockDial', 'closePort', 'loseLargeMessages'] as const;
@@ -69,6 +44,7 @@ export const faultKinds = [
   'loseSnapshot',
   'diverge',
   'slowServers',
+  'cutClient',
   ...pathFaultKinds,
   'freezeAfterPauses',
 ] as const;
@@ -83,6 +59,7 @@ export const independentFaultKinds: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot', 'diverge'] as const),
   ...clockFaultKinds,
   'slowServers',
+  'cutClient',
   ...pathFaultKinds,
   'freezeAfterPauses',
 ];
@@ -105,8 +82,8 @@ export type Workload = {
   readonly watcherCount: number;
   /** The number of clients that send lease keep-alives. */
   readonly holderCount: number;
-  /** Maximum commands in flight for the pipelining client; 0 disables that client. */
-  readonly pipelineDepth: number;
+  /** Whether to run applications with the shipped SDK and cluster client. */
+  readonly hasShippedClients: boolean;
   /** Whether to run the multi-key linearizability workload, which excludes all other key writes. */
   readonly hasStore: boolean;
   /** Whether to run job producers and workers. */
@@ -126,6 +103,8 @@ export type Workload = {
  */
 export type SimulationOptions = {
   readonly seed: number;
+  /** The feature level that servers support at first, and workloads use. An upgrade adds one. */
+  readonly level: number;
   /** The number of servers that bootstrap the cluster. */
   readonly serverCount: number;
   /** How many of those `serverCount` servers, the last ones, are non-voters. Defaults to 0. */
@@ -140,7 +119,7 @@ export type SimulationOptions = {
   readonly faultIntervalMs: number;
   /** Whether faults are often followed by another, just after their start or their end. */
   readonly hasFaultBursts?: boolean;
-  /** A fault that follows the storm, alone, and lasts long enough for a missed bound to show. */
+  /** A fault that follows the storm, alone, and in which the shipped clients must be served. */
   readonly lastingFaultKind?: FaultKind | undefined;
   /** The mean duration of a fault, in election timeouts. */
   readonly outageTimeouts: number;
@@ -173,8 +152,6 @@ export type SimulationOptions = {
   readonly machines?: readonly MachineDefinition[];
   /** Whether the servers also load a machine that is not deterministic, which most writes call. */
   readonly hasLottery?: boolean;
-  /** Whether every server runs the commands of custom state machines until an upgrade. */
-  readonly startsBeforeEffects?: boolean;
   /** The time at which each server upgrades to the next feature level. Empty means no upgrades. */
   readonly upgradesAtMs: readonly number[];
   readonly clients: {

@@ -2,7 +2,7 @@ import { getVoters, isMember, isMembershipStable } from '../../consensus/state/q
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { noSlowness } from '../cluster/slowness.ts';
-import type { Network } from '../core/network.ts';
+import { clientIds, type Network } from '../core/network.ts';
 import type { PathFaultKind } from '../core/options.ts';
 import { Random } from '../core/random.ts';
 import type { Fault } from './fault-plan.ts';
@@ -45,17 +45,19 @@ export class FaultInjector {
       if (this.#pendingRepairs.delete(repair)) undo();
     };
     this.#pendingRepairs.add(repair);
-    this.#env.queue.push(this.#env.now() + fault.durationMs, repair);
+    if (fault.lastsWhile === undefined)
+      this.#env.queue.push(this.#env.now() + fault.durationMs, repair);
   }
 
   /** Picks the servers a fault affects. About half of all faults target the leader. */
-  #pickTargets({ server, other, chance: randomFraction, kind, isLasting }: Fault): {
+  #pickTargets({ server, other, chance: randomFraction, kind, lastsWhile }: Fault): {
     server: SimulatedServer | undefined;
     other: SimulatedServer | undefined;
   } {
     const leaderIndex = this.#servers.findIndex(({ isLeader }) => isLeader);
     const isLeaderFault = ['isolateLeader', 'transferLeadership', 'changeSides'].includes(kind);
-    const targetsLeader = leaderIndex >= 0 && (isLasting || isLeaderFault || randomFraction < 0.4);
+    const targetsLeader =
+      leaderIndex >= 0 && (lastsWhile !== undefined || isLeaderFault || randomFraction < 0.4);
     const index = targetsLeader ? leaderIndex : server;
     const otherIndex = other === index ? (other + 1) % this.#servers.length : other;
     return { server: this.#servers[index], other: this.#servers[otherIndex] };
@@ -107,6 +109,7 @@ export class FaultInjector {
       case 'blockDial':
       case 'closePort':
       case 'loseLargeMessages':
+      case 'cutClient':
         return this.#applyLinkFault(kind, server, otherServer, randomFraction);
       case 'changeSides':
         return this.#isolateFollowerThenLeader(otherServer, randomFraction);
@@ -129,7 +132,7 @@ export class FaultInjector {
   }
 
   #applyLinkFault(
-    kind: 'resetLink' | 'lossyLink' | 'slowLink' | PathFaultKind,
+    kind: 'resetLink' | 'lossyLink' | 'slowLink' | 'cutClient' | PathFaultKind,
     server: SimulatedServer,
     otherServer: SimulatedServer,
     randomFraction: number,
@@ -149,6 +152,11 @@ export class FaultInjector {
         return this.#redialAfter(this.#network.blockDial(otherServer.id, server.id), server, [
           otherServer,
         ]);
+      case 'cutClient':
+        return this.#network.blockDial(
+          new Random(randomFraction * 2 ** 31).pick(clientIds),
+          server.id,
+        );
       case 'closePort':
         return this.#redialAfter(this.#network.breakPort(server.id, 'closed'), server);
       case 'loseLargeMessages':

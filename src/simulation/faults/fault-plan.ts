@@ -5,7 +5,7 @@ import {
   type SimulationOptions,
 } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
-import { freezeTimeoutsMax } from './freeze-after-pauses.ts';
+import { getFreezeTimeouts } from './freeze-after-pauses.ts';
 
 /** A scheduled fault. `chance`, in [0, 1), determines all of its remaining random choices. */
 export type Fault = {
@@ -17,24 +17,33 @@ export type Fault = {
   readonly durationMs: number;
   /** A random fraction from 0 to 1, from which the fault derives its details. */
   readonly chance: number;
-  /** Whether the fault follows the storm and its repair. It targets the leader. */
-  readonly isLasting?: boolean;
+  /**
+   * Marks a fault that hits the leader alone, and lasts until the shipped clients are served. It
+   * comes after the storm, or after all workloads: an idle leader has fewer ways to notice it.
+   */
+  readonly lastsWhile?: 'busy' | 'idle';
 };
 
-/** How long a lasting fault keeps its final state, in election timeouts. */
-const lastingTimeouts = 15;
-/** The time in which a cluster settles before a lasting fault, in election timeouts. */
-const settlingTimeouts = 4;
+const lastingKinds = [
+  ...pathFaultKinds,
+  ...([
+    'freezeAfterPauses',
+    'pause',
+    'isolateLeader',
+    'powerLoss',
+    'cutClient',
+    'slowServers',
+  ] as const),
+] as const;
 
 /** Adds faults of paths, bursts and a lasting fault to some seeds. */
 export function withFaultSchedules(options: SimulationOptions): SimulationOptions {
   const random = new Random(mixSeed(options.seed, 107));
-  const lastingKinds = [...pathFaultKinds, 'freezeAfterPauses', 'pause', 'isolateLeader'] as const;
   return {
     ...options,
     faultKinds: [...options.faultKinds, ...pathFaultKinds.filter(() => random.chance(0.2))],
     hasFaultBursts: random.chance(0.3),
-    lastingFaultKind: random.chance(0.3) ? random.pick(lastingKinds) : undefined,
+    lastingFaultKind: options.workload.hasShippedClients ? random.pick(lastingKinds) : undefined,
   };
 }
 
@@ -58,14 +67,9 @@ export function createFaultPlan(options: SimulationOptions): Fault[] {
   ].sort((a, b) => a.atMs - b.atMs);
 }
 
-/** Returns when all faults are repaired: after the storm, and after a lasting fault. */
-export const listRepairTimes = (
-  plan: readonly Fault[],
-  { stormMs }: SimulationOptions,
-): number[] => [
-  stormMs,
-  ...plan.flatMap(({ isLasting, atMs, durationMs }) => (isLasting ? atMs + durationMs : [])),
-];
+/** Returns the time from the start of a fault until it has reached its final state. */
+export const getPreludeMs = ({ kind, chance }: Fault, { timings }: SimulationOptions): number =>
+  kind === 'freezeAfterPauses' ? getFreezeTimeouts(chance) * timings.electionTimeoutMs : 0;
 
 /** Adds faults that hit a cluster while it reacts to another fault or to its repair. */
 function planFollowUps(
@@ -85,13 +89,12 @@ function planFollowUps(
 }
 
 function planLastingFault(options: SimulationOptions): Fault[] {
-  const { seed, stormMs, timings, lastingFaultKind: kind } = options;
+  const { seed, stormMs, lastingFaultKind: kind } = options;
   if (kind === undefined) return [];
-  const preludeTimeouts = kind === 'freezeAfterPauses' ? freezeTimeoutsMax : 0;
-  const atMs = stormMs + settlingTimeouts * timings.electionTimeoutMs;
-  const durationMs = (preludeTimeouts + lastingTimeouts) * timings.electionTimeoutMs;
-  const fault = randomFault([kind], options, new Random(mixSeed(seed, 109)), atMs);
-  return [{ ...fault, durationMs, isLasting: true }];
+  const random = new Random(mixSeed(seed, 109));
+  // The other workloads would overload slow servers, because they retry after a fixed time.
+  const lastsWhile = kind === 'slowServers' || random.chance(0.6) ? 'idle' : 'busy';
+  return [{ ...randomFault([kind], options, random, stormMs), lastsWhile }];
 }
 
 /**

@@ -7,8 +7,9 @@ const pauseCount = 6;
 const pauseTimeouts = 1.5;
 const recoveryTimeoutsMax = 5;
 
-/** The longest time from the start of the fault until the leader freezes, in election timeouts. */
-export const freezeTimeoutsMax = pauseCount * pauseTimeouts + recoveryTimeoutsMax;
+/** Returns the time from the start of the fault until the leader freezes, in election timeouts. */
+export const getFreezeTimeouts = (randomFraction: number): number =>
+  pauseCount * pauseTimeouts + randomFraction * recoveryTimeoutsMax;
 
 /**
  * Pauses so many followers of `leader` repeatedly that an election needs one of them. Soon after
@@ -34,7 +35,7 @@ export function freezeAfterPauses(
     }
   }
   let frozenServer: SimulatedServer | undefined;
-  after(pauseCount * pauseTimeouts + randomFraction * recoveryTimeoutsMax, () => {
+  after(getFreezeTimeouts(randomFraction), () => {
     coverage.increment('leader frozen after pauses of followers');
     frozenServer = servers.find(({ isLeader }) => isLeader);
     frozenServer?.pause();

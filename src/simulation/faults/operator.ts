@@ -9,6 +9,7 @@ import type { Replica } from '../../consensus/state/replica.ts';
 import type { Config, MemberChange } from '../../consensus/state/types.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
+import { areMembersChanging } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 
 /** Returns the leader with the highest term, whose view of the membership is authoritative. */
@@ -37,8 +38,7 @@ export class SimulatedOperator {
   }
 
   start(): void {
-    const { spareCount, faultKinds } = this.#env.options;
-    if (spareCount > 0 || faultKinds.includes('olderDisk')) this.#runMaintenance();
+    if (areMembersChanging(this.#env.options)) this.#runMaintenance();
   }
 
   /** Requests a membership change for `server`, and sometimes a concurrent one for `other`. */
@@ -80,7 +80,7 @@ export class SimulatedOperator {
       .flatMap(({ id }): MemberChange[] => {
         const member = findMember(config, id);
         const change = { type: 'setVoter', id, isVoter: member?.staysNonVoter === true } as const;
-        return member === undefined ? [{ type: 'put', id, address: `${id}:0` }, change] : [change];
+        return member === undefined ? [{ type: 'put', id, address: `${id}:1` }, change] : [change];
       });
   }
 

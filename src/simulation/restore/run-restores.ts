@@ -1,3 +1,4 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { Coverage } from '../core/coverage.ts';
 import { assertInvariant } from '../core/failure.ts';
 import type { SimulationOptions } from '../core/options.ts';
@@ -48,8 +49,7 @@ function chooseOptions(seed: number, isOldRelease: boolean): SimulationOptions {
     // A cluster lives only briefly, and a lagging server should still need a snapshot.
     snapshotInterval: 3,
     compactionKeeps: 0,
-    // With a list of custom machines, the servers support the newest feature level.
-    ...(!isOldRelease && { machines: [] }),
+    ...(isOldRelease && { level: featureLevels.initial }),
   };
 }
 

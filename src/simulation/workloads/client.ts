@@ -1,4 +1,3 @@
-import { parseCallExpiry } from '../../common/call-key.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
@@ -17,14 +16,12 @@ import type { Environment } from '../cluster/environment.ts';
 import type { ProposalOutcome } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
-import { getWorkloadLevel, hasSdkCalls } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { toEtcdWrite } from './etcd-write.ts';
 import type { AttachedClaims } from './job-gateway.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
 import { addLotteryCalls } from './lottery-transaction.ts';
 import { randomTransaction } from './random-transaction.ts';
-import { pickSdkCall } from './sdk-calls.ts';
 import { randomStoreWrite, toObservedResult } from './store-write.ts';
 
 /** The probability that a response to a client is lost. */
@@ -53,7 +50,8 @@ type OutstandingWrite = Write & {
 type LogPosition = Acknowledgement['position'];
 
 /**
- * A client that, like the gateway, retries each write with the same session and sequence number.
+ * A client that writes below the RPC layer, so that it can send any transaction. It retries each write
+ * with the same session and sequence number.
  */
 export class SimulatedClient {
   /** The number of writes that received a final response. */
@@ -64,7 +62,6 @@ export class SimulatedClient {
   readonly #random: Random;
   readonly #extraRandom: Random;
   readonly #storeRandom: Random;
-  readonly #callRandom: Random;
   readonly #createWrite: ClientTask;
   #session: number | undefined;
   #sequence = 0;
@@ -89,7 +86,6 @@ export class SimulatedClient {
     this.#random = new Random(mixSeed(seed, 5, index));
     this.#extraRandom = new Random(mixSeed(seed, 15, index));
     this.#storeRandom = new Random(mixSeed(seed, 42, index));
-    this.#callRandom = new Random(mixSeed(seed, 97, index));
     this.#targetServerIndex = this.#random.below(servers.length);
     this.#timeoutMs = env.options.clients.timeoutMs;
   }
@@ -195,8 +191,6 @@ export class SimulatedClient {
   /** Sometimes picks an idempotency key from a small rotating set, so that clients collide. */
   #pickIdempotencyKey(kind: string): Idempotency | undefined {
     const { workload, timings } = this.#env.options;
-    if (hasSdkCalls(this.#env.options) && this.#callRandom.chance(0.6))
-      return pickSdkCall(this.#callRandom, this.#env, kind);
     if (!workload.hasIdempotencyKeys || !this.#extraRandom.chance(0.4)) return undefined;
     const timeWindow = Math.floor(this.#env.now() / (2 * timings.electionTimeoutMs));
     const key = `${timeWindow}-${this.#extraRandom.below(3)}`;
@@ -209,7 +203,7 @@ export class SimulatedClient {
     const { checker, options } = this.#env;
     const { ttlMs } = options.workload;
     const context = { holder: `${this.#index}`, value, ttlMs, draft: checker.stateChecker.latest };
-    const base = randomTransaction(this.#extraRandom, context, getWorkloadLevel(options));
+    const base = randomTransaction(this.#extraRandom, context, options);
     if (base.compare.some(({ on }) => on === 'keys.number'))
       this.#env.coverage.increment('numbers compared');
     return {
@@ -237,8 +231,7 @@ export class SimulatedClient {
       leases,
       newestReadRevision,
     });
-    const usesEtcd =
-      getWorkloadLevel(options) >= featureLevels.etcdApi && this.#storeRandom.chance(0.6);
+    const usesEtcd = options.level >= featureLevels.etcdApi && this.#storeRandom.chance(0.6);
     const {
       request,
       transaction,
@@ -282,10 +275,6 @@ export class SimulatedClient {
   }
 
   #onAcknowledged({ done }: OutstandingWrite, { result, position }: Acknowledgement): void {
-    if (result.type === 'aborted' && parseCallExpiry(result.reason) !== undefined) {
-      this.#finishWrite('late SDK write refused');
-      return;
-    }
     switch (result.type) {
       case 'remembered': {
         const { term, index, isReplay } = result;

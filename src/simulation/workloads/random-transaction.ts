@@ -1,51 +1,54 @@
 import { authSlot } from '../../machines/auth/state.ts';
 import { bullmqSlot } from '../../machines/bullmq/state.ts';
 import { customSlot } from '../../machines/custom/state.ts';
+import { jobsSlot } from '../../machines/jobs/state.ts';
 import { type Condition, machines, type Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { schedulesSlot } from '../../machines/schedules/machine.ts';
 import { servicesSlot } from '../../machines/services/state.ts';
+import type { SimulationOptions } from '../core/options.ts';
 import type { Random } from '../core/random.ts';
 import { getCustomData } from '../models/custom/model.ts';
 import { sampleMachine } from '../models/custom/sample-machine.ts';
 import type { GeneratorContext } from '../models/model.ts';
 import { models } from '../models/models.ts';
 
-/**
- * Picks the reference model of a random state machine available at this feature level. Excludes
- * services and BullMQ, which have their own workloads, and auth, since simulated clients have no
- * credentials. Custom state machines are included at any level if the run has loaded the sample
- * machine.
- */
-function randomModel(random: Random, { draft }: GeneratorContext, level: number) {
-  const hasSampleMachine = getCustomData(draft).definitions.includes(sampleMachine);
+type Scope = Pick<SimulationOptions, 'level' | 'workload'>;
+
+/** Picks the reference model of a random state machine that the run can use. */
+function randomModel(random: Random, { draft }: GeneratorContext, { level, workload }: Scope) {
+  const excludedNames: readonly string[] = [
+    // Services and BullMQ have their own workloads, and simulated clients have no credentials.
+    ...[servicesSlot.name, bullmqSlot.name, authSlot.name],
+    ...(getCustomData(draft).definitions.includes(sampleMachine) ? [] : [customSlot.name]),
+    // Without a workload that removes them, jobs and schedules would keep the log from becoming idle.
+    ...(workload.hasJobs || workload.hasServices ? [] : [jobsSlot.name, schedulesSlot.name]),
+  ];
   const supportedModels = models.filter(
     model =>
-      model.name !== servicesSlot.name &&
-      model.name !== bullmqSlot.name &&
-      model.name !== authSlot.name &&
-      (model.name === customSlot.name
-        ? hasSampleMachine
-        : machines.some(({ name, since }) => name === model.name && since <= level)),
+      !excludedNames.includes(model.name) &&
+      machines.some(({ name, since }) => name === model.name && since <= level),
   );
   return random.pick(supportedModels as [(typeof models)[number], ...typeof models]);
 }
 
-/** Generates a random transaction across the state machines supported at `level`. */
+/** Generates a random transaction across the state machines. */
 export function randomTransaction(
   random: Random,
   context: GeneratorContext,
-  level: number,
+  scope: Scope,
 ): Transaction {
+  const { level } = scope;
   const randomOperations = (max: number): Operation[] =>
     Array.from({ length: random.below(max + 1) }, (_, index) =>
-      randomModel(random, context, level).operation(random, {
+      randomModel(random, context, scope).operation(random, {
         ...context,
         level,
         value: `${context.value}.${index}`,
       }),
     );
   const randomCondition = (): Condition | undefined =>
-    randomModel(random, context, level).condition(random, { ...context, level });
+    randomModel(random, context, scope).condition(random, { ...context, level });
   const conditions = random.chance(0.4) ? [randomCondition(), randomCondition()] : [];
   return {
     compare: conditions.flatMap(item => item ?? []),
@@ -54,6 +57,6 @@ export function randomTransaction(
   };
 }
 
-/** Generates a random query for a state machine supported at `level`. */
-export const randomQuery = (random: Random, context: GeneratorContext, level: number) =>
-  randomModel(random, context, level).question(random, context);
+/** Generates a random query for one of the state machines. */
+export const randomQuery = (random: Random, context: GeneratorContext, scope: Scope) =>
+  randomModel(random, context, scope).question(random, context);

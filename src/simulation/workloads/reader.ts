@@ -3,7 +3,6 @@ import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { KeyReadResult } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { getWorkloadLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { randomBullmqQuery } from '../models/bullmq/generators.ts';
 import { randomJournalFilter } from '../models/journal-model.ts';
@@ -73,7 +72,7 @@ export class SimulatedReader {
     const { name, query } =
       options.workload.hasBullmq && this.#queryRandom.chance(0.5)
         ? randomBullmqQuery(this.#queryRandom, context)
-        : randomQuery(this.#queryRandom, context, getWorkloadLevel(options));
+        : randomQuery(this.#queryRandom, context, options);
     const minIndex = this.#queryRandom.chance(0.3)
       ? this.#queryRandom.below(committedCount + 1)
       : 0;

@@ -33,7 +33,12 @@ async function startLongEntry(cluster: ScriptedCluster, ...operations: Operation
   cluster.process.appliesSlowly = true;
   cluster.send(...Array.from({ length: 500 }, () => deleteKey('none')));
   await cluster.wait(50);
-  endpoint.propose(encodeCommand(transactCommand({ session, sequence: 1 }, txn(...operations))));
+  const write = { session, sequence: 1 };
+  endpoint.submit(
+    write,
+    encodeCommand(transactCommand(write, txn(...operations))),
+    () => undefined,
+  );
   await cluster.wait(100);
 }
 

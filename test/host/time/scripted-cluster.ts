@@ -12,10 +12,11 @@ import { Coverage } from '../../../src/simulation/core/coverage.ts';
 import { EventQueue } from '../../../src/simulation/core/event-queue.ts';
 import { Network } from '../../../src/simulation/core/network.ts';
 import type { SimulationOptions } from '../../../src/simulation/core/options.ts';
-import { optionsForSeed } from '../../../src/simulation/options-for-seed.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
+import { chooseBaseOptions } from '../../../src/simulation/options-for-seed.ts';
 
 const createOptions = (serverCount: number, electionTimeoutMs: number): SimulationOptions => ({
-  ...optionsForSeed(1),
+  ...chooseBaseOptions(1, new Random(1)),
   ...{ serverCount, nonVoterCount: 0, spareCount: 0, faultKinds: [], upgradesAtMs: [] },
   ...{ hasUnequalLeases: false, clockDrift: 0 },
   ...{ snapshotInterval: 0, compactionKeeps: undefined, machines: [] },

@@ -2,10 +2,9 @@ import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
-import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { InMemoryGateway } from '../../gateway/in-memory-gateway.ts';
-import { AppendCluster, type Network } from './append-cluster.ts';
+import { AppendCluster } from './append-cluster.ts';
 import { respondWithResult, withMockGateways } from './mock-gateways.ts';
 import { range } from './streams.ts';
 
@@ -26,66 +25,6 @@ async function waitTurns(count: number): Promise<void> {
   for (const _ of range(count)) await nextTurn();
 }
 
-/** Reorders, refuses and loses requests. `oldShare` of them reach a server without level 16. */
-const createFaultyNetwork =
-  (random: Random, oldShare: number): Network =>
-  async (apply, transaction) => {
-    await waitTurns(random.below(6));
-    const isDenied = transaction.success.some(operation => Object(operation).stream === 'denied');
-    // A denial after a lost attempt would be an unknown outcome.
-    if (isGroup(transaction) && random.chance(oldShare))
-      throw !isDenied && random.chance(0.2) ? lost : unsupported;
-    if (isDenied) throw new ClusterError('permissionDenied', 'denied');
-    if (random.chance(0.02)) throw new ClusterError('noLeader', 'none');
-    if (random.chance(0.04)) {
-      waitTurns(random.pick([0, 20, 2000]))
-        .then(apply)
-        .catch(() => undefined);
-      throw lost;
-    }
-    const response = apply();
-    await waitTurns(random.below(6));
-    return response;
-  };
-
-async function checkRandomCalls(seed: number): Promise<void> {
-  const random = new Random(seed);
-  const cluster = new AppendCluster(createFaultyNetwork(random, random.pick([0, 0, 0.1, 1])));
-  const streams = [undefined, 'a', 'b'].slice(0, 1 + random.below(3));
-  const expected: AppendCluster['stored'] = [];
-  const calls: Promise<unknown>[] = [];
-  for (const n of range(80)) {
-    const stream = streams[random.below(streams.length)];
-    const entries = range(1 + random.below(2)).map(() => ({
-      n,
-      text: 'x'.repeat(random.chance(0.04) ? 40_000 : 1),
-    }));
-    const idempotencyKey = random.chance(0.15) ? `key-${n}` : undefined;
-    expected.push(...entries.map(() => ({ n, stream })));
-    const append = async (): Promise<void> => {
-      const { first, last } = await cluster.log.append(entries, { stream, idempotencyKey });
-      assert.deepEqual(
-        cluster.numbers.slice(first - 1, last),
-        entries.map(() => n),
-      );
-    };
-    calls.push(append());
-    if (random.chance(0.05)) {
-      const [options, code] = random.pick([
-        [{ stream: 'denied' }, 'permissionDenied'],
-        [{ stream: 'a', after: 999 }, 'streamConflict'],
-      ] as const);
-      calls.push(assert.rejects(cluster.log.append([{ n }], options), { code }));
-    }
-    for (const call of calls.slice(-2)) call.catch(() => undefined);
-    if (random.chance(0.3)) await waitTurns(random.below(4));
-  }
-  await Promise.all(calls);
-  const byStream = (entries: typeof expected) =>
-    streams.map(name => entries.filter(({ stream }) => stream === name));
-  assert.deepEqual(byStream(cluster.stored), byStream(expected));
-}
-
 /** A cluster that applies nothing until it is released. */
 function createHeldCluster() {
   let release = (): void => undefined;
@@ -96,15 +35,6 @@ function createHeldCluster() {
 }
 
 export const appendCases: readonly Case[] = [
-  {
-    title: 'appends are stored once and in order when requests are reordered, refused and lost',
-    async run() {
-      const seeds = range(Number(process.env['APPEND_SEEDS'] ?? 24));
-      await Promise.all(
-        seeds.map(seed => assert.doesNotReject(checkRandomCalls(seed), `seed ${seed}`)),
-      );
-    },
-  },
   {
     title: 'concurrent appends share one transaction, with one batch for neighbours in a stream',
     async run() {
@@ -235,6 +165,37 @@ export const appendCases: readonly Case[] = [
       await cluster.log.append([{ n: 0 }], { timeoutMs: 10_000 });
       assert.deepEqual(await ended, ['outcomeUnknown', 'outcomeUnknown']);
       assert.deepEqual(cluster.numbers, [0]);
+    },
+  },
+  {
+    title: 'a denied stream fails only its own append',
+    async run() {
+      const cluster = new AppendCluster(async (apply, { success }) => {
+        if (success.every(operation => Object(operation).stream !== 'denied')) return apply();
+        throw new ClusterError('permissionDenied', 'denied');
+      });
+      const calls = ['a', 'denied', 'a', 'b'].map((stream, n) =>
+        cluster.log.append([{ n }], { stream }),
+      );
+      assert.deepEqual(await outcomes(calls), ['stored', 'permissionDenied', 'stored', 'stored']);
+      assert.deepEqual(
+        cluster.numbers.filter(n => n < 3),
+        [0, 2],
+      );
+    },
+  },
+  {
+    title: 'an old cluster gets the groups of a stream one at a time, whichever it refuses first',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(async (apply, transaction) => {
+        await waitTurns(cluster.requests.length === 1 ? 20 : 0);
+        if (isGroup(transaction)) throw unsupported;
+        return apply();
+      });
+      await Promise.all(
+        range(3).map(n => cluster.log.append([{ n }], { idempotencyKey: `k${n}` })),
+      );
+      assert.deepEqual(cluster.numbers, range(3));
     },
   },
   {

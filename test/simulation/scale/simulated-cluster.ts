@@ -8,7 +8,8 @@ import { Coverage } from '../../../src/simulation/core/coverage.ts';
 import { EventQueue } from '../../../src/simulation/core/event-queue.ts';
 import { Network } from '../../../src/simulation/core/network.ts';
 import type { SimulationOptions } from '../../../src/simulation/core/options.ts';
-import { optionsForSeed } from '../../../src/simulation/options-for-seed.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
+import { chooseBaseOptions } from '../../../src/simulation/options-for-seed.ts';
 import { SimulatedClient } from '../../../src/simulation/workloads/client.ts';
 
 export type ClusterShape = {
@@ -27,7 +28,7 @@ function buildOptions({
   seed = 1,
   compactionKeeps,
 }: ClusterShape): SimulationOptions {
-  const base = optionsForSeed(1);
+  const base = chooseBaseOptions(1, new Random(1));
   const [batchMaxBytes, windowBytes] = [2 ** 20, 2 ** 23];
   return {
     ...base,

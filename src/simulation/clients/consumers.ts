@@ -1,0 +1,113 @@
+import { AbortScope, sleep } from '../../common/platform/abort.ts';
+import { system, wait } from '../../common/platform/system.ts';
+import type { ConsumerHandler } from '../../sdk/client/consumer.ts';
+import type { Environment } from '../cluster/environment.ts';
+import { assertInvariant } from '../core/failure.ts';
+import { getJournalData, type ModelJournalEntry } from '../models/journal-model.ts';
+import { streamPrefix } from './appends.ts';
+import { type Application, getOutcome } from './application.ts';
+
+const name = 'sdk';
+/** The stream in which `commit` records each batch. */
+const receiptStream = 'receipts';
+
+const isConsumed = ({ stream }: ModelJournalEntry): boolean =>
+  stream?.startsWith(streamPrefix) === true;
+
+/**
+ * Runs one consumer in several processes that stop and start. Checks that it skips no entry, and that
+ * the effects of `commit` happen once.
+ */
+export class ConsumerWorkload {
+  readonly #env: Environment;
+  /** The entries that a handler has processed, or that an operator has skipped after a trim. */
+  readonly #handled = new Set<number>();
+
+  constructor(env: Environment) {
+    this.#env = env;
+  }
+
+  get hasCaughtUp(): boolean {
+    const newest = this.#env.checker.stateChecker.journal.findLast(isConsumed);
+    return (newest?.seq ?? 0) < this.#position;
+  }
+
+  /** The consumer runs until `signal` aborts, and without interruptions once the workloads stop. */
+  async run(application: Application, signal: AbortSignal): Promise<void> {
+    const { client, random, stopping } = application;
+    const { electionTimeoutMs } = this.#env.options.timings;
+    while (!signal.aborted) {
+      const stop = new AbortScope(signal);
+      const deploy = (): unknown => stopping.aborted || stop.abort();
+      system.setTimeout(deploy, random.between(1, 12) * electionTimeoutMs);
+      await client.log
+        .consume(name, this.#createHandler(application, deploy), {
+          prefix: streamPrefix,
+          from: 1,
+          limit: random.pick([3, 100] as const),
+          ttlMs: 3 * electionTimeoutMs,
+          onError: () => undefined,
+          signal: stop.signal,
+        })
+        .catch(error => this.#recover(application, error));
+      stop.detach();
+      await sleep(random.next() * electionTimeoutMs, signal);
+    }
+  }
+
+  check(): void {
+    const position = this.#position;
+    const { journal } = this.#env.checker.stateChecker;
+    const skipped = journal
+      .filter(isConsumed)
+      .map(({ seq }) => seq)
+      .filter(seq => seq < position && !this.#handled.has(seq));
+    assertInvariant(skipped.length === 0, `the consumer skipped the entries ${skipped}`);
+    const receipts = journal
+      .filter(({ stream }) => stream === receiptStream)
+      .flatMap(({ text }): number[] => JSON.parse(text).seqs);
+    assertInvariant(
+      receipts.every((seq, index) => seq > (receipts[index - 1] ?? 0)),
+      `the consumer committed entries twice or out of order: ${receipts}`,
+    );
+  }
+
+  get #position(): number {
+    const { consumers } = getJournalData(this.#env.checker.stateChecker.latest);
+    return consumers.find(consumer => consumer.name === name)?.next ?? 1;
+  }
+
+  #createHandler({ random, stopping }: Application, deploy: () => void): ConsumerHandler {
+    const { coverage, options } = this.#env;
+    const workUnreliably = async (): Promise<void> => {
+      await wait(random.delay(options.timings.electionTimeoutMs / 2));
+      if (random.chance(0.03)) throw new Error('the handler failed');
+    };
+    return async (entries, { commit, signal }) => {
+      const seqs = entries.map(({ seq }) => seq);
+      if (random.chance(0.2)) system.setTimeout(deploy, 1);
+      for (const seq of seqs) {
+        if (signal.aborted) return coverage.increment('consumer stopped within a batch');
+        if (!stopping.aborted) await workUnreliably();
+        this.#handled.add(seq);
+        coverage.increment('entry consumed');
+      }
+      if (random.chance(0.5))
+        await commit({ success: [{ op: 'append', stream: receiptStream, entries: [{ seqs }] }] });
+    };
+  }
+
+  /** Moves a consumer that a trim has overtaken, as an operator would. */
+  async #recover({ client }: Application, error: unknown): Promise<void> {
+    getOutcome(error);
+    if (Object(error).code !== 'forgotten') return;
+    const from = this.#position;
+    const { firstSeq: next } = getJournalData(this.#env.checker.stateChecker.latest);
+    if (next <= from) return;
+    this.#env.coverage.increment('consumer overtaken');
+    for (let seq = from; seq < next; seq += 1) this.#handled.add(seq);
+    await client
+      .transaction({ success: [{ op: 'moveConsumer', name, from, next }] })
+      .catch(getOutcome);
+  }
+}

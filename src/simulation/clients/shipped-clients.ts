@@ -1,0 +1,162 @@
+import { ClusterClient } from '../../client/cluster-client.ts';
+import type { ChannelFactory } from '../../client/connection/tunnel.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { mebibyte, type NodeId } from '../../common/types.ts';
+import { Client } from '../../sdk/client/client.ts';
+import { GrpcTransport } from '../../sdk/client/grpc-transport.ts';
+import type { Transport } from '../../sdk/client/transport.ts';
+import { Session } from '../../sdk/session/session.ts';
+import type { Environment, RunUntil } from '../cluster/environment.ts';
+import type { SimulatedServer } from '../cluster/server.ts';
+import { assertInvariant, SimulationFailure } from '../core/failure.ts';
+import { clientIds } from '../core/network.ts';
+import { Random } from '../core/random.ts';
+import { AppendWorkload } from './appends.ts';
+import type { Application } from './application.ts';
+import { getServiceBoundMs, hasPathToMajority } from './availability.ts';
+import { SimulatedChannel } from './channel.ts';
+import { ConsumerWorkload } from './consumers.ts';
+import { behindGateways } from './gateway-hop.ts';
+import { runLockWorkload } from './locks.ts';
+
+/**
+ * Runs the shipped SDK and cluster client against the shipped RPC handlers, and checks what they
+ * promise their callers. One application uses gRPC, one gateways, and one plain HTTP requests.
+ * Create it within `withVirtualSystem`.
+ */
+export class ShippedClients {
+  readonly #servers: readonly SimulatedServer[];
+  readonly #env: Environment;
+  readonly #runUntil: RunUntil;
+  readonly #clusterClients: ReadonlyMap<NodeId, ClusterClient>;
+  readonly #channels: SimulatedChannel[] = [];
+  readonly #appends: AppendWorkload;
+  readonly #consumers: ConsumerWorkload;
+  readonly #stopping = new AbortController();
+  readonly #stoppingConsumers = new AbortController();
+  readonly #runningCounts = { writers: 0, consumers: 0 };
+
+  constructor(servers: readonly SimulatedServer[], env: Environment, runUntil: RunUntil) {
+    this.#servers = servers;
+    this.#env = env;
+    this.#runUntil = runUntil;
+    this.#appends = new AppendWorkload(env);
+    this.#consumers = new ConsumerWorkload(env);
+    this.#clusterClients = new Map(clientIds.map(id => [id, this.#connect(id)]));
+  }
+
+  start(): void {
+    const { options } = this.#env;
+    const [first, second] = [...this.#clusterClients.values()] as [ClusterClient, ClusterClient];
+    const gateways = [new GrpcTransport(first), new GrpcTransport(second)] as const;
+    const hop = behindGateways(gateways, this.#env, new Random(options.seed, 121));
+    for (const [index, transport] of [gateways[0], hop].entries()) {
+      const application = this.#createApplication(index, transport);
+      this.#track('writers', this.#appends.runSdk(application));
+      // The history of that workload must contain every change to a key or a lock.
+      if (options.workload.hasStore) continue;
+      this.#track('writers', runLockWorkload(application));
+      if (options.level >= featureLevels.journalStreams)
+        this.#track('consumers', this.#consumers.run(application, this.#stoppingConsumers.signal));
+    }
+    this.#track('writers', this.#appends.runPlain(this.#createApplication(2, gateways[1]), second));
+  }
+
+  /** Checks that each client with a path to a majority can write and read in time. */
+  async assertServed(): Promise<void> {
+    const [servers, env] = [this.#servers, this.#env];
+    const timeoutMs = getServiceBoundMs(servers, env);
+    const mustBeServed = (id: NodeId): boolean => hasPathToMajority(id, servers, env);
+    const waiting = new Map(clientIds.filter(mustBeServed).map(id => [id, 'no response']));
+    for (const [id, cluster] of this.#clusterClients) {
+      if (!waiting.has(id)) continue;
+      const { log } = createSdk(new GrpcTransport(cluster), timeoutMs);
+      log
+        .append([{}])
+        .then(() => log.read({ order: 'descend', limit: 1 }))
+        .then(
+          () => waiting.delete(id) && env.coverage.increment('client served within its bound'),
+          error => waiting.set(id, String(error)),
+        );
+    }
+    await this.#runUntil(env.now() + timeoutMs, () => {
+      for (const id of waiting.keys()) if (!mustBeServed(id)) waiting.delete(id);
+      return waiting.size === 0;
+    });
+    for (const [id, cause] of waiting)
+      throw new SimulationFailure(
+        `liveness: ${id} reaches a majority, but was not served within ${timeoutMs} ms: ${cause}`,
+      );
+  }
+
+  /** Stops the applications. In a healthy cluster, checks that all calls end and the consumer catches up. */
+  async stop(): Promise<void> {
+    const { now, options } = this.#env;
+    const counts = this.#runningCounts;
+    const require = async (what: string, isDone: () => boolean): Promise<void> => {
+      const endMs = now() + 30_000 + 60 * options.timings.electionTimeoutMs;
+      assertInvariant(await this.#runUntil(endMs, isDone), `liveness: ${what}`);
+    };
+    this.#stopping.abort();
+    await require('calls of the SDK did not end', () => counts.writers === 0);
+    if (counts.consumers > 0)
+      await require('the consumer did not catch up', () => this.#consumers.hasCaughtUp);
+    this.#stoppingConsumers.abort();
+    await require('the consumer did not stop', () => counts.consumers === 0);
+  }
+
+  check(): void {
+    this.#appends.check();
+    this.#consumers.check();
+  }
+
+  close(): void {
+    for (const cluster of this.#clusterClients.values()) cluster.close();
+    for (const channel of this.#channels) channel.close();
+  }
+
+  #connect(client: NodeId): ClusterClient {
+    const env = this.#env;
+    const random = new Random(env.options.seed, 122, clientIds.indexOf(client));
+    const createChannel: ChannelFactory = (target, relays) => {
+      if (relays.length > 0) env.coverage.increment('client tried a relay');
+      const hops = [...relays, target].flatMap(({ id }) =>
+        this.#servers.filter(server => server.id === id),
+      );
+      const channel = new SimulatedChannel({ client, hops, env, random });
+      this.#channels.push(channel);
+      return channel as unknown as ReturnType<ChannelFactory>;
+    };
+    return new ClusterClient(
+      {
+        clusterName: 'simulated',
+        servers: this.#servers.map(({ id }) => ({ id, host: id, port: 1 })),
+        pendingMaxBytes: mebibyte,
+        stallMs: env.options.timings.electionTimeoutMs,
+        connectsAtOnce: false,
+      },
+      { createChannel },
+    );
+  }
+
+  #createApplication(index: number, transport: Transport): Application {
+    const env = this.#env;
+    const random = new Random(env.options.seed, 123, index);
+    const timeoutMs = env.options.timings.electionTimeoutMs * random.pick([2, 6, 15] as const);
+    const client = createSdk(transport, timeoutMs);
+    return { name: `application ${index}`, client, env, random, stopping: this.#stopping.signal };
+  }
+
+  #track(kind: 'writers' | 'consumers', workload: Promise<void>): void {
+    this.#runningCounts[kind] += 1;
+    workload.then(
+      () => {
+        this.#runningCounts[kind] -= 1;
+      },
+      error => this.#env.fail(`a workload of the SDK failed with ${error}`),
+    );
+  }
+}
+
+const createSdk = (transport: Transport, timeoutMs: number): Client =>
+  new Client(new Session(transport, { timeoutMs, onRetry: undefined }));
