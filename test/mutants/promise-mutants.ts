@@ -39,7 +39,11 @@ export const promiseMutants: readonly Mutant[] = [
   ),
   withFocus('cutClient')(
     'clients: a client that is cut off from the leader tries no relay',
-    inFile('client/connection/leader-finder.ts', 'this.#tryOtherPaths(reports);', ''),
+    inFile(
+      'client/connection/leader-finder.ts',
+      'chooseRelayPaths(direct, this.#fallbackIndex)',
+      '[]',
+    ),
   ),
   withFocus('frozenLeader')(
     'clients: a client keeps waiting for a frozen leader',

@@ -91,7 +91,11 @@ export class LeaderFinder {
     // A non-voter cannot lead, but it may be the only way to the leader.
     const probed =
       this.#lastSearch?.responded.length === 0 ? this.#directory.connections : connections;
-    const reports = await probeAll(probed, this.#nextBackoffMs(), this.#probe.bind(this));
+    const reports = await probeAll(probed, this.#nextBackoffMs(), {
+      probe: (connection, longPollMs) => this.#probe(connection, longPollMs),
+      // Over a long round trip, every response to a long poll misses its search.
+      onLateResult: results => this.leader === undefined && this.#tryOtherPaths(results),
+    });
     const results = reports.filter(({ connection }) => connections.includes(connection));
     const [leader] = results
       .filter(({ leadsTerm: leaderTerm }) => leaderTerm !== undefined)
@@ -153,6 +157,12 @@ export class LeaderFinder {
   }
 }
 
+type Prober = {
+  probe(connection: ServerConnection, longPollMs: number): Promise<DescribeReply>;
+  /** Receives all results so far, whenever a server responds after the search has ended. */
+  onLateResult(results: readonly ProbeResult[]): void;
+};
+
 /**
  * Probes the servers. Resolves shortly after one claims leadership, or else after at least
  * `minDurationMs`. Repeated probes are long polls, so an election winner responds immediately.
@@ -160,13 +170,17 @@ export class LeaderFinder {
 function probeAll(
   connections: readonly ServerConnection[],
   minDurationMs: number,
-  probe: (connection: ServerConnection, longPollMs: number) => Promise<DescribeReply>,
+  { probe, onLateResult }: Prober,
 ): Promise<readonly ProbeResult[]> {
   const longPollMs = minDurationMs === 0 ? 0 : Math.max(electionWaitMs, minDurationMs);
   const timeoutMs = longPollMs === 0 ? probeTimeoutMs : longPollMs + responseMarginMs;
   return new Promise(resolve => {
     const results: ProbeResult[] = [];
-    const finish = (): void => resolve(results);
+    let hasEnded = false;
+    const finish = (): void => {
+      hasEnded = true;
+      resolve(results);
+    };
     const timers = [system.setTimeout(finish, timeoutMs)];
     const probes = connections.map(async connection => {
       const reply = await probe(connection, longPollMs);
@@ -180,7 +194,8 @@ function probeAll(
         leadsTerm: leaderTerm,
         isBootstrapped,
       });
-      if (leaderTerm !== undefined) timers.push(system.setTimeout(finish, successorWaitMs));
+      if (hasEnded) onLateResult(results);
+      else if (leaderTerm !== undefined) timers.push(system.setTimeout(finish, successorWaitMs));
     });
     Promise.allSettled([...probes, wait(minDurationMs)])
       .finally(() => {

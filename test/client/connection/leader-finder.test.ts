@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
 
@@ -64,4 +65,26 @@ test('the probe of a new path counts as the claim of its server, but only once',
   t.is(finder.leader, 'n0');
   await finder.find();
   t.is(finder.leader, undefined);
+});
+
+test('LeaderFinder tries the relay that a follower names after its search has ended', async t => {
+  const triedPaths: unknown[] = [];
+  const path = { relays: [], tryPath: (relays: unknown) => triedPaths.push(relays) };
+  let reply = (_: object): void => undefined;
+  const lateReply = new Promise(resolve => {
+    reply = resolve;
+  });
+  const follower = { id: 'n0', path, describe: () => lateReply };
+  const leader = { id: 'n1', path, describe: () => new Promise(() => undefined) };
+  const connections = [follower, leader];
+  const finder = new LeaderFinder({
+    get: (id: string) => connections.find(connection => connection.id === id),
+    addresses: [{ id: 'n0' }, { id: 'n1' }],
+    connections,
+    voterConnections: connections,
+  } as never);
+  await finder.find();
+  reply({ description: { facts: [], pathToLeader: ['n1'] } });
+  await nextTurn();
+  t.deepEqual(triedPaths, [[{ id: 'n0' }]]);
 });

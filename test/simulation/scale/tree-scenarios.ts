@@ -273,10 +273,10 @@ export const treeScenarios: readonly ClusterScenario[] = [
   {
     title: '17 voters fail over within an election timeout, without all asking each other',
     async holds() {
-      const runs = await Promise.all([1, 2, 3].map(seed => measureFailover(17, seed)));
+      const runs = await Promise.all([1, 2, 3, 4, 5, 6, 7].map(seed => measureFailover(17, seed)));
       // One duration varies by a heartbeat interval, so the median is checked.
       const fastCount = runs.filter(({ durationMs }) => durationMs < 1000).length;
-      return fastCount >= 2 && runs.every(({ links }) => links <= 5 * 17);
+      return fastCount >= 4 && runs.every(({ links }) => links <= 5 * 17);
     },
   },
 ];
