@@ -146,6 +146,8 @@ export class StreamMap {
     let [pages, totals] = [this.#pages, this.#totals];
     const pageRange = { start: this.#findPageKey(range.start), end: range.end };
     for (const keys of this.#pages.keysBelow(byLastEntry, pageRange, before)) {
+      // The first search reads every page, so the caller must be able to pause without a match too.
+      if (keys.length === 0) yield { rest: new StreamMap(pages, totals), removed: [] };
       for (const key of keys) {
         // The page may have been merged into the previous one meanwhile.
         const { page, removed, nameBytes } = removeRows(

@@ -99,6 +99,16 @@ export const streamMapCases: readonly Case[] = [
     },
   },
   {
+    title: 'a search for ended streams takes short steps although it finds none',
+    run() {
+      const names = Array.from({ length: 10_000 }, (_, at) => String(at).padStart(5, '0'));
+      const map = StreamMap.empty.withLater(names.map(name => ({ name, first: 5, last: 5 })));
+      const countSteps = (): number => [...map.withoutEnded(toNameRange({}), 5)].length;
+      assert.ok(countSteps() >= 10);
+      assert.equal(countSteps(), 0);
+    },
+  },
+  {
     title: 'the weight of a stream is fixed for each feature level',
     run() {
       const weigh = (name: string): number[] =>
