@@ -45,6 +45,7 @@ export class PendingRequests {
   readonly #timers: Pick<Timers, 'after'>;
   #lastRequestId = 0;
   #commitWaiterCount = 0;
+  #gatheredReads: ((result: RequestResult) => void)[] | undefined;
   readonly #requestsById = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
   readonly #entryListeners = new Set<() => void>();
@@ -125,7 +126,26 @@ export class PendingRequests {
   }
 
   confirmLeadership(callback: (result: RequestResult) => void): void {
-    this.#host.dispatch({ type: 'read', id: this.#register(callback) });
+    if (this.#gatheredReads !== undefined) this.#gatheredReads.push(callback);
+    else this.#host.dispatch({ type: 'read', id: this.#register(callback) });
+  }
+
+  /**
+   * Confirms the reads that `start` begins with one round. Otherwise the first would start a round,
+   * and the others would wait for the next.
+   */
+  confirmTogether(start: () => void): void {
+    const callbacks: ((result: RequestResult) => void)[] = [];
+    this.#gatheredReads = callbacks;
+    try {
+      start();
+    } finally {
+      this.#gatheredReads = undefined;
+      if (callbacks.length > 0)
+        this.confirmLeadership(result => {
+          for (const callback of callbacks) callback(result);
+        });
+    }
   }
 
   answered({ id, result }: EffectOf<'answered'>): void {

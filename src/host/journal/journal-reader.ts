@@ -146,7 +146,7 @@ async function* readArchiveOrLog(
   const batches =
     nextSeq <= archive.lastSeq
       ? archive.read(nextSeq, limit)
-      : readLogBatches(sources, nextSeq, state.appliedIndex);
+      : readLogBatches(sources, nextSeq, findLastIndex(state, nextSeq, limit));
   try {
     for await (const batch of hideTrimmed(journal, batches)) {
       const endSeq = batch.firstSeq + batch.count;
@@ -157,6 +157,13 @@ async function* readArchiveOrLog(
     requireMoved(error, cursorSeq);
     yield* readArchiveOrLog(sources, cursorSeq, journal, limit);
   }
+}
+
+/** Returns the log index up to which `limit` entries from `seq` on reach. */
+function findLastIndex(state: ReplicatedState, seq: number, limit: number | undefined): number {
+  if (limit === undefined) return state.appliedIndex;
+  const [position] = getJournal(state).places.fromSeq(seq + limit - 1);
+  return position?.index ?? state.appliedIndex;
 }
 
 /** Throws UnreadableJournalError unless the read failed because entry `seq` is now in another file. */

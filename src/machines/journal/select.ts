@@ -9,7 +9,11 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
-import { pageMaxEntries, streamNameMaxBytes } from '../../common/journal-filter.ts';
+import {
+  pageMaxEntries,
+  type StreamFilter,
+  streamNameMaxBytes,
+} from '../../common/journal-filter.ts';
 import { changeFeed, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { historyCodec, type JournalState } from './state.ts';
@@ -19,6 +23,9 @@ import { needsStreams, streamFilterFields } from './streams.ts';
 
 /** The cost of reading a batch from a file, in rows. It also limits how many are in memory at once. */
 export const fileReadRows = 200;
+
+/** Most streams are much shorter than the limit with which an application loads them. */
+const streamPageShare = 1 / 4;
 
 const entryFields = { seq: count(), term: count(), data: bytes() };
 const labelledEntryFields = {
@@ -37,6 +44,17 @@ const filterFields = { ...streamFilterFields, sinceMs: optional(integer) };
 
 const estimateRows = (availableCount: number, limit: number): number =>
   availableCount <= 0 || limit === 0 ? 1 : fileReadRows + Math.min(limit, availableCount);
+
+function estimateSelection(
+  { lastSeq, streams }: JournalState,
+  query: ValuesOf<typeof rangeFields> & StreamFilter & { readonly isDescending: boolean },
+): number {
+  const { from, limit, stream, isDescending } = query;
+  const { first = 1, last = 0 } =
+    stream === undefined ? { last: lastSeq } : (streams.get(stream) ?? {});
+  const count = isDescending ? Math.min(from, last) - first + 1 : last - Math.max(from, first) + 1;
+  return estimateRows(count, stream === undefined ? limit : Math.ceil(limit * streamPageShare));
+}
 
 /** Reads consecutive entries. Releases up to 0.6.0 know only this query. */
 export const entriesQuery = query({
@@ -67,14 +85,7 @@ const selection = {
     restored: optional(fields({ lastShared: optional(count()) })),
   },
   permission: needsStreams,
-  cost: (
-    { lastSeq }: JournalState,
-    {
-      from,
-      limit,
-      isDescending,
-    }: ValuesOf<typeof rangeFields> & { readonly isDescending: boolean },
-  ) => estimateRows(isDescending ? Math.min(from, lastSeq) : lastSeq - from + 1, limit),
+  cost: estimateSelection,
 };
 
 /** Reads the entries that pass a filter, in either direction. */

@@ -35,13 +35,14 @@ export class RangeReader {
     if (ranges.length === 0) return [];
     const { spans, spanIndexes } = joinNeighbours(ranges);
     const contents = await this.#readInThread(spans);
-    const readRest = async (span: Span, at: number): Promise<void> => {
-      contents[at] = await this.#readInPool(span);
+    let next = contents.length;
+    // Only a few of one read's spans wait at a time, so that a small read does not queue behind all.
+    const readRest = async (): Promise<void> => {
+      for (let at = next++; at < spans.length; at = next++)
+        contents[at] = await this.#readInPool(spans[at] as Span);
     };
-    const reads: Promise<void>[] = [];
-    for (let at = 0; at < spans.length; at += 1)
-      if (contents[at] === undefined) reads.push(readRest(spans[at] as Span, at));
-    if (reads.length > 0) await Promise.all(reads);
+    const length = Math.min(poolReadsMax, spans.length - next);
+    if (length > 0) await Promise.all(Array.from({ length }, readRest));
     if (spans.length === ranges.length) return contents;
     return ranges.map(({ offset, sizeBytes }, at) => {
       const index = spanIndexes[at] ?? 0;

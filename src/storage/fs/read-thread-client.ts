@@ -47,15 +47,19 @@ export class ReadThread {
 
   #start(): void {
     this.#timer = setInterval(() => this.#stopIfIdle(), idleMs).unref();
-    const thread = new Worker(new URL('./read-thread.js', import.meta.url), {
-      resourceLimits: { maxYoungGenerationSizeMb: 1 },
-    });
-    this.#thread = thread;
+    try {
+      this.#thread = new Worker(new URL('./read-thread.js', import.meta.url), {
+        resourceLimits: { maxYoungGenerationSizeMb: 1 },
+      });
+    } catch {
+      // Without the thread, the callers read the ranges themselves.
+      return;
+    }
+    const thread = this.#thread;
     thread.on('message', (reply: ReadReply) => {
       this.#waiters.shift()?.(reply);
       if (this.#waiters.length === 0) thread.unref();
     });
-    // Without the thread, the callers read the ranges themselves.
     thread.on('error', () => {
       if (this.#thread !== thread) return;
       this.#thread = undefined;

@@ -16,3 +16,17 @@ test('PendingRequests still notifies a client session’s new subscriber when th
   requests.applied({ index: 101, term: 1 } as Entry, [outcome]);
   t.deepEqual(notified, ['second']);
 });
+
+test('reads that start together share one confirmation, and a later read needs its own', t => {
+  const ids: number[] = [];
+  const host = { dispatch: ({ id }: { id: number }) => ids.push(id) };
+  const requests = new PendingRequests(host as never, { after: () => () => undefined });
+  const confirmed: string[] = [];
+  const read = (name: string) => requests.confirmLeadership(() => confirmed.push(name));
+  requests.confirmTogether(() => ['first', 'second'].forEach(read));
+  requests.confirmTogether(() => undefined);
+  read('later');
+  t.is(ids.length, 2);
+  requests.answered({ id: ids[0], result: { type: 'readable', index: 1 } } as never);
+  t.deepEqual(confirmed, ['first', 'second']);
+});

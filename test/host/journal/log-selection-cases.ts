@@ -50,13 +50,14 @@ async function fillLog() {
 
 export const logSelectionCases: readonly Case[] = [
   {
-    title: 'a filtered read from the log takes hardly more bytes than it returns',
+    title: 'a read from the log takes hardly more bytes than it returns',
     async run() {
       const { disk, log, read } = await fillLog();
       for (const [request, count, bytesPerByteMax] of [
         [{ stream: 's/7' }, streamLength, 1.02],
         [{ stream: 's/7', from: 5000, isDescending: true, limit: 1 }, 1, 1.02],
         [{ prefix: 's/1', limit: 100 }, 100, 1.2],
+        [{ from: 1001, limit: 100 }, 100, 1.2],
       ] as const) {
         const before = disk.readBytes;
         const entries = await read(request);

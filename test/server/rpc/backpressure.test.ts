@@ -208,6 +208,7 @@ function createQueryContext(state: ReplicatedState): never {
   const context = {
     access: createOpenAccess(),
     queries: { run },
+    requests: { confirmTogether: (start: () => void) => start() },
     applyLoop: { state },
     host: { view: () => ({ term: 1 }) },
   };

@@ -51,7 +51,8 @@ export const createQueriesHandler =
         const receivedAtMs = system.now();
         const start = (request: NumberedQuery): void =>
           handleQuery(context, request, receivedAtMs, responses, sender);
-        if (batch.length <= inlineQueriesMax) return batch.forEach(start);
+        if (batch.length <= inlineQueriesMax)
+          return context.requests.confirmTogether(() => batch.forEach(start));
         // Each query may be cheap, but very many of them are not.
         const steps = mapInSteps(batch, request => {
           // While the batch was queued, the stream may have closed or the deadline may have passed.
