@@ -3,6 +3,7 @@ import { basename } from 'node:path';
 import type { BatchSelection } from '../../../src/common/journal-filter.ts';
 import { isIndexName } from '../../../src/storage/archive/archive-file.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
 import { IndexedArchive, times } from './indexed-archive.ts';
 
 /** Fills and indexes an archive. `name` gets the position of a batch in the whole journal. */
@@ -111,22 +112,22 @@ export const indexCases: readonly Case[] = [
     title: 'a merged run is rebuilt after damage and after a rewrite, but not at the oldest files',
     async run() {
       const subject = await fill(48, 2, at => (at === 41 ? 'secret' : 'a'));
-      const countMerged = async (): Promise<number> => {
+      const waitForMerged = async (count: number): Promise<void> => {
         await subject.check({ stream: 'a' }, 1000);
-        // The wait after a rewrite is less than a millisecond for these files.
-        await new Promise(resolve => setTimeout(resolve, 5));
-        await subject.archive.indexAhead();
-        return subject.mergedRunPaths.length;
+        await until(`${count} merged runs`, async () => {
+          await subject.archive.indexAhead();
+          return subject.mergedRunPaths.length === count;
+        });
       };
       const [path = ''] = subject.mergedRunPaths;
       const intact = subject.disk.content(path);
       subject.disk.overwrite(path, Buffer.from(intact).fill(1, 2100, 2101));
-      assert.equal(await countMerged(), 3);
+      await waitForMerged(3);
       assert.deepEqual(subject.disk.content(path), intact);
       await subject.erase('secret');
-      assert.equal(await countMerged(), 3);
+      await waitForMerged(3);
       await subject.dropOldestFile();
-      assert.equal(await countMerged(), 2);
+      await waitForMerged(2);
       await subject.archive.close();
     },
   },

@@ -147,6 +147,36 @@ export const diskSpaceCases: readonly Case[] = [
       }),
   },
   {
+    title: 'the estimate of a compaction lists the directory only after a new snapshot',
+    run: () => {
+      const path = '/data/snapshot-0000000000000010.snap';
+      const fileSystem = new SimulatedDisk(new Map([[path, Buffer.alloc(500)]]));
+      const list = fileSystem.list.bind(fileSystem);
+      let listCount = 0;
+      fileSystem.list = directory => {
+        listCount += 1;
+        return list(directory);
+      };
+      const sources = {
+        fileSystem,
+        directory: '/data',
+        log: { files: [] },
+        archive: { throughIndex: 0 },
+      };
+      const estimate = (): number[] => [estimateCompactionBytes(sources), listCount];
+      assert.deepEqual(
+        [estimate(), estimate()],
+        [
+          [500, 1],
+          [500, 1],
+        ],
+      );
+      fileSystem.writeAndSync('/data/snapshot-0000000000000020.snap', 'new');
+      fileSystem.remove(path);
+      assert.deepEqual(estimate(), [3, 2]);
+    },
+  },
+  {
     title: 'a compaction needs the last snapshot and the newer log, less what it has written',
     run: () => {
       const files = { 'snapshot-0000000000000010.snap': 500, 'snapshot.new': 30 };
