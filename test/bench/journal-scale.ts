@@ -1,99 +1,124 @@
-/*
- * `npm run bench -- journal [ENTRIES]` compares reads on two journals, one ten times the size of the
- * other. Each stream has 100 entries, appended one at a time and spread over the whole journal.
- */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { connect } from '../../src/sdk/client.ts';
+import { parseArgs } from 'node:util';
+import type { LogReadOptions } from '../../src/sdk/client/journal-entries.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
-import { TestCluster } from '../fixtures/test-cluster.ts';
-import { openClient } from '../sdk/client/conformance.ts';
+import { entriesPerStream, FilledJournal, toStreamName } from './filled-journal.ts';
 
-const entriesPerStream = 100;
-const appendsPerTransaction = 100;
-const [warmUps, samples] = [100, 200];
-const data = Buffer.from(JSON.stringify([{ type: 'paid', note: 'x'.repeat(165) }]));
-const scope = new TeardownScope();
-const random = new Random(1);
+type Read = (journal: FilledJournal, random: Random) => LogReadOptions & { limit: number };
 
-async function createJournal(entryCount: number) {
-  const cluster = await TestCluster.start(scope, { count: 1, timing: 'default' });
-  const writer = connect({ config: join(cluster.folder, 'client.json') });
-  const streamCount = entryCount / entriesPerStream;
-  const startMs = Date.now();
-  let written = 0;
-  const createAppend = () => {
-    written += 1;
-    const stream = `orders/${written % streamCount}`;
-    return { op: 'journal.appendToStream', batchId: `${written}`, count: 1, data, stream } as const;
-  };
-  const write = async () => {
-    while (written < entryCount) {
-      const success = Array.from({ length: appendsPerTransaction }, createAppend);
-      await writer.transact({ compare: [], success, failure: [] }, { timeoutMs: 60_000 });
-    }
-  };
-  await Promise.all([write(), write(), write()]);
-  writer.close();
-  const durationMs = Date.now() - startMs;
-  // Otherwise a larger share of the small journal would be read from the Raft log.
-  await cluster.send('POST', '/v1/snapshots', '{}', { 'x-deadline-ms': '60000' });
-  const client = openClient(cluster, 'http');
-  scope.teardown(() => client.close());
-  const reads = {
-    'A stream of 100 entries': () => ({
-      stream: `orders/${random.below(streamCount)}`,
-      limit: entriesPerStream,
-    }),
-    'The first entry since a time': () => ({
-      since: new Date(startMs + random.below(0.9 * durationMs)),
-      limit: 1,
-    }),
-    'One old entry': () => ({ from: 1 + random.below(entryCount), limit: 1 }),
-  };
-  return {
-    names: Object.keys(reads) as (keyof typeof reads)[],
-    async timeRead(name: keyof typeof reads): Promise<number> {
-      const [options, beginMs] = [reads[name](), performance.now()];
-      assert.equal((await client.log.read(options)).entries.length, options.limit);
-      return performance.now() - beginMs;
-    },
-    readPeakMebibytes(): number {
-      const status = readFileSync(`/proc/${cluster.process('n0').pid}/status`, 'utf8');
-      return Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1024;
-    },
-  };
+const pickSeq = ({ entryCount }: FilledJournal, random: Random, share = 0.5): number =>
+  1 + random.below(share * entryCount);
+
+const reads: Readonly<Record<string, Read>> = {
+  'A stream of 100 entries': ({ entryCount }, random) => ({
+    stream: toStreamName(random.below(entryCount / entriesPerStream)),
+    limit: entriesPerStream,
+  }),
+  '100 entries by a prefix of most streams': (journal, random) => ({
+    prefix: 'orders/',
+    from: pickSeq(journal, random),
+    limit: 100,
+  }),
+  '10 entries by a prefix of few streams': (journal, random) => ({
+    prefix: 'refunds/',
+    from: pickSeq(journal, random),
+    limit: 10,
+  }),
+  'The only entry of a prefix': () => ({ prefix: 'customers/9/', limit: 1 }),
+  'The first entry since a time': ({ startMs, endMs }, random) => ({
+    since: new Date(startMs + random.below(0.9 * (endMs - startMs))),
+    limit: 1,
+  }),
+  'One old entry': (journal, random) => ({ from: pickSeq(journal, random, 1), limit: 1 }),
+};
+
+const callers = 8;
+const [rounds, readsPerRound] = [8, 64];
+/** More reads would find their neighbours' pages in the cache. */
+const coldReadsPerRound = 16;
+
+/**
+ * `npm run bench -- journal [--entries N] [--bytes N] [--files]` compares the cost of reads on two
+ * journals, one ten times the size of the other. With `--files`, each entry has its own archive file.
+ */
+export async function benchJournal(...args: string[]): Promise<void> {
+  const text = { type: 'string' } as const;
+  const options = { entries: text, bytes: text, files: { type: 'boolean' } } as const;
+  const { entries, bytes, files = false } = parseArgs({ args, options }).values;
+  const entryCount = Number(entries ?? (files ? 30_000 : 5_000_000));
+  const entryBytes = Number(bytes ?? (files ? 190 : 2000));
+  const scope = new TeardownScope();
+  try {
+    const journals: FilledJournal[] = [];
+    for (const count of [entryCount / 10, entryCount])
+      journals.push(await FilledJournal.create(scope, count, entryBytes, files));
+    const [small, large] = journals.map(journal => journal.describe());
+    console.log(`| Server's CPU time in µs (kB read, ms per read) | ${small} | ${large} | Ratio |`);
+    console.log('|---|--:|--:|--:|');
+    for (const isCold of files ? [false] : [false, true])
+      for (const [name, read] of Object.entries(reads)) await compare(journals, name, read, isCold);
+    const peaks = journals.map(journal => journal.readPeakMebibytes());
+    printRow(
+      'Peak memory in MiB',
+      peaks,
+      peaks.map(peak => peak.toFixed(0)),
+    );
+  } finally {
+    await scope.end();
+  }
 }
 
-const median = (times: number[]): number =>
-  times.slice(warmUps).sort((a, b) => a - b)[samples / 2] ?? 0;
-const printRow = (title: string, small: number, large: number) =>
-  process.stdout.write(
-    `| ${title} | ${small.toFixed(1)} | ${large.toFixed(1)} | ${(large / small).toFixed(2)} |\n`,
-  );
-
-try {
-  const entryCount = Number(process.argv[3] ?? 10_000_000);
-  const [small, large] = [await createJournal(entryCount / 10), await createJournal(entryCount)];
-  process.stdout.write(
-    `| Read | ${entryCount / 10} entries | ${entryCount} entries | Ratio |\n|---|--:|--:|--:|\n`,
-  );
-  for (const name of small.names) {
-    const [smallTimes, largeTimes]: [number[], number[]] = [[], []];
-    // Alternating gives both journals the same share of the machine's slow periods.
-    while (smallTimes.length < warmUps + samples) {
-      smallTimes.push(await small.timeRead(name));
-      largeTimes.push(await large.timeRead(name));
+async function compare(
+  journals: readonly FilledJournal[],
+  name: string,
+  read: Read,
+  isCold: boolean,
+): Promise<void> {
+  const count = isCold ? coldReadsPerRound : readsPerRound;
+  const createRandom = (): Random => new Random(isCold ? 2 : 1);
+  const sides = journals.map(journal => ({
+    journal,
+    random: createRandom(),
+    cpuUs: 0,
+    bytes: 0,
+    timeMs: 0,
+  }));
+  const run = async (journal: FilledJournal, random: Random, total: number): Promise<void> => {
+    const call = async (): Promise<void> => {
+      for (let done = 0; done < total / callers; done += 1) {
+        const options = read(journal, random);
+        assert.equal((await journal.client.log.read(options)).entries.length, options.limit);
+      }
+    };
+    await Promise.all(Array.from({ length: callers }, call));
+  };
+  for (const journal of journals) {
+    // The warm-up makes the same reads, which brings their data into the page cache.
+    if (isCold) journal.evictFiles();
+    else await run(journal, createRandom(), rounds * count);
+  }
+  // Alternating gives both journals the same share of the machine's slow periods.
+  for (let round = 0; round < rounds; round += 1) {
+    for (const side of sides) {
+      const { journal } = side;
+      const [cpuUs, bytes, startMs] = [journal.readCpuUs(), journal.readBytes(), performance.now()];
+      await run(journal, side.random, count);
+      side.timeMs += ((performance.now() - startMs) * callers) / (rounds * count);
+      side.cpuUs += (journal.readCpuUs() - cpuUs) / (rounds * count);
+      side.bytes += (journal.readBytes() - bytes) / (rounds * count);
     }
-    printRow(`${name}, median in ms`, median(smallTimes), median(largeTimes));
   }
   printRow(
-    'Peak memory of the server in MiB',
-    small.readPeakMebibytes(),
-    large.readPeakMebibytes(),
+    `${name}${isCold ? ', cold' : ''}`,
+    sides.map(({ cpuUs }) => cpuUs),
+    sides.map(
+      ({ cpuUs, bytes, timeMs }) =>
+        `${cpuUs.toFixed(0)} (${(bytes / 1000).toFixed(0)}, ${timeMs.toFixed(1)})`,
+    ),
   );
-} finally {
-  await scope.end();
+}
+
+function printRow(name: string, [small = 0, large = 0]: number[], cells: string[]): void {
+  console.log(`| ${name} | ${cells.join(' | ')} | ${(large / small).toFixed(2)} |`);
 }

@@ -9,7 +9,7 @@ import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { createTempDirectory, readCpuTimeUs } from './queue-targets.ts';
 
-/* The servers under the BullMQ, steps and client benchmarks. */
+/* The servers under the BullMQ, steps, events and client benchmarks. */
 
 /** Starts three servers. `url` is the gateway in the leader's process. */
 export async function startServers(scope: TeardownScope, program?: string) {
@@ -29,23 +29,53 @@ export async function startServers(scope: TeardownScope, program?: string) {
   };
   const cpuUs = (): number => readCpuTimeUs(cluster.ids.map(id => cluster.process(id)));
   const endpoints = ports.map(port => `http://127.0.0.1:${port}`);
-  return { url, endpoints, openGrpc, cpuUs };
+  return { url, endpoints, openGrpc, cpuUs, dataRoot: join(cluster.folder, 'data') };
 }
 
 /**
  * Creates a database in a temporary directory and starts its server. Returns a function that reads
  * the CPU time of its processes, in microseconds.
  */
-export function startPostmaster(scope: TeardownScope, port: number): () => number {
+export function startPostmaster(
+  scope: TeardownScope,
+  port: number,
+  extraFlags: readonly string[] = [],
+): () => number {
+  const command = ['initdb', '-U', 'postgres', '-A', 'trust', '--no-locale'];
+  return createAndStart(scope, command, ['-p', String(port), ...extraFlags]);
+}
+
+/** Like `startPostmaster`, for a standby of the server at `primaryPort`. */
+export function startStandby(
+  scope: TeardownScope,
+  port: number,
+  primaryPort: number,
+): () => number {
+  const source = ['-h', '127.0.0.1', '-p', String(primaryPort), '-U', 'postgres'];
+  return createAndStart(
+    scope,
+    ['pg_basebackup', '-R', '-c', 'fast', ...source],
+    ['-p', String(port)],
+  );
+}
+
+function createAndStart(
+  scope: TeardownScope,
+  [creator = '', ...creatorFlags]: readonly string[],
+  serverFlags: readonly string[],
+): () => number {
   const cwd = createTempDirectory(scope);
   // PostgreSQL refuses to run as root.
   const readId = (flag: string): number => Number(execFileSync('id', [flag, 'postgres']));
   const user = process.getuid?.() === 0 ? { uid: readId('-u'), gid: readId('-g') } : undefined;
   if (user !== undefined) chownSync(cwd, user.uid, user.gid);
   const options = { cwd, stdio: 'ignore', ...user } as const;
-  const initFlags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '--no-sync'];
-  execFileSync(findProgram('initdb', 'postgresql'), initFlags, options);
-  const flags = ['-D', 'data', '-h', '127.0.0.1', '-p', String(port), '-k', ''];
+  execFileSync(
+    findProgram(creator, 'postgresql'),
+    ['-D', 'data', '--no-sync', ...creatorFlags],
+    options,
+  );
+  const flags = ['-D', 'data', '-h', '127.0.0.1', '-k', '', ...serverFlags];
   const server = spawn(findProgram('postgres', 'postgresql'), flags, options);
   const exited = once(server, 'exit');
   scope.teardown(async () => {

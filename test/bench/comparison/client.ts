@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { randomBytes, randomInt } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { randomInt } from 'node:crypto';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { measure } from '../bullmq-rows.ts';
+import { createEvent } from '../events-systems.ts';
 import { fillInBatches, keyName } from '../filled-clusters.ts';
 import { isNatsAtLeast } from '../nats-target.ts';
 import { value } from '../target.ts';
@@ -18,7 +17,7 @@ import {
 import { hasCloudDelays, rerunWithCloudDelays } from './delays.ts';
 import { loadJetStream, startJetStream } from './jetstream.ts';
 import { type Group, loadClients, type Row, repeat } from './row.ts';
-import { parseArguments, runGroups, selectRows } from './run-groups.ts';
+import { parseArguments, readBefore, runGroups, selectRows } from './run-groups.ts';
 
 /**
  * `npm run bench -- client [--before FOLDER] [--cloud] [--runs N] [--rows TEXT]`: compares
@@ -26,9 +25,7 @@ import { parseArguments, runGroups, selectRows } from './run-groups.ts';
  */
 export async function benchClient(...args: string[]): Promise<void> {
   const { values } = parseArguments(args, { before: 'string', cloud: 'boolean' });
-  const before = values['before']?.toString();
-  if (before !== undefined && !existsSync(join(before, 'dist/main.js')))
-    throw new StartupError(`--before ${before}: expected a checkout after "npm run build"`);
+  const before = readBefore(values);
   const startBeside =
     <System>(startBaseline: (scope: TeardownScope) => Promise<System>) =>
     async (scope: TeardownScope) => [
@@ -54,17 +51,7 @@ export async function benchClient(...args: string[]): Promise<void> {
 const schedule = { warmUpMs: 24_000, turnMs: 700 };
 const [batchSize, batchCallers, historySize, nameCount] = [1000, 4, 100_000, 1000];
 
-/** Each has about 190 bytes. */
-const events = Array.from({ length: batchSize }, () => ({
-  id: randomBytes(16).toString('hex'),
-  type: 'order.created',
-  user: randomInt(1e5),
-  at: new Date().toISOString(),
-  amount: randomInt(1e5) / 100,
-  currency: 'EUR',
-  source: 'checkout-service',
-  region: 'eu-west-1',
-}));
+const events = Array.from({ length: batchSize }, createEvent);
 const [event = {}] = events;
 const pickName = (): string => keyName(randomInt(nameCount));
 

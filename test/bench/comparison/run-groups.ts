@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
@@ -57,6 +58,13 @@ export function parseArguments(
     const names = all.map(([name]) => `--${name}`);
     throw new StartupError(`${(error as Error).message}\nOptions: ${names.join(', ')}`);
   }
+}
+
+/** Returns the folder of `--before`, which must hold a built checkout. */
+export function readBefore(values: Values): string | undefined {
+  const before = values['before']?.toString();
+  if (before === undefined || existsSync(join(before, 'dist/main.js'))) return before;
+  throw new StartupError(`--before ${before}: expected a checkout after "npm run build"`);
 }
 
 export function selectRows(values: Values, allGroups: readonly Group[]): Selection {
