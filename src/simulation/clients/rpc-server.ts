@@ -57,16 +57,17 @@ export function startRpc(
 }
 
 /** The context lacks security, files and diagnostics, which writes, reads and watches do not use. */
-function createHandlers({ host, replica }: SimulatedProcess, env: Environment) {
+function createHandlers({ host, replica, archive }: SimulatedProcess, env: Environment) {
   const nodeId = replica.identity.id;
   const credentials = { current: { mode: 'off' } };
   const context = {
     ...host,
     nodeId,
+    archive,
     access: new AccessControl({ ...host, credentials } as unknown as AccessContext),
     cluster: () => host.host.view().cluster,
     callers: new Set(),
     onRequestError: (error: unknown) => env.fail(`${nodeId} failed a request: ${error}`),
   };
-  return createClientHandlers(context as ServerContext) as unknown as Record<string, Handler>;
+  return createClientHandlers(context as unknown as ServerContext) as unknown as Record<string, Handler>;
 }
