@@ -15,7 +15,7 @@ export const memberConditions = {
     summary: 'At least 80 % of the memory quota is used',
     remedy:
       'Delete keys or finished jobs, trim streams, or give the servers that set the quota more memory.',
-    limits: ['limits.memoryQuotaBytes', 'quotaExceeded'],
+    limits: ['limits.memoryQuotaBytes', 'quotaExceeded', 'Streams'],
   },
   claimsHeld: {
     check: 'quota',

@@ -69,5 +69,6 @@ function createHandlers({ host, replica, archive }: SimulatedProcess, env: Envir
     callers: new Set(),
     onRequestError: (error: unknown) => env.fail(`${nodeId} failed a request: ${error}`),
   };
-  return createClientHandlers(context as unknown as ServerContext) as unknown as Record<string, Handler>;
+  const handlers = createClientHandlers(context as unknown as ServerContext);
+  return handlers as unknown as Record<string, Handler>;
 }
