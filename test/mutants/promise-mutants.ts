@@ -34,7 +34,8 @@ export const promiseMutants: readonly Mutant[] = [
     inFile('sdk/client/consumer.ts', '!hasFinished && commits.length === 0', 'false'),
   ),
   mutant(
-    'clients: a holder learns too late that its lock is lost',
+    'clients: a holder that renews late relies on its lock beyond the TTL',
+    inFile('sdk/client/lease-keeper.ts', 'renewalShare = 0.2', 'renewalShare = 2'),
     inFile('sdk/client/lease-keeper.ts', 'validShare = 0.8', 'validShare = 3'),
   ),
   withFocus('cutClient')(
