@@ -88,7 +88,8 @@ async function checkQueries(): Promise<void> {
     (query, id) => ({ id, leftMs: 60_000, query }),
   );
   const run = async () => ({ answer: answers.shift()?.(), guarantee: { consistency: 'local' } });
-  const { replies, logged } = invoke<QueriesReply>('Queries', { queries: { run } }, { queries });
+  const parts = { queries: { run }, requests: { confirmTogether: (start: () => void) => start() } };
+  const { replies, logged } = invoke<QueriesReply>('Queries', parts, { queries });
   const allReplies = () => replies.flatMap(message => message.replies ?? []);
   await until('all replies', () => allReplies().length === queries.length);
   assert.deepEqual(
