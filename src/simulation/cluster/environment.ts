@@ -55,7 +55,7 @@ export type Environment = {
 };
 
 /** Runs events until `isDone` holds or the time is up, and returns whether it holds. */
-export type RunUntil = (endMs: number, isDone: () => boolean) => Promise<boolean>;
+export type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 /** Schedules work within one process lifetime. Pending work is dropped when the process exits. */
 export type ProcessLifetime = {

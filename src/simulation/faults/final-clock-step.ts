@@ -1,6 +1,6 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { isMember } from '../../consensus/state/quorum.ts';
-import type { Environment } from '../cluster/environment.ts';
+import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { findLatestLeader } from './operator.ts';
@@ -9,7 +9,7 @@ import { findLatestLeader } from './operator.ts';
 export async function assertDatesFollowClock(
   servers: readonly SimulatedServer[],
   { options, coverage, now }: Pick<Environment, 'options' | 'coverage' | 'now'>,
-  runUntil: (endMs: number, isDone: () => boolean) => Promise<boolean>,
+  runUntil: RunUntil,
 ): Promise<void> {
   const leader = servers.find(({ isLeader }) => isLeader);
   if (!options.faultKinds.includes('setClock') || (leader?.level ?? 0) < featureLevels.clockSteps)

@@ -1,11 +1,9 @@
 import { isMember } from '../../consensus/state/quorum.ts';
 import { hasVerified } from '../checkers/hash-checker.ts';
-import type { Environment } from '../cluster/environment.ts';
+import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { findLatestLeader } from './operator.ts';
-
-type RunUntil = (endMs: number, isDone: () => boolean) => Promise<boolean>;
 
 /** Checks that every member finds its final state equal to the majority's. */
 export async function assertHashesAgree(

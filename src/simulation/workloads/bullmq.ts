@@ -1,7 +1,7 @@
 import { getJobId } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
-import type { Environment } from '../cluster/environment.ts';
+import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { mixSeed, Random } from '../core/random.ts';
@@ -20,8 +20,6 @@ const ttlMaxMs = 1000;
 /** Only the leader resumes a scheduler, and an import can add jobs that never finish. */
 const unsentOperations: ReadonlySet<string> = new Set(['bullmq.resume', 'bullmq.import']);
 const addingOperations: ReadonlySet<string> = new Set(['bullmq.add', 'bullmq.stage']);
-
-type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 /**
  * Clients that send BullMQ's operations to the queues of the job workload, whose workers compete

@@ -9,7 +9,7 @@ import { jobs as machine } from '../../machines/jobs/machine.ts';
 import { evictionGraceMs } from '../../machines/jobs/retention.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import { singleOperation, type TransactionResult } from '../../machines/runtime/transaction.ts';
-import type { Environment } from '../cluster/environment.ts';
+import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { ClaimedJobs } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
@@ -53,7 +53,6 @@ function requireResult<Op extends OperationResult['op']>(
  * Runs the simulation until `isDone` returns true or `endMs` is reached. Returns whether it is
  * done.
  */
-type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 /** The job queue workload: a producer, several workers and their gateway. */
 export class JobWorkload {

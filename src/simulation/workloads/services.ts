@@ -2,7 +2,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import type { NodeId } from '../../common/types.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { defaultPolicy, noPolicyChange } from '../../machines/services/state.ts';
-import type { Environment } from '../cluster/environment.ts';
+import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import type { SimulationOptions } from '../core/options.ts';
@@ -18,7 +18,6 @@ import { SimulatedRuntime } from './service-driver.ts';
  * Runs the simulation until `isDone` returns true or `endMs` is reached. Returns whether it is
  * done.
  */
-type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 const convergenceTimeoutMs = 300_000;
 const meanChangeIntervalMs = 6000;
