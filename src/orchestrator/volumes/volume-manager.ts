@@ -84,7 +84,9 @@ export class VolumeManager {
   ): Promise<InstanceSpec> {
     const { store } = this.#options;
     const imageVolumes = usesStore ? await store.listImageVolumes(spec, signal) : [];
-    if (imageVolumes.length === 0 && !hasMounts(spec)) return spec;
+    const mountsAny = imageVolumes.length > 0 || hasMounts(spec);
+    if (!mountsAny && !(usesStore && (await this.#retry(() => this.#hasImageVolume(spec), signal))))
+      return spec;
     if (imageVolumes.length > volumesPerUnitMax)
       throw new Error(`its images declare more than ${volumesPerUnitMax} volumes`);
     const request = { instance: spec.instance, epoch: spec.epoch, imageVolumes };
@@ -96,6 +98,18 @@ export class VolumeManager {
     for (const volume of volumes) if (usesStore && volume.isMovable) await store.prepare(volume);
     signal.throwIfAborted();
     return withVolumes(spec, imageVolumes, volumes);
+  }
+
+  /**
+   * An earlier image may have declared a volume. The cluster counts that as used once the instance
+   * runs, so the agent must create it, for example after a move without its data.
+   */
+  async #hasImageVolume({ deployment, replica }: InstanceSpec): Promise<boolean> {
+    const { volumes } = await this.#options.backend.listVolumes();
+    return volumes.some(
+      volume =>
+        volume.kind === 'image' && volume.deployment === deployment && volume.replica === replica,
+    );
   }
 
   /** Returns undefined if the cluster does not track volumes yet. */
