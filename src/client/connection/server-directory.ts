@@ -41,7 +41,7 @@ export class ServerDirectory {
   readonly #silent = new WeakSet<ServerConnection>();
   /** It grows only while no server responds, so that a dead one delays no request for longer. */
   readonly #pollTimeout = new GrowingTimeout(pollTimeoutMs);
-  /** Polls since the last one that got a response. */
+  /** Polls since the last one that a member answered. */
   #failedPollCount = 0;
   #clusterIdLookup: Promise<void> | undefined;
   #stopPolling: (() => void) | undefined;
@@ -217,8 +217,20 @@ export class ServerDirectory {
     const connection = candidates[this.#pollIndex % candidates.length];
     if (connection === undefined) return;
     this.#failedPollCount += 1;
-    await this.#poll(connection, voters);
-    this.#failedPollCount = 0;
+    if (this.#failedPollCount > this.#entries.length) this.#pollOtherSeed().catch(() => undefined);
+    if (await this.#poll(connection, voters)) this.#failedPollCount = 0;
+  }
+
+  /** All known members may have been replaced by servers that only the seeds name. */
+  async #pollOtherSeed(): Promise<void> {
+    const others = this.#seedServers.filter(({ id }) => this.get(id) === undefined);
+    const seed = others[this.#failedPollCount % others.length];
+    if (seed === undefined) return;
+    const { connection } = this.#connect(seed);
+    const { description } = await connection
+      .describe(this.#pollTimeout.ms, { isBrief: true })
+      .finally(() => connection.close());
+    if (description?.config && !this.#isClosed) this.updateConfig(readConfig(description.config));
   }
 
   /** Asks the voters for the cluster ID, and all servers only if no voter knows it. */
@@ -243,8 +255,11 @@ export class ServerDirectory {
     });
   }
 
-  /** Polls one server. A majority of `deciders` determines the cluster ID. */
-  async #poll(connection: ServerConnection, deciders: readonly ServerConnection[]): Promise<void> {
+  /** Returns whether the server is a member. A majority of `deciders` determines the cluster ID. */
+  async #poll(
+    connection: ServerConnection,
+    deciders: readonly ServerConnection[],
+  ): Promise<boolean> {
     // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
     // Its cluster ID must then not count towards the majority.
     const hasIdentity = this.#clusterIdentity.isKnown;
@@ -258,6 +273,7 @@ export class ServerDirectory {
     if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);
     this.#updateClusterId(deciders, false);
     if (config !== undefined) this.updateConfig(config);
+    return config !== undefined;
   }
 
   #updateClusterId(deciders: readonly ServerConnection[], isFinal: boolean): void {

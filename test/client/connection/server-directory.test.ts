@@ -1,7 +1,9 @@
 import test from 'ava';
 import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
 import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
+import { ServerConnection } from '../../../src/client/connection/server-connection.ts';
 import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
+import { wait } from '../../../src/common/platform/system.ts';
 import { writeConfig } from '../../../src/transport/wire/gossip.ts';
 import { threeServers } from '../../consensus/fixtures.ts';
 
@@ -79,3 +81,32 @@ test('a new watch avoids a server that has not answered its poll', async t => {
   const picked = new Set(Array.from({ length: 2000 }, () => directory.pickResponsive()));
   t.deepEqual([picked.has('n0'), picked.size], [false, 49]);
 });
+
+test.serial(
+  'a client asks its other seeds once all members that it knows were removed',
+  async t => {
+    const withMembers = (at: number) => ({
+      ...threeServers,
+      id: { ...threeServers.id, version: threeServers.id.version + at },
+      members: threeServers.members.slice(at, at + 2),
+    });
+    let config = withMembers(0);
+    const { describe } = ServerConnection.prototype;
+    ServerConnection.prototype.describe = async function () {
+      const isMember = config.members.some(({ id }) => id === this.id);
+      return { description: { config: isMember ? writeConfig(config) : null } } as never;
+    };
+    const seeds = threeServers.members.map(({ id }) => ({ id, host: 'localhost', port: 1 }));
+    const directory = new ServerDirectory('test', seeds);
+    t.teardown(() => {
+      directory.close();
+      ServerConnection.prototype.describe = describe;
+    });
+    await directory.identify();
+    t.deepEqual(directory.config?.id, config.id);
+    config = withMembers(2);
+    directory.start();
+    while (directory.get(seeds[2]?.id) === undefined) await wait(50);
+    t.is(directory.connections.length, 1);
+  },
+);
