@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, executionAsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../common/platform/abort.ts';
 
 const currentCall = new AsyncLocalStorage<object>();
@@ -24,7 +24,7 @@ export async function runToCompletion(
   const cleanUps = [];
   const onStop = (): void => {
     // A handler whose promise has already settled was not interrupted, and its caller resumes first.
-    if (!stopSignal?.aborted || !isInHandler()) queueMicrotask(interrupt);
+    if (!stopSignal?.aborted || !isInHandler() || isInCallback()) queueMicrotask(interrupt);
     else
       for (const watched of [signal, stopSignal])
         cleanUps.push(onCheck(watched, () => isInHandler() && interrupt()));
@@ -38,6 +38,9 @@ export async function runToCompletion(
     for (const cleanUp of cleanUps) cleanUp();
   }
 }
+
+/** A timer or a socket that a handler has created inherits its context, but runs beside it. */
+const isInCallback = (): boolean => 'hasRef' in executionAsyncResource();
 
 /** Calls `listener` whenever code asks whether the signal has aborted. Returns a function that ends this. */
 function onCheck(signal: AbortSignal, listener: () => void): () => void {

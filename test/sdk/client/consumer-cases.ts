@@ -54,6 +54,16 @@ const stops: readonly (readonly [what: string, isDone: boolean, handler: Stopped
     },
   ],
   [
+    'has itself started the timer that stops the consumer',
+    false,
+    (_, stop) => new Promise(resolve => setTimeout(() => resolve(stop.abort()), 1)),
+  ],
+  [
+    'stops the consumer itself after a timer',
+    true,
+    (_, stop) => new Promise(resolve => setTimeout(resolve, 1)).then(() => stop.abort()),
+  ],
+  [
     'stops the consumer itself and then checks its signal',
     false,
     ({ signal }, stop) => [stop.abort(), signal.aborted],
