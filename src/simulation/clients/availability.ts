@@ -3,6 +3,7 @@ import { compareConfigIds } from '../../consensus/state/position.ts';
 import { getVoters, isMembershipStable, quorumSize } from '../../consensus/state/quorum.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
+import { getLeaseMaxMs } from '../core/options.ts';
 
 /** A failure is noticed, an election may be split once, and the new leader commits its backlog. */
 const failoverTimeouts = 8;
@@ -21,7 +22,9 @@ export function getServiceBoundMs(
     ({ slowness: { stepMs, syncMs, applyMs } }) =>
       options.timings.electionTimeoutMs + 5 * syncMs + 20 * (servers.length * stepMs + applyMs),
   );
-  return Math.ceil(failoverTimeouts * Math.max(...neededMs) + clientAllowanceMs);
+  // A new leader commits nothing until its predecessor's lease has ended on the slowest clock.
+  const leaseWaitMs = getLeaseMaxMs(options) * (1 + options.timings.clockDriftMax) ** 2;
+  return Math.ceil(failoverTimeouts * Math.max(...neededMs) + leaseWaitMs + clientAllowanceMs);
 }
 
 /**

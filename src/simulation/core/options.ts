@@ -172,6 +172,12 @@ export function getServerOptions(
 ): SimulationOptions {
   if (!options.hasUnequalLeases) return options;
   const random = new Random(mixSeed(options.seed, 9, Number(id.slice(1)), startCount));
-  const leaseMs = options.timings.leaseMs * random.pick([0.5, 1, 2, 4] as const);
+  const leaseMs = options.timings.leaseMs * random.pick(leaseFactors);
   return { ...options, timings: { ...options.timings, leaseMs } };
 }
+
+const leaseFactors = [0.5, 1, 2, 4] as const;
+
+/** The longest leader lease that any server may have granted. */
+export const getLeaseMaxMs = ({ timings, hasUnequalLeases }: SimulationOptions): number =>
+  timings.leaseMs * (hasUnequalLeases ? Math.max(...leaseFactors) : 1);
