@@ -62,7 +62,7 @@ export function takeChunk<Place extends BatchExtent>(
   return { places: found, rest: continueAfter(selection, searched) };
 }
 
-const countSelected = (
+export const countSelected = (
   selection: BatchSelection,
   { firstSeq, count }: Omit<BatchExtent, 'sizeBytes'>,
 ): number =>

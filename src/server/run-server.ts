@@ -34,7 +34,12 @@ import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
 import { DatabaseFile } from './lifecycle/database-file.ts';
 import { formatDiskError } from './lifecycle/disk-error-message.ts';
-import { createDiskStatus, logRecovery, monitorDiskSpace } from './lifecycle/disk-events.ts';
+import {
+  createDiskStatus,
+  logDamagedIndex,
+  logRecovery,
+  monitorDiskSpace,
+} from './lifecycle/disk-events.ts';
 import { publishDiskStatus } from './lifecycle/disk-monitor.ts';
 import { systemEnvironment } from './lifecycle/environment.ts';
 import {
@@ -148,6 +153,7 @@ async function start(
       synced: durationMs => server?.context.telemetry.synced(durationMs),
       failed: error => fatal(formatDiskError(error, join(dataRoot, nodeId))),
     },
+    onDamagedIndex: path => logDamagedIndex(path, eventLog),
     load: directory => loadState(directory, text => eventLog.log('warn', text)),
   });
   const addresses = new ListenAddresses(nodeId as NodeId, eventLog, options.settings?.bind);

@@ -36,6 +36,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
   readonly nodeId: string;
   readonly tailMaxBytes: number;
   readonly listener: LogStoreListener;
+  readonly onDamagedIndex?: (path: string) => void;
   /** Loads the newest snapshot. Called after locking the directory and before opening the log. */
   readonly load: (directory: string) => Promise<Loaded>;
   readonly segmentMaxBytes: number;
@@ -87,6 +88,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     });
     const sources = { fileSystem, directory: path, log, archive: otherStorage.archive };
     diskSpace.estimateCompactionBytes = () => estimateCompactionBytes(sources);
+    otherStorage.archive.onDamagedIndex = options.onDamagedIndex;
     void otherStorage.archive.indexAhead();
     const close = async (): Promise<void> => {
       diskSpace.stop();

@@ -18,22 +18,22 @@ export class LruCache<Key, Value> {
   }
 
   set(key: Key, value: Value, sizeBytes: number): void {
-    this.#delete(key);
+    this.delete(key);
     this.#sizeBytes += sizeBytes;
     if (this.#sizeBytes > this.#maxBytes) this.#evict();
     this.#items.set(key, { value, sizeBytes });
+  }
+
+  delete(key: Key): void {
+    this.#sizeBytes -= this.#items.get(key)?.sizeBytes ?? 0;
+    this.#items.delete(key);
   }
 
   /** Frees an eighth at once, because finding the oldest key of a Map passes all deleted ones. */
   #evict(): void {
     for (const key of this.#items.keys()) {
       if (this.#sizeBytes <= (7 / 8) * this.#maxBytes) return;
-      this.#delete(key);
+      this.delete(key);
     }
-  }
-
-  #delete(key: Key): void {
-    this.#sizeBytes -= this.#items.get(key)?.sizeBytes ?? 0;
-    this.#items.delete(key);
   }
 }

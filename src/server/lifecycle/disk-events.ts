@@ -34,6 +34,13 @@ export function logRecovery(
   }
 }
 
+export function logDamagedIndex(path: string, eventLog: EventLog): void {
+  eventLog.log(
+    'warn',
+    `the journal index ${path} is damaged and will be rebuilt; no entries are lost, but check the disk unless the machine has just crashed`,
+  );
+}
+
 /** Returns the storage health accessors of the server context. */
 export const createDiskStatus = (
   { metadata, space }: ServerStorage,

@@ -67,6 +67,8 @@ export class JournalArchive {
   readonly #writer: ArchiveWriter;
   readonly #index: ArchiveIndex;
   #expiredBefore = 1;
+  /** Receives the path of a damaged index file, which the archive then replaces. */
+  onDamagedIndex: ((path: string) => void) | undefined;
 
   private constructor(
     fileSystem: FileSystem,
@@ -82,6 +84,7 @@ export class JournalArchive {
       scan: (file, onBatch) => this.readFile(file, fileSystem, onBatch),
       takeIndex: file => this.#writer.takeIndex(file),
       list: () => this.#files,
+      onDamagedRun: path => this.onDamagedIndex?.(path),
     });
     this.#manifestStore = store;
     this.#manifest = computeManifest(files, store.archiveFloor);

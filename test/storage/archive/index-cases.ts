@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import type { BatchSelection } from '../../../src/common/journal-filter.ts';
-import { isIndexName } from '../../../src/storage/archive/archive-file.ts';
+import { isIndexName, toIndexPath } from '../../../src/storage/archive/archive-file.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { IndexedArchive, times } from './indexed-archive.ts';
@@ -136,9 +136,7 @@ export const indexCases: readonly Case[] = [
     async run() {
       for (const isFull of [false, true]) {
         const subject = await fill(17, 3, at => `s/${at % 4}`);
-        for (const path of subject.mergedRunPaths) subject.disk.remove(path);
-        for (const path of subject.runPaths) subject.disk.overwrite(path, Buffer.from('GRAFTIX1'));
-        await subject.restart();
+        await subject.restartAfterUpgrade();
         if (isFull) subject.disk.openLogFile = failToCreate(subject);
         const indexing = subject.archive.indexAhead();
         await Promise.all(times(300, at => subject.check({ stream: `s/${at % 4}` }, 100)));
@@ -146,6 +144,56 @@ export const indexCases: readonly Case[] = [
         assert.equal(subject.findText('GRAFTIX2').length, isFull ? 0 : 18);
         await subject.archive.close();
       }
+    },
+  },
+  {
+    title: 'a read after an upgrade takes only its blocks, and builds only a damaged index',
+    async run() {
+      const subject = await fill(4, 2500, at => (at % 1250 === 7 ? 'refunds/1' : `orders/${at}`));
+      await subject.restartAfterUpgrade();
+      for (const [selection, limit, blockCount] of [
+        [{ stream: 'refunds/1' }, 100, 8],
+        [{ stream: 'refunds/1', isDescending: true }, 1, 1],
+        [{ prefix: 'refunds/' }, 100, 8],
+        [{ prefix: 'orders/', firstSeq: 3000 }, 100, 3],
+      ] as const) {
+        const { bytes } = await measure(subject, selection, limit);
+        assert.ok(bytes < (blockCount + 2) * 16_384, `${JSON.stringify(selection)}: ${bytes}`);
+      }
+      assert.deepEqual(subject.findText('GRAFTIX2'), []);
+      const [path = ''] = subject.findText('GRAFTIX1');
+      const content = subject.disk.content(path);
+      content.write('refunds/2', content.lastIndexOf('refunds/1'));
+      subject.disk.overwrite(path, content);
+      await subject.check({ stream: 'refunds/1' }, 100);
+      assert.deepEqual(subject.findText('GRAFTIX2'), [path]);
+    },
+  },
+  {
+    title: 'a damaged run is reported once, and a missing or old index is not',
+    async run() {
+      const subject = await fill(20, 2, () => 'a');
+      const { disk } = subject;
+      const listReported = async (): Promise<string[]> => {
+        const paths: string[] = [];
+        await subject.restart();
+        subject.archive.onDamagedIndex = path => paths.push(path);
+        await Promise.all(times(30, () => subject.check({ stream: 'a' }, 100)));
+        await subject.archive.indexAhead();
+        return paths;
+      };
+      const [header = '', page = '', missing = ''] = subject.archive.files
+        .slice(16)
+        .map(({ path }) => toIndexPath(path));
+      const [merged = ''] = subject.mergedRunPaths;
+      disk.overwrite(header, disk.content(header).fill(1, 100, 101));
+      for (const path of [page, merged]) disk.overwrite(path, disk.content(path).fill(1, 2100));
+      disk.remove(missing);
+      const reported = await listReported();
+      assert.deepEqual([reported.length, new Set(reported)], [3, new Set([header, page, merged])]);
+      await subject.restartAfterUpgrade();
+      assert.deepEqual(await listReported(), []);
+      await subject.archive.close();
     },
   },
   {

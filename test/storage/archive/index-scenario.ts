@@ -37,6 +37,7 @@ export async function checkIndexedReads(seed: number): Promise<void> {
 }
 
 async function disturb(random: Random, subject: IndexedArchive, label: string): Promise<void> {
+  if (random.chance(0.15)) await upgrade(random, subject);
   if (random.chance(0.15)) {
     const secret = `erased/${subject.archive.lastSeq}`;
     await subject.addFile([{ stream: secret }, { stream: 'a' }]);
@@ -51,6 +52,11 @@ async function disturb(random: Random, subject: IndexedArchive, label: string): 
   }
   if (random.chance(0.15))
     await subject.restart(random.chance(0.3) ? subject.disk.afterPowerLoss(random) : undefined);
+}
+
+async function upgrade(random: Random, subject: IndexedArchive): Promise<void> {
+  await subject.restartAfterUpgrade();
+  if (random.chance(0.5)) void subject.archive.indexAhead();
 }
 
 function pickSelection(random: Random, subject: IndexedArchive, nowMs: number): BatchSelection {

@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import type { BatchSelection } from '../../../src/common/journal-filter.ts';
 import { readChunks } from '../../../src/formats/batch-chunks.ts';
 import { type ArchivedBatch, isSelected, toHole } from '../../../src/formats/journal-batch.ts';
+import { toIndexPath } from '../../../src/storage/archive/archive-file.ts';
 import type { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 import { openArchive, toAsync } from './archive-corruption.ts';
+import { encodeOldIndex } from './old-index-writer.ts';
 
 export type NewBatch = Pick<ArchivedBatch, 'stream'> & {
   readonly count?: number;
@@ -81,6 +83,18 @@ export class IndexedArchive {
     await this.archive.close();
     this.disk = disk;
     this.archive = await openArchive(disk);
+  }
+
+  /** Restarts with the indexes that release 0.8.0 would have left. */
+  async restartAfterUpgrade(): Promise<void> {
+    await this.archive.close();
+    for (const path of this.runPaths) this.disk.remove(path);
+    for (const file of this.archive.files) {
+      const index = await this.disk.openLogFile(toIndexPath(file.path));
+      await index.write(await encodeOldIndex(this.archive, file), 0);
+      await index.close();
+    }
+    await this.restart();
   }
 
   /** Fills in the range of all retained entries. */

@@ -19,10 +19,11 @@ import {
 } from '../archive-file.ts';
 import type { Place } from './format.ts';
 import { IndexMaintenance } from './maintenance.ts';
+import { OldIndexReader } from './old-index-reader.ts';
 import { type Probe, planProbe, readPlaces } from './probe.ts';
 import { DamagedRunError, type IndexRun } from './run.ts';
 import { type IndexedFiles, RunStore } from './run-store.ts';
-import { createFileNode, findRoot, type IndexNode, restoreTree } from './tree.ts';
+import { createFileNode, findRoot, getFile, type IndexNode, restoreTree } from './tree.ts';
 
 /** The runs that one chunk searches together. */
 const probesMax = 64;
@@ -36,6 +37,7 @@ export class ArchiveIndex {
   readonly #files: IndexedFiles;
   readonly #reader: RangeReader;
   readonly #store: RunStore;
+  readonly #old: OldIndexReader;
   readonly #maintenance: IndexMaintenance;
   /** The node of each file, by the file's path. */
   readonly #nodes = new Map<string, IndexNode>();
@@ -45,6 +47,7 @@ export class ArchiveIndex {
     this.#files = files;
     this.#reader = new RangeReader(fileSystem);
     this.#store = new RunStore(fileSystem, this.#reader, files);
+    this.#old = new OldIndexReader(this.#reader);
     this.#maintenance = new IndexMaintenance(this.#store, fileSystem, () => this.#listRoots());
     for (const file of files.list()) this.#nodes.set(file.path, createFileNode(file));
     const nodes = [...this.#nodes.values()];
@@ -53,8 +56,10 @@ export class ArchiveIndex {
     const mergedNames = restoreTree(nodes, [...names]);
     for (const name of names) if (!mergedNames.has(name)) fileSystem.remove(join(directory, name));
     // A run below a merged one cannot have an older format.
-    for (const node of nodes)
+    for (const node of nodes) {
       if (node.parent === undefined || unbuilt.has(node)) this.#prepare(node, 'get');
+      if (node.parent === undefined && !unbuilt.has(node)) this.#old.add(getFile(node));
+    }
   }
 
   /** Starts to build and merge runs in the background. Resolves once no such work is due. */
@@ -72,7 +77,10 @@ export class ArchiveIndex {
   /** Stops using the runs that cover a file. Call it when the file leaves the archive's list. */
   forget({ path }: Pick<ArchiveFile, 'path'>): void {
     const node = this.#nodes.get(path);
-    if (node !== undefined) this.#store.invalidate(node);
+    if (node !== undefined) {
+      this.#store.invalidate(node);
+      this.#old.forget(getFile(node));
+    }
     this.#nodes.delete(path);
     this.#reader.release(path);
     this.#maintenance.wake();
@@ -92,6 +100,21 @@ export class ArchiveIndex {
 
   /** Reads about the first `count` selected entries. Throws a CorruptFileError at a gap. */
   async select(selection: BatchSelection, count: number): Promise<BatchChunk> {
+    let rest = selection;
+    while (rest.firstSeq <= rest.lastSeq) {
+      const file = requireFile(
+        this.#files.list(),
+        rest.isDescending ? rest.lastSeq : rest.firstSeq,
+      );
+      if (!this.#old.has(file)) return this.#selectByRuns(rest, count);
+      const chunk = await this.#old.select(file, rest, count);
+      if (chunk.batches.length > 0) return chunk;
+      rest = chunk.rest;
+    }
+    return { batches: [], rest };
+  }
+
+  async #selectByRuns(selection: BatchSelection, count: number): Promise<BatchChunk> {
     const failedSeeds: number[] = [];
     for (;;) {
       try {
@@ -101,7 +124,7 @@ export class ArchiveIndex {
         const { seed } = error.run.identity;
         failedSeeds.push(seed);
         if (failedSeeds.filter(other => other === seed).length === failuresPerRunMax) throw error;
-        await this.#store.discard(error.run);
+        await this.#store.discard(error);
         this.#maintenance.wake();
       }
     }
@@ -116,7 +139,10 @@ export class ArchiveIndex {
       const files = this.#files.list();
       // The read may end before the gap.
       if (probes.length > 0 && (findFileFrom(files, seq)?.firstSeq ?? seq + 1) > seq) break;
-      const next = await this.#planIn(this.#getNode(requireFile(files, seq)), rest, missingCount);
+      const file = requireFile(files, seq);
+      // The file's run may not exist yet, and a read must not wait for its build.
+      if (probes.length > 0 && this.#old.has(file)) break;
+      const next = await this.#planIn(this.#getNode(file), rest, missingCount);
       probes.push(next);
       missingCount -= next.probe.expectedCount;
       rest = continueAfter(rest, next.probe.selection);
@@ -162,7 +188,7 @@ export class ArchiveIndex {
     for (let at = 0; at < places.length; at += 1) {
       const frame = frames[at];
       const payload = frame && openFrame(frame, (places[at] as Place).previousCrc >>> 0);
-      if (payload === undefined) throw new DamagedRunError(runs[at] as IndexRun);
+      if (payload === undefined) throw new DamagedRunError(runs[at] as IndexRun, 'frame');
       const batch = decodeBatch(payload);
       // The first and the last leaf of a prefix also list other streams.
       if (isSelected(selection, batch)) batches.push(batch);
@@ -171,8 +197,11 @@ export class ArchiveIndex {
   }
 
   #prepare(node: IndexNode, method: 'get' | 'replace'): void {
-    const { path } = node.files[0] as ArchiveFile;
-    this.#maintenance.add(async () => this.#nodes.get(path) === node && this.#store[method](node));
+    const file = getFile(node);
+    this.#maintenance.add(async () => {
+      if (this.#nodes.get(file.path) === node) await this.#store[method](node);
+      this.#old.forget(file);
+    });
   }
 
   #getNode({ path }: ArchiveFile): IndexNode {

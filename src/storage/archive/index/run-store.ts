@@ -5,12 +5,15 @@ import type { FileSystem, LogFile } from '../../fs/file-system.ts';
 import type { RangeReader } from '../../fs/range-reader.ts';
 import { type ArchiveFile, type BatchListener, findFileFrom } from '../archive-file.ts';
 import { IndexBuilder } from './builder.ts';
+import { indexMagic } from './format.ts';
 import { mergeRuns } from './merge.ts';
 import { DamagedRunError, IndexRun, PageCache } from './run.ts';
-import { attach, detachAncestors, type IndexNode } from './tree.ts';
+import { attach, detachAncestors, getFile, type IndexNode } from './tree.ts';
 
 /** The runs that a full or read-only disk could not take stay in memory, up to this size. */
 const unsavedMaxBytes = 32 * mebibyte;
+/** A scan lets the event loop run after this many batches, which take about half a millisecond. */
+const batchesPerStep = 128;
 
 export type IndexedFiles = {
   /** Reads a whole file. If it is damaged, records that and throws. */
@@ -19,6 +22,7 @@ export type IndexedFiles = {
   takeIndex(file: ArchiveFile): IndexBuilder | undefined;
   /** Returns the readable files in sequence order. */
   list(): readonly ArchiveFile[];
+  onDamagedRun(path: string): void;
 };
 
 /** `done` is set once the merge has a file. */
@@ -60,11 +64,12 @@ export class RunStore {
   }
 
   /** Stops using a damaged run. A new build reads the whole archive file, and so checks that too. */
-  async discard(run: IndexRun): Promise<void> {
+  async discard({ run, failedAt }: DamagedRunError): Promise<void> {
     const node = this.#nodes.get(run);
     // Concurrent reads find the same damage.
     if (node === undefined) return;
     this.#nodes.delete(run);
+    if (failedAt === 'page') this.#reportDamage(node);
     if (node.level === 0) await this.#track(node, this.#build(node));
     else this.#dropMerged(node);
   }
@@ -111,7 +116,7 @@ export class RunStore {
       requireWanted();
       attach(node);
     } catch (error) {
-      if (error instanceof DamagedRunError) await this.discard(error.run);
+      if (error instanceof DamagedRunError) await this.discard(error);
       if (!merge.isCancelled) throw error;
     } finally {
       this.#merge = undefined;
@@ -140,9 +145,20 @@ export class RunStore {
   async #open(node: IndexNode): Promise<IndexRun | undefined> {
     const run = await this.#openSaved(node);
     if (run !== undefined) return run;
+    if (!(await this.#hasOtherFormat(node))) this.#reportDamage(node);
     if (node.level === 0) return this.#build(node);
     this.#dropMerged(node);
     return undefined;
+  }
+
+  async #hasOtherFormat({ path }: IndexNode): Promise<boolean> {
+    const [magic] = await this.#reader.read([{ path, offset: 0, sizeBytes: indexMagic.length }]);
+    return magic !== undefined && !magic.equals(indexMagic) && /^GRAFTIX\d$/.test(`${magic}`);
+  }
+
+  /** A run is missing or empty after a crash, a deletion or on a full disk, which is no damage. */
+  #reportDamage({ path }: IndexNode): void {
+    if (this.#fileSystem.getSize(path) > 0) this.#files.onDamagedRun(path);
   }
 
   #dropMerged(node: IndexNode): void {
@@ -175,7 +191,7 @@ export class RunStore {
   }
 
   async #encode(node: IndexNode): Promise<Buffer> {
-    const file = node.files[0] as ArchiveFile;
+    const file = getFile(node);
     // The damage may be in a copy of the file that is still open.
     this.#reader.release(file.path);
     const steps = (this.#files.takeIndex(file) ?? (await this.#scan(file))).encode(node);
@@ -186,8 +202,10 @@ export class RunStore {
 
   async #scan(file: ArchiveFile): Promise<IndexBuilder> {
     const builder = new IndexBuilder();
+    let batchCount = 0;
     for await (const _ of this.#files.scan(file, (batch, end) => builder.add(batch, end))) {
       if (this.#isClosed) throw new Error('the archive is closed');
+      if (++batchCount % batchesPerStep === 0) await yieldToEventLoop();
     }
     return builder;
   }

@@ -50,10 +50,13 @@ export class PageCache {
 /** A run is damaged, or does not match an archive file. */
 export class DamagedRunError extends CorruptFileError {
   readonly run: IndexRun;
+  /** The failed check. The cause of a wrong frame is usually in the archive file. */
+  readonly failedAt: 'page' | 'frame';
 
-  constructor(run: IndexRun) {
+  constructor(run: IndexRun, failedAt: 'page' | 'frame' = 'page') {
     super(`the index of the journal entries from ${run.identity.firstSeq} on is damaged`);
     this.run = run;
+    this.failedAt = failedAt;
   }
 }
 

@@ -68,6 +68,9 @@ export function createParentNode(children: readonly IndexNode[]): IndexNode {
   };
 }
 
+/** Returns the file of a node of level 0. */
+export const getFile = ({ files }: IndexNode): ArchiveFile => files[0] as ArchiveFile;
+
 export const findRoot = (node: IndexNode): IndexNode =>
   node.parent === undefined ? node : findRoot(node.parent);
 
