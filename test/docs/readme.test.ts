@@ -86,7 +86,11 @@ test.serial(
     const backup = startProgram(t, backUp.trim().split(' '), options);
     await backup.waitFor(/following/);
 
-    t.regex(await runExample('Append to named streams'), /'placed'.*'confirmed'/);
+    // The examples must be right for more than one page.
+    const earlier = JSON.stringify(Array.from({ length: 1200 }, () => ({ type: 'seen' })));
+    await cluster.send('POST', '/put_all?stream=orders/17', earlier);
+    const types = `${'seen\n'.repeat(1200)}placed\nconfirmed\n`;
+    t.is(await runExample('Append to named streams'), types);
     t.is(await runExample('Consume each entry exactly once'), 'orders to ship: 1\n');
     await runExample('Keys and locks');
     await cluster.send('DELETE', '/v1/kv/paid-orders');
@@ -103,6 +107,6 @@ test.serial(
     const get = async (path: string) => (await fetch(`${url}${path}`)).json();
     t.is(await get('/v1/kv/paid-orders'), 1);
     t.like(await get('/v1/jobs'), { jobs: [{ queue: 'ship' }, undefined] });
-    t.like(await get('/v1/consumers'), { consumers: [{ name: 'shipping', next: 4 }] });
+    t.like(await get('/v1/consumers'), { consumers: [{ name: 'shipping', next: 1204 }] });
   },
 );

@@ -25,6 +25,18 @@ export const streamMutants: readonly Mutant[] = [
     inFile('machines/journal/stream-rows.ts', 'if (start !== match) continue;', 'start = match;'),
   ),
   mutant(
+    'scan: the pages come from two histories',
+    inFile('sdk/client/journal-scan.ts', 'history = page.history;', ''),
+  ),
+  mutant(
+    'scan: a stream that is deleted between two pages passes for complete',
+    inFile('sdk/client/journal-scan.ts', 'page !== firstPage', 'false'),
+  ),
+  mutant(
+    "consumers: the application's position is accepted after a restore has taken it back",
+    inFile('sdk/client/application-position.ts', 'from: next, history,', 'from: next,'),
+  ),
+  mutant(
     'read-ahead: a consumer gets entries that were trimmed before its commit',
     inFile('sdk/client/read-ahead.ts', ' && this.#epoch === previousEpoch', ''),
   ),

@@ -14,7 +14,7 @@ import {
   type FencedWriteOptions,
   prepareTransaction,
   runTransaction,
-  type TxnRequest,
+  type TxnArgument,
   type TxnResult,
 } from './transaction.ts';
 import type { ClientSession } from './transport.ts';
@@ -62,7 +62,7 @@ export class Client {
     const Success extends readonly TxnOperation[] = [],
     const Failure extends readonly TxnOperation[] = [],
   >(
-    request: TxnRequest<Success, Failure>,
+    request: TxnArgument<Success, Failure>,
     options: FencedWriteOptions = {},
   ): Promise<TxnResult<Success, Failure>> {
     return await runTransaction<Success, Failure>(

@@ -5,25 +5,27 @@ import { copyOptions } from '../../common/copy-arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { checkSurplus } from '../../common/errors/surplus-arguments.ts';
-import { type StreamFilter, toConsumerLock } from '../../common/journal-filter.ts';
+import { toConsumerLock } from '../../common/journal-filter.ts';
 import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
 import { system } from '../../common/platform/system.ts';
-import { timerMaxMs } from '../../common/types.ts';
 import { isError } from '../is-error.ts';
 import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { UnrepeatableError } from '../session/retry.ts';
+import { ApplicationPosition } from './application-position.ts';
 import { BatchSize } from './batch-size.ts';
-import { callFields } from './call-options.ts';
-import { all, callback, integer, milliseconds, object, optional } from './checks.ts';
 import { getConsumerHub } from './consumer-hub.ts';
+import {
+  type ConsumeOptions,
+  type ConsumerHandler,
+  HandlerTimeoutError,
+  type Operations,
+} from './consumer-options.ts';
 import { EntryWaiter } from './entry-waiter.ts';
 import { runToCompletion } from './handler-stop.ts';
-import { hasOneStreamFilter, streamFilterFields } from './journal-checks.ts';
-import { type JsonObject, type LogEntry, type LogPage, readPage } from './journal-entries.ts';
-import { checkTtl, defaultTtlMs } from './lease-keeper.ts';
+import { type LogPage, readPage } from './journal-entries.ts';
+import { defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
-import { pageMaxItems, type TxnOperation } from './operations.ts';
 import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
 import { ReadAhead } from './read-ahead.ts';
 import {
@@ -36,67 +38,10 @@ import {
 } from './transaction.ts';
 import type { ClientSession } from './transport.ts';
 
-type Operations = readonly TxnOperation[];
-
-type ConsumerContext = {
-  /**
-   * Runs a transaction whose `success` branch also stores the position after this batch, so that it
-   * takes effect exactly once. If no call succeeds, the handler gets the entries again, so the
-   * `failure` branch may only read.
-   */
-  commit<const Success extends Operations = [], const Failure extends Operations = []>(
-    request?: TxnRequest<Success, Failure>,
-  ): Promise<TxnResult<Success, Failure>>;
-  /** Aborts when the consumer stops, this process is no longer the active one, or time runs out. */
-  readonly signal: AbortSignal;
-};
-
-/**
- * If it returns without calling `commit`, the position is stored then, unless its `signal` has
- * aborted meanwhile. If it throws, it is retried with half as many entries.
- */
-export type ConsumerHandler<Data = JsonObject> = (
-  entries: LogEntry<Data>[],
-  context: ConsumerContext,
-) => unknown;
-
-export type ConsumeOptions = StreamFilter & {
-  /** Where a new consumer starts. Defaults to the oldest retained entry. */
-  readonly from?: number | undefined;
-  /** The maximum number of entries per batch, up to 10,000. Defaults to 100. */
-  readonly limit?: number | undefined;
-  /** Milliseconds until another process takes over from one that has died. Defaults to 10,000. */
-  readonly ttlMs?: number | undefined;
-  /**
-   * Milliseconds after which a call of the handler counts as failed and can no longer commit. A
-   * standby then takes over, or else this process retries. Defaults to no limit.
-   */
-  readonly handlerTimeoutMs?: number | undefined;
-  /** Receives each error that is followed by a retry. Defaults to a process warning. */
-  readonly onError?: ((error: unknown) => void) | undefined;
-  /** Stops the consumer. The call rejects with the signal's reason once the handler has returned. */
-  readonly signal?: AbortSignal | undefined;
-  /** Time limit of each request in milliseconds. Defaults to the client's. */
-  readonly timeoutMs?: number | undefined;
-};
-
-export const checkConsumeOptions = all(
-  object(
-    {
-      ...streamFilterFields,
-      from: optional(integer(1)),
-      limit: optional(integer(1, pageMaxItems)),
-      ttlMs: checkTtl,
-      handlerTimeoutMs: optional(milliseconds(1, timerMaxMs)),
-      onError: optional(callback),
-      ...callFields,
-    },
-    { batchSize: 'use "limit"' },
-  ),
-  hasOneStreamFilter,
-);
-
 const noEffects: PreparedTransaction = { compare: [], success: [], failure: [] };
+const changed = { ready: false, changed: true, from: 0 };
+const effectsBesideDatabase =
+  'with "loadPosition", operations in the cluster could be lost or repeated, so this call had no effect; use a second consumer for them';
 const defaultLimit = 100;
 /** A failed consumer should not wait long to store its error. */
 const errorTimeoutMs = 3000;
@@ -126,10 +71,6 @@ type Position = {
   readonly history?: string | undefined;
 };
 
-class HandlerTimeoutError extends Error {
-  override readonly name = 'TimeoutError';
-}
-
 /** Runs one call of `client.log.consume`. */
 export class Consumer<Data> {
   readonly #session: ClientSession;
@@ -139,6 +80,9 @@ export class Consumer<Data> {
   readonly #scope: AbortScope;
   readonly #size: BatchSize;
   readonly #reader: ReadAhead<Data>;
+  readonly #application: ApplicationPosition | undefined;
+  /** The end of the journal at the first read. */
+  #initialLast: number | undefined;
   #failures = 0;
   #storedError: string | undefined;
 
@@ -157,6 +101,8 @@ export class Consumer<Data> {
     this.#reader = new ReadAhead((range, signal) =>
       readPage(session, { stream, prefix, timeoutMs, signal, ...range }),
     );
+    this.#application =
+      options.loadPosition && new ApplicationPosition(session, name, this.#options);
     this.#scope = new AbortScope(options.signal, session.closing);
   }
 
@@ -165,7 +111,7 @@ export class Consumer<Data> {
     try {
       // This happens only once, so that a standby does not recreate a consumer that was removed.
       await this.#open(signal);
-      for (;;) await this.#takeTurn(signal);
+      for (let isDone = false; !isDone; ) isDone = await this.#takeTurn(signal);
     } catch (error) {
       if (!signal.aborted) throw error;
       if (signal.reason !== this.#session.closing.reason) throw signal.reason;
@@ -190,8 +136,11 @@ export class Consumer<Data> {
     );
   }
 
-  /** Waits for the lock, and works until the lock is lost, the handler hangs or the cluster fails. */
-  async #takeTurn(signal: AbortSignal): Promise<void> {
+  /**
+   * Waits for the lock, and works until the lock is lost, the handler hangs or the cluster fails.
+   * Returns whether it has stopped because of `untilCaughtUp`.
+   */
+  async #takeTurn(signal: AbortSignal): Promise<boolean> {
     const { ttlMs = defaultTtlMs, timeoutMs } = this.#options;
     const options = { ttlMs, timeoutMs, signal, waitMs: Number.POSITIVE_INFINITY };
     try {
@@ -202,24 +151,31 @@ export class Consumer<Data> {
         options,
         getConsumerHub(this.#session).getRenewals(ttlMs),
       );
+      return true;
     } catch (error) {
       if (finalCodes.includes(getCode(error))) throw error;
       signal.throwIfAborted();
       this.#report(error);
       await sleep(computeBackoffMs(this.#failures++, outageBackoff), signal);
+      return false;
     }
   }
 
-  async #work(lock: HeldLock): Promise<never> {
+  async #work(lock: HeldLock): Promise<void> {
     const { signal } = lock;
     const waiter = new EntryWaiter(this.#session, this.#options, signal);
     try {
       for (let position: Position | undefined; ; ) {
-        const batch = await this.#readBatch(position ?? (await this.#readPosition(signal)), signal);
-        const { end, history } = batch;
-        position = (await this.#process(batch, lock)) ? { next: end, from: end } : undefined;
+        const batch = await this.#readBatch(position ?? (await this.#readPosition(lock)), signal);
+        position = await this.#process(batch, lock);
+        if (position !== undefined && this.#hasCaughtUp(batch)) return;
         if (position === undefined || batch.next !== undefined) waiter.stop();
-        else position = await this.#waitForWork({ ...position, history }, waiter, signal);
+        else
+          position = await this.#waitForWork(
+            { ...position, history: batch.history },
+            waiter,
+            signal,
+          );
       }
     } finally {
       waiter.stop();
@@ -227,11 +183,18 @@ export class Consumer<Data> {
     }
   }
 
+  #hasCaughtUp({ next = Number.POSITIVE_INFINITY, last }: Batch<Data>): boolean {
+    this.#initialLast ??= last;
+    return this.#options.untilCaughtUp === true && next > this.#initialLast;
+  }
+
   async #readBatch({ next, from, history }: Position, signal: AbortSignal): Promise<Batch<Data>> {
     const range = { from: from || undefined, history, limit: this.#size.value };
     try {
       const page = await this.#reader.read(range, signal);
-      return { ...page, from: next, end: page.next ?? page.last + 1 };
+      // A restore that takes back only entries of other streams must not affect the application.
+      const end = this.#application ? (page.entries.at(-1)?.seq ?? next - 1) + 1 : findEnd(page);
+      return { ...page, from: next, end };
     } catch (error) {
       const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
       throw isOvertaken ? this.#createOvertakenError(from, error.oldest) : error;
@@ -244,7 +207,11 @@ export class Consumer<Data> {
     waiter: EntryWaiter,
     signal: AbortSignal,
   ): Promise<Position | undefined> {
-    const outcome = await this.#waitInCluster(position, signal);
+    const scope = new AbortScope(signal);
+    const waits = [this.#waitInCluster(position, scope.signal)];
+    if (this.#application)
+      waits.push(this.#application.waitForChange(position.next, scope.signal).then(() => changed));
+    const outcome = await Promise.race(waits).finally(() => scope.abort());
     if (outcome !== undefined) waiter.stop();
     else await waiter.wait({ from: position.from, history: position.history }, idleCheckMs);
     return outcome?.ready ? { ...position, from: outcome.from } : undefined;
@@ -258,7 +225,8 @@ export class Consumer<Data> {
     );
   }
 
-  async #readPosition(signal: AbortSignal): Promise<Position> {
+  async #readPosition(lock: HeldLock): Promise<Position> {
+    const { signal } = lock;
     const { stream, prefix, timeoutMs } = this.#options;
     const name = this.#name;
     const {
@@ -270,9 +238,32 @@ export class Consumer<Data> {
       const detail = `the consumer "${name}" was removed, or is not in the restored backup`;
       throw new RequestProblem('consumerNotFound', detail, 'Call consume again to create it.');
     }
-    if (stored.overtaken) throw this.#createOvertakenError(stored.next);
     this.#storedError = stored.error;
+    if (this.#application)
+      return await this.#followApplication(this.#application, stored.next, lock);
+    if (stored.overtaken) throw this.#createOvertakenError(stored.next);
     return { next: stored.next, from: stored.next };
+  }
+
+  /** Moves the cluster's position to the application's, so that the lag and the alerts are true. */
+  async #followApplication(
+    application: ApplicationPosition,
+    storedNext: number,
+    lock: HeldLock,
+  ): Promise<Position> {
+    const { next, history } = await application.load(lock.signal).catch(async (error: unknown) => {
+      await this.#storeError(error, storedNext);
+      if (getCode(error) === 'restored' || error instanceof InvalidArgumentError)
+        this.#scope.abort(error);
+      throw error;
+    });
+    if (next < storedNext)
+      this.#report(new Error(`the application's position went back from ${storedNext} to ${next}`));
+    if (next !== storedNext) {
+      await this.#commit({ from: storedNext, end: next, history }, noEffects, lock);
+      this.#storedError = undefined;
+    }
+    return { next, from: next, history };
   }
 
   #createOvertakenError(next: number, oldest?: number): ClusterError {
@@ -285,8 +276,8 @@ export class Consumer<Data> {
     );
   }
 
-  /** Returns false if the batch has failed. */
-  async #process(page: Batch<Data>, lock: HeldLock): Promise<boolean> {
+  /** Returns the position after the batch, or undefined if the batch has failed. */
+  async #process(page: Batch<Data>, lock: HeldLock): Promise<Position | undefined> {
     let batch = page;
     try {
       if (batch.entries.length > 0) {
@@ -296,17 +287,19 @@ export class Consumer<Data> {
       } else if (batch.end > batch.from) await this.#commit(batch, noEffects, lock);
     } catch (error) {
       await this.#recover(error, batch, lock);
-      return false;
+      return undefined;
     }
     this.#size.recordSuccess(batch.entries.length);
     this.#failures = 0;
     this.#storedError = undefined;
-    return true;
+    // After a restore, the cluster's position is right, but the application's may be ahead.
+    return { next: batch.end, from: findEnd(batch), history: this.#application && batch.history };
   }
 
   async #moveToFirstEntry(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {
     const from = batch.entries[0]?.seq ?? batch.from;
-    if (from !== batch.from) await this.#commit({ ...batch, end: from }, noEffects, lock);
+    if (from === batch.from || this.#application) return batch;
+    await this.#commit({ ...batch, end: from }, noEffects, lock);
     return { ...batch, from };
   }
 
@@ -371,10 +364,11 @@ export class Consumer<Data> {
       prepared.catch(() => undefined);
       const call = Promise.allSettled(commits).then(async earlier => {
         deadline?.throwIfAborted();
-        if (!earlier.some(hasSucceeded)) return this.#commit(batch, await prepared, lock);
-        const error = new InvalidArgumentError(
-          `commit: the entries ${batch.entries[0]?.seq} to ${batch.end - 1} are already committed, so this call had no effect; pass the operations for all entries of a batch to one call`,
-        );
+        const misuse = earlier.some(hasSucceeded)
+          ? `the entries ${batch.entries[0]?.seq} to ${batch.end - 1} are already committed, so this call had no effect; pass the operations for all entries of a batch to one call`
+          : this.#application && args[0] !== undefined && effectsBesideDatabase;
+        if (!misuse) return this.#commit(batch, await prepared, lock);
+        const error = new InvalidArgumentError(`commit: ${misuse}`);
         // A retry would get the next batch, and lose the rest of its effects in the same way.
         this.#scope.abort(error);
         throw error;
@@ -385,9 +379,10 @@ export class Consumer<Data> {
       return call as never;
     };
     const { signal } = lock;
+    const { from, end, history } = batch;
     signal.throwIfAborted();
     // The handler may empty its array, which a retry needs.
-    const run = () => this.#handler([...batch.entries], { commit, signal });
+    const run = () => this.#handler([...batch.entries], { commit, signal, from, end, history });
     try {
       const hasFinished = await runToCompletion(run, signal, this.#options.signal);
       if (!hasFinished && commits.length === 0) throw signal.reason;
@@ -400,7 +395,7 @@ export class Consumer<Data> {
   }
 
   async #commit(
-    { from, end, history }: Batch<Data>,
+    { from, end, history }: Pick<Batch<Data>, 'from' | 'end' | 'history'>,
     request: PreparedTransaction,
     fence: HeldLock,
   ): Promise<TxnResult<Operations, Operations>> {
@@ -441,6 +436,8 @@ const prepareCommit = (args: CommitArguments): Promise<PreparedTransaction> =>
 
 const hasSucceeded = (outcome: PromiseSettledResult<{ readonly succeeded: boolean }>): boolean =>
   outcome.status === 'fulfilled' && outcome.value.succeeded;
+
+const findEnd = ({ next, last }: LogPage<unknown>): number => next ?? last + 1;
 
 const describeEntries = ({ entries }: LogPage<unknown>): string =>
   entries.length === 1

@@ -6,7 +6,7 @@ export type { CallOptions, WriteOptions } from './call-options.ts';
 export type { Client } from './client.ts';
 export type { ClusterInfo, ClusterStatus, MemberStatus } from './cluster-status.ts';
 export type { KeyTest, TxnComparison } from './comparisons.ts';
-export type { ConsumeOptions, ConsumerHandler } from './consumer.ts';
+export type { ConsumeOptions, ConsumerHandler } from './consumer-options.ts';
 export { type ClientOptions, createClient } from './create-client.ts';
 export type { Election, Leadership } from './election.ts';
 export { LeaseLostError, ValueFormatError } from './errors.ts';

@@ -9,13 +9,13 @@ import {
 } from '../session/subscription.ts';
 import { AppendQueue } from './appends/append-queue.ts';
 import { type CallOptions, callFields, checkCallOptions } from './call-options.ts';
-import { all, callback, integer, object, oneOf, optional, text } from './checks.ts';
+import { all, boolean, callback, integer, object, oneOf, optional, text } from './checks.ts';
+import { Consumer } from './consumer.ts';
 import {
   type ConsumeOptions,
-  Consumer,
   type ConsumerHandler,
   checkConsumeOptions,
-} from './consumer.ts';
+} from './consumer-options.ts';
 import { hasBacklog, readBacklog } from './journal-backlog.ts';
 import {
   appendTargetFields,
@@ -37,6 +37,7 @@ import {
   readPage,
   type TailPosition,
 } from './journal-entries.ts';
+import { type LogScan, type LogScanOptions, scanEntries } from './journal-scan.ts';
 import { type TrimOptions, type TrimResult, trimEntries } from './journal-trim.ts';
 import { type AppendResult, type AppendTarget, checkEntries, pageMaxItems } from './operations.ts';
 import { type FencedWriteOptions, fencedWriteFields } from './transaction.ts';
@@ -84,6 +85,18 @@ const checkRead = all(
   }),
   hasOneStreamFilter,
 );
+const checkScan = all(
+  object(
+    {
+      ...selectionFields,
+      until: checkTime,
+      pageSize: optional(integer(1, pageMaxItems)),
+      allowTruncated: optional(boolean),
+    },
+    { limit: 'use "pageSize", or leave the loop', order: 'use "read" for the newest entries' },
+  ),
+  hasOneStreamFilter,
+);
 const checkTail = all(
   object(selectionFields, { after: 'use "from", with the sequence number of the first entry' }),
   hasOneStreamFilter,
@@ -120,12 +133,23 @@ export class Journal {
   }
 
   /**
-   * Reads a page of entries. Rejects with `forgotten` if retention has dropped entry `from`.
-   * @example const { entries, next } = await client.log.read({ stream: 'orders/17' });
+   * Reads one page, by default of 100 entries; `scan` reads all. Rejects with `forgotten` if retention
+   * has dropped entry `from`.
+   * @example const { entries } = await client.log.read({ stream: 'orders/17', order: 'descend', limit: 1 });
    */
   async read<Data = JsonObject>(options: LogReadOptions = {}): Promise<LogPage<Data>> {
     checkRead(options, 'log.read: options');
     return await readPage(this.#session, copyOptions(options));
+  }
+
+  /**
+   * Yields the selected entries up to the end that the journal has when the loop begins. It throws
+   * `forgotten` if a stream has lost its first entries. `timeoutMs` applies to each page.
+   * @example for await (const { data } of client.log.scan({ stream: 'orders/17' })) console.log(data);
+   */
+  scan<Data = JsonObject>(options: LogScanOptions = {}): LogScan<Data> {
+    checkScan(options, 'log.scan: options');
+    return scanEntries(this.#session, copyOptions(options));
   }
 
   /**
@@ -164,7 +188,7 @@ export class Journal {
   /**
    * Passes batches of entries to `handler`, in order and at least once, and keeps the position in the
    * cluster. Of the processes that use one name, one is active. The call runs until the client
-   * closes, or rejects if the signal aborts or the consumer cannot continue.
+   * closes or `untilCaughtUp` ends it. It rejects if the signal aborts or the consumer cannot continue.
    * @example
    * await client.log.consume('counter', (entries, { commit }) =>
    *   commit({ success: [{ op: 'increment', key: 'count', by: entries.length }] }));
@@ -232,8 +256,8 @@ export class Journal {
 guardMethods(
   Journal.prototype,
   'log',
-  { append: 2, read: 1, tail: 1, consume: 3, trim: 1, streams: 1, consumers: 1 },
-  ['tail'],
+  { append: 2, read: 1, scan: 1, tail: 1, consume: 3, trim: 1, streams: 1, consumers: 1 },
+  ['scan', 'tail'],
 );
 
 async function* decodeBatches<Data>(

@@ -41,6 +41,12 @@ export type TxnRequest<Success extends Operations, Failure extends Operations> =
   readonly failure?: Failure | undefined;
 };
 
+/** A request as an argument. The unions keep `op` a literal in operations that `map` creates. */
+export type TxnArgument<Success extends Operations, Failure extends Operations> = TxnRequest<
+  Success | Operations,
+  Failure | Operations
+>;
+
 type Results<Branch extends Operations> = {
   -readonly [Index in keyof Branch]: TxnOperationResult<Branch[Index]>;
 };

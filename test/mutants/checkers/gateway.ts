@@ -74,6 +74,10 @@ export const checkers: readonly Checker[] = [
     'reading ahead',
     async () => (await import('../../sdk/client/read-ahead-cases.ts')).readAheadCases,
   ),
+  fromCases(
+    'whole reads',
+    async () => (await import('../../sdk/client/whole-read-cases.ts')).wholeReadCases,
+  ),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases(
     'step replay',

@@ -152,7 +152,7 @@ export const consumerCases: readonly ConformanceCase[] = [
     title: 'a consumer splits a batch whose commit is too large',
     async run({ client, name: stream }) {
       const handler: ConsumerHandler = (entries, { commit }) =>
-        commit({ success: entries.map(() => ({ op: 'increment', key: stream }) as const) });
+        commit({ success: entries.map(() => ({ op: 'increment', key: stream })) });
       await (await start(client, 1100, handler, { stream, limit: 2000 })).reach(1100);
       assert.equal(await readCount(client, stream), 1100);
     },

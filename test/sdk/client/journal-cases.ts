@@ -5,10 +5,12 @@ import { until } from '../../fixtures/until.ts';
 import type { ConformanceCase } from './conformance.ts';
 import { consumerCases } from './consumer-cases.ts';
 import { startOrderedAppends } from './ordered-appends.ts';
+import { positionCases } from './position-cases.ts';
 import { range, take } from './streams.ts';
 
 export const journalCases: readonly ConformanceCase[] = [
   ...consumerCases,
+  ...positionCases,
   {
     title: "a new client's burst of appends is stored in the order of the calls",
     async run({ client, name }) {

@@ -114,6 +114,10 @@ const log: Table<Sdk.Journal> = {
       (await client.log.read({ limit: 10_000 })).entries.some(({ data }) => data['name'] === name);
     return read(find, true);
   },
+  async scan({ client, direct, name: stream }) {
+    const { first } = await direct.log.append([{}], { stream });
+    return read(async () => (await client.log.scan({ stream }).next()).value?.seq, first);
+  },
   async trim({ client, direct, name }) {
     await direct.log.append([{}], { stream: name });
     return write(

@@ -1,5 +1,5 @@
 import type { TxnOperation } from '../../client/operations.ts';
-import type { FencedWriteOptions, TxnRequest, TxnResult } from '../../client/transaction.ts';
+import type { FencedWriteOptions, TxnArgument, TxnResult } from '../../client/transaction.ts';
 import type { Untyped } from '../../untyped.ts';
 import type { JobOptions } from '../job-options.ts';
 import type { CompleteJob } from '../worker/transactional-completion.ts';
@@ -42,7 +42,7 @@ type CommitStep = <
   Result = unknown,
 >(
   result: Result,
-  request?: TxnRequest<Success, Failure>,
+  request?: TxnArgument<Success, Failure>,
   options?: FencedWriteOptions,
 ) => Promise<TxnResult<Success, Failure> & Committed<Result>>;
 

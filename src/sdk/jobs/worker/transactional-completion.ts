@@ -8,7 +8,7 @@ import {
   type FencedWriteOptions,
   prepareTransaction,
   runTransaction,
-  type TxnRequest,
+  type TxnArgument,
   type TxnResult,
 } from '../../client/transaction.ts';
 import type { PatientOptions } from '../../session/patience.ts';
@@ -21,7 +21,7 @@ export type CompleteJob = <
   const Failure extends readonly TxnOperation[] = [],
 >(
   result: unknown,
-  request?: TxnRequest<Success, Failure>,
+  request?: TxnArgument<Success, Failure>,
   options?: FencedWriteOptions,
 ) => Promise<TxnResult<Success, Failure>>;
 

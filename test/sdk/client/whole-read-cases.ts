@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { ApplicationPosition } from '../../../src/sdk/client/application-position.ts';
+import { scanEntries } from '../../../src/sdk/client/journal-scan.ts';
+import type { ClientSession } from '../../../src/sdk/client/transport.ts';
+import type { Case } from '../../fixtures/cases.ts';
+
+/** A stream of four entries. A restore takes back those after the first. */
+function createJournal() {
+  const journal = { seqs: [1, 2, 3, 4], history: '0' };
+  async function readEntries({ from = 1, limit = 100, history = journal.history }) {
+    if (history !== journal.history && from > 2) throw new ClusterError('restored', 'taken back');
+    const rest = journal.seqs.filter(seq => seq >= from);
+    const entries = rest.slice(0, limit).map(seq => ({ seq, data: {} }));
+    return { entries, next: rest[limit], last: 4, first_kept: 1, history: journal.history };
+  }
+  const read = (_: unknown, send: (transport: object) => unknown) => send({ readEntries });
+  return { journal, session: { read } as unknown as ClientSession };
+}
+
+export const wholeReadCases: readonly Case[] = [
+  ...(
+    [
+      ['a restore', { history: '1' }, 'restored'],
+      ['the deletion of its stream', { seqs: [] }, 'forgotten'],
+    ] as const
+  ).map(([what, change, code]) => ({
+    title: `a scan fails after ${what} between two pages`,
+    async run() {
+      const { journal, session } = createJournal();
+      const scan = async () => {
+        for await (const _ of scanEntries(session, { stream: 'a', pageSize: 2 }))
+          Object.assign(journal, change);
+      };
+      await assert.rejects(scan, { code });
+    },
+  })),
+  {
+    title: "an application's position is refused only if a restore has taken back its entry",
+    async run() {
+      const { journal, session } = createJournal();
+      journal.history = '1';
+      const load = (next: number) =>
+        new ApplicationPosition(session, 'c', {
+          loadPosition: () => ({ next, history: '0' }),
+        }).load(new AbortController().signal);
+      assert.deepEqual(await load(2), { next: 2, history: '0' });
+      await assert.rejects(load(3), { code: 'restored' });
+    },
+  },
+];
