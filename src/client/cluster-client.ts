@@ -31,7 +31,7 @@ import { type WorkListener, WorkStream } from './connection/work-stream.ts';
 import type { JournalPage } from './read/journal-page.ts';
 import { type Read, type ReadOptions, sendQuery } from './read/query.ts';
 import { readJournal, readJournalAt } from './read/read-journal.ts';
-import type { JournalRange } from './read/select-entries.ts';
+import type { JournalRange, LeaderRange } from './read/select-entries.ts';
 import { ClusterWatch, type WatchOptions } from './watch/cluster-watch.ts';
 import { changeMembers } from './write/change-members.ts';
 import type { CommandPipeline } from './write/command-pipeline.ts';
@@ -235,7 +235,7 @@ export class ClusterClient {
   }
 
   /** Reads a linearizable page of journal entries, without gaps. */
-  async readEntries(range: JournalRange, timeoutMs: number): Promise<JournalPage> {
+  async readEntries(range: LeaderRange, timeoutMs: number): Promise<JournalPage> {
     this.#argumentChecks?.readEntries(range, timeoutMs);
     const servers = this.servers.map(({ id }) => id);
     return await readJournal(

@@ -15,6 +15,9 @@ import { startPostmaster, startServers, startStandby } from './stores.ts';
 /** A loaded event. Its number is a string in PostgreSQL. */
 export type StoredEvent = { readonly seq: number | string };
 
+/** PostgreSQL has no such choice: its primary never confirms that it still is one. */
+export type Consistency = 'lease' | undefined;
+
 export type EventStore = {
   readonly name: string;
   cpuUs(): number;
@@ -22,8 +25,8 @@ export type EventStore = {
   fill(streams: readonly string[], version: number): Promise<unknown>;
   /** Prepares the filled store for the reads. */
   settle(): Promise<unknown>;
-  load(stream: string): Promise<readonly StoredEvent[]>;
-  loadNewest(stream: string): Promise<readonly StoredEvent[]>;
+  load(stream: string, consistency: Consistency): Promise<readonly StoredEvent[]>;
+  loadNewest(stream: string, consistency: Consistency): Promise<readonly StoredEvent[]>;
   /** Fails if the stream has changed since it was loaded. */
   append(stream: string, loaded: readonly StoredEvent[]): Promise<unknown>;
   /** Counts the first events of a category in a stored total, 100 per transaction. */
@@ -73,8 +76,11 @@ export async function startJournal(
       // On slow cores, applying the events takes long enough to cause a snapshot.
       console.log(`${name}: ${archivedSeq} of ${last} events are in the archive`);
     },
-    load: async stream => (await log.read({ stream, limit: 1000 })).entries,
-    loadNewest: async stream => (await log.read({ stream, order: 'descend', limit: 1 })).entries,
+    load: async (stream, consistency) =>
+      (await log.read({ stream, limit: 1000, ...(consistency && { consistency }) })).entries,
+    loadNewest: async (stream, consistency) =>
+      (await log.read({ stream, order: 'descend', limit: 1, ...(consistency && { consistency }) }))
+        .entries,
     append: (stream, loaded) =>
       log.append([createEvent()], { stream, after: Number(loaded.at(-1)?.seq ?? 0) }),
     async project(category, count) {

@@ -4,6 +4,7 @@ import { measure } from './bullmq-rows.ts';
 import { type Group, type Row, repeat } from './comparison/row.ts';
 import { parseArguments, readBefore, runGroups, selectRows } from './comparison/run-groups.ts';
 import {
+  type Consistency,
   type EventPlace,
   type EventStore,
   loadPostgresDriver,
@@ -48,16 +49,16 @@ async function fill(store: EventStore): Promise<EventStore> {
   return store;
 }
 
-const load = async (store: EventStore): Promise<void> =>
-  assert.equal((await store.load(pickName())).length, streamLength);
+const load = async (store: EventStore, consistency: Consistency): Promise<void> =>
+  assert.equal((await store.load(pickName(), consistency)).length, streamLength);
 
-const loadNewest = async (store: EventStore): Promise<void> =>
-  assert.equal((await store.loadNewest(pickName())).length, 1);
+const loadNewest = async (store: EventStore, consistency: Consistency): Promise<void> =>
+  assert.equal((await store.loadNewest(pickName(), consistency)).length, 1);
 
-async function runCommands(store: EventStore): Promise<void> {
+async function runCommands(store: EventStore, consistency: Consistency): Promise<void> {
   const stream = `carts/${randomUUID()}`;
   for (let count = 0; count < commandsPerStream; count += 1) {
-    const loaded = await store.load(stream);
+    const loaded = await store.load(stream, consistency);
     assert.equal(loaded.length, count);
     await store.append(stream, loaded);
   }
@@ -78,6 +79,17 @@ function createGroup(place: EventPlace, before: string | undefined): Group<Event
   });
   const createConsumerRow = (name: string, category: string, size: number): Row<EventStore> =>
     createRow(name, { size }, store => store.project(category, size));
+  /** Adds a row with lease reads, which the build in `before` may not have. */
+  const createReadRows = (
+    name: string,
+    options: Parameters<typeof createRow>[1],
+    call: (store: EventStore, consistency: Consistency) => Promise<void>,
+  ): Row<EventStore>[] => [
+    createRow(name, options, store => call(store, undefined)),
+    ...(before === undefined
+      ? [createRow(`${name}, lease`, { ...options, warmUpMs: 500 }, store => call(store, 'lease'))]
+      : []),
+  ];
   const many = { callers: 32, warmUpMs: 4000 };
   const size = commandsPerStream;
   return {
@@ -90,16 +102,20 @@ function createGroup(place: EventPlace, before: string | undefined): Group<Event
     ],
     // A concurrent row warms up the code for the next. The rows that add events come last.
     rows: [
-      createRow('Load a stream of 100 events, 32 callers', many, load),
-      createRow('The newest event of a stream, 32 callers', many, loadNewest),
-      createRow('Load a stream of 100 events, one caller', {}, load),
+      ...createReadRows('Load a stream of 100 events, 32 callers', many, load),
+      ...createReadRows('The newest event of a stream, 32 callers', many, loadNewest),
+      ...createReadRows('Load a stream of 100 events, one caller', {}, load),
       createConsumerRow('A consumer catches up on most events', 'orders', 20_000),
       createConsumerRow('A consumer catches up on 1% of the events', 'refunds', streamCount),
       ...(place === 'archive'
         ? []
         : [
-            createRow('Load and append to new streams, 32 callers', { ...many, size }, runCommands),
-            createRow('Load and append to new streams, one caller', { size }, runCommands),
+            ...createReadRows(
+              'Load and append to new streams, 32 callers',
+              { ...many, size },
+              runCommands,
+            ),
+            ...createReadRows('Load and append to new streams, one caller', { size }, runCommands),
           ]),
     ],
   };

@@ -89,12 +89,17 @@ export const pageQuery = z
     order: z.enum(['ascend', 'descend']).default('ascend'),
     limit: integerParam({ min: 1, max: pageMaxEntries }).default(defaultPageEntries),
     grouped: booleanParam().default(false),
+    consistency: z.enum(['lease', 'quorum']).optional(),
     server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
   })
   .superRefine(checkStreamFilter)
   .refine(({ since, until }) => since === undefined || until === undefined || since <= until, {
     path: ['until'],
     error: 'which is earlier than "since"',
+  })
+  .refine(({ consistency, server }) => consistency === undefined || server === undefined, {
+    path: ['server'],
+    error: 'which cannot be combined with "consistency", because the leader serves such a read',
   });
 export type PageQuery = z.output<typeof pageQuery>;
 

@@ -83,6 +83,8 @@ export const journalGroup = {
         order: '`descend` returns the newest entries first.',
         grouped:
           'In ascending order, return the entries of a batch as one item whose `data` is an array.',
+        consistency:
+          '`lease` saves the round trip to a majority. By default, a page that may include the newest entry is a `quorum` read.',
         server: "Read this server's own copy, which may be stale.",
       },
       responses: ({ entryPage }) => ({ 200: entryPage }),

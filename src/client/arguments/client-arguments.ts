@@ -28,7 +28,7 @@ const idSchema = stringSchema;
 const serversSchema = z.array(
   z.object({ id: idSchema, host: stringSchema, port: integerSchema(1, 65_535) }),
 );
-const journalRangeSchema = optionsSchema({
+const journalRangeFields = {
   from: integerSchema(0),
   limit: integerSchema(0),
   stream: codecSchema(streamFilterFields.stream),
@@ -38,7 +38,7 @@ const journalRangeSchema = optionsSchema({
   isDescending: z.boolean().optional(),
   isGrouped: z.boolean().optional(),
   history: codecSchema(historyCodec).optional(),
-});
+};
 const memberChangeSchema = z.discriminatedUnion('type', [
   optionsSchema({
     type: z.literal('put'),
@@ -141,12 +141,15 @@ export const clientArgumentChecks = {
   }),
   setSeedServers: createArgumentCheck('ClusterClient.setSeedServers', { servers: serversSchema }),
   readEntries: createArgumentCheck('ClusterClient.readEntries', {
-    range: journalRangeSchema,
+    range: optionsSchema({
+      ...journalRangeFields,
+      consistency: z.enum(['lease', 'quorum']).optional(),
+    }),
     timeoutMs: timeoutSchema,
   }),
   readEntriesAt: createArgumentCheck('ClusterClient.readEntriesAt', {
     server: idSchema,
-    range: journalRangeSchema,
+    range: optionsSchema(journalRangeFields),
     timeoutMs: timeoutSchema,
   }),
   openWork: createArgumentCheck('ClusterClient.openWork', {

@@ -5,9 +5,14 @@ import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import type { JournalPage } from './journal-page.ts';
 import { sendQuery } from './query.ts';
-import { type JournalRange, type QuerySender, selectEntries } from './select-entries.ts';
+import {
+  type JournalRange,
+  type LeaderRange,
+  type QuerySender,
+  selectEntries,
+} from './select-entries.ts';
 
-type JournalRequest = JournalRange & {
+type JournalRequest = LeaderRange & {
   readonly token?: ForwardedToken;
   readonly minIndex?: number;
 };
@@ -84,14 +89,14 @@ export const readJournalAt = (
 /** The end of the journal in each client's latest page. */
 const lastSeqs = new WeakMap<ServerCalls, number>();
 
-/** Entries never change, so only a page that may reach the journal's end needs a quorum. */
+/** Entries never change, so by default only a page that may reach the journal's end needs a quorum. */
 async function readFromLeader(
   calls: ServerCalls,
   range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> {
   const isOld = !isFiltered(range) && range.from + range.limit <= (lastSeqs.get(calls) ?? 0);
-  const consistency = isOld ? 'lease' : 'quorum';
+  const consistency = range.consistency ?? (isOld ? 'lease' : 'quorum');
   const page = await selectEntries(bindQuery(calls, range), range, { consistency }, timeoutMs);
   lastSeqs.set(calls, page.lastSeq);
   return page;

@@ -15,6 +15,11 @@ export type JournalRange = JournalFilter & {
   readonly history?: string | undefined;
 };
 
+export type LeaderRange = JournalRange & {
+  /** By default, a page that may reach the journal's end is a `quorum` read. */
+  readonly consistency?: 'lease' | 'quorum' | undefined;
+};
+
 export type QuerySender = {
   query<Name extends QueryName>(
     name: Name,

@@ -45,6 +45,11 @@ export type LogReadOptions = CallOptions &
     readonly until?: Date | string | undefined;
     /** `descend` returns the newest entries first. Defaults to `ascend`. */
     readonly order?: 'ascend' | 'descend' | undefined;
+    /**
+     * `lease` is faster, and linearizable if clocks drift by at most 10%. By default, a page that may
+     * include the newest entry is a `quorum` read. Gateways up to 0.8.0 reject this option.
+     */
+    readonly consistency?: 'lease' | 'quorum' | undefined;
   };
 
 export type LogPage<Data = JsonObject> = {
@@ -81,13 +86,13 @@ export async function readPage<Data>(
   session: ClientSession,
   options: LogReadOptions,
 ): Promise<LogPage<Data>> {
-  const { from, limit, stream, prefix, order, history } = options;
+  const { from, limit, stream, prefix, order, history, consistency } = options;
   const period = { since: formatTime(options.since), until: formatTime(options.until) };
   // A gateway that knows histories also knows this parameter.
   const grouped = history === undefined ? undefined : true;
   const page = await session.read(options, (transport, attempt) =>
     transport.readEntries(
-      { from, limit, stream, prefix, order, history, grouped, ...period },
+      { from, limit, stream, prefix, order, history, grouped, consistency, ...period },
       attempt,
     ),
   );

@@ -82,6 +82,7 @@ const checkRead = all(
     limit: optional(integer(1, pageMaxItems)),
     until: checkTime,
     order: optional(oneOf(['ascend', 'descend'])),
+    consistency: optional(oneOf(['lease', 'quorum'])),
   }),
   hasOneStreamFilter,
 );

@@ -133,7 +133,7 @@ test.serial(
   },
 );
 
-test.serial('a page needs a quorum unless it ends before a known entry', async t => {
+test.serial('a page needs a quorum unless it ends before a known entry or has a level', async t => {
   const leader = createFakeServer({ id: 'n0', leads: true, read: fullPage });
   const client = await connectToFakeServers(t, [leader]);
   for (const [range, consistency] of [
@@ -141,6 +141,8 @@ test.serial('a page needs a quorum unless it ends before a known entry', async t
     [{ from: 1, limit: lastSeq - 1 }, 'lease'],
     [{ from: 1, limit: lastSeq }, 'quorum'],
     [{ from: 1, limit: 1, stream: 'a' }, 'quorum'],
+    [{ from: 1, limit: 1, stream: 'a', consistency: 'lease' }, 'lease'],
+    [{ from: 1, limit: 1, consistency: 'quorum' }, 'quorum'],
   ] as const)
     t.like(await client.readEntries(range, 5000), { consistency });
 });

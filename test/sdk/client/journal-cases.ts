@@ -32,6 +32,8 @@ export const journalCases: readonly ConformanceCase[] = [
         (await log.read(options)).entries.map(({ data }) => data['n']);
       assert.deepEqual(await read({ stream: a }), [1, 2, 4]);
       assert.deepEqual(await read({ prefix, order: 'descend', limit: 3 }), [4, 3, 2]);
+      for (const consistency of ['lease', 'quorum'] as const)
+        assert.deepEqual(await read({ prefix, order: 'descend', limit: 1, consistency }), [4]);
       const {
         entries: [first],
         next: from,

@@ -138,6 +138,8 @@ const parameters: readonly InvalidCase[] = [
   ],
   ['GET', '/v1/kv?start=b&end=a', /"end" is "a", which is not greater than "start"/],
   ['GET', '/v1/kv?sort=size', /"sort" is "size", expected "key", "version"/],
+  ['GET', '/v1/entries?consistency=local', /"consistency" is "local", expected "lease"/],
+  ['GET', '/v1/entries?consistency=lease&server=n0', /cannot be combined with "consistency"/],
   ['GET', '/v1/kv?order=down', /"order" is "down", expected "ascend", "descend"/],
   ['GET', '/v1/kv?count_only=2', /"count_only" is "2", expected true or false/],
   ['GET', '/v1/kv?min_mod_revision=0', /"min_mod_revision" is "0", expected/],
