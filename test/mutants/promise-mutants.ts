@@ -34,6 +34,14 @@ export const promiseMutants: readonly Mutant[] = [
     inFile('sdk/client/consumer.ts', '!hasFinished && commits.length === 0', 'false'),
   ),
   mutant(
+    "clients: a consumer skips the entries that the application's database has lost",
+    inFile(
+      'sdk/client/consumer.ts',
+      'return { next, from: next, history };',
+      'return { next, from: Math.max(next, storedNext), history };',
+    ),
+  ),
+  mutant(
     'clients: a holder that renews late relies on its lock beyond the TTL',
     inFile('sdk/client/lease-keeper.ts', 'renewalShare = 0.2', 'renewalShare = 2'),
     inFile('sdk/client/lease-keeper.ts', 'validShare = 0.8', 'validShare = 3'),

@@ -37,6 +37,7 @@ export const requiredCoverage = [
   'client served within its bound',
   'entry consumed',
   'consumer stopped within a batch',
+  'read model restored',
   'consumer overtaken',
   'leader frozen after pauses of followers',
   'fault: blockDial',

@@ -6,6 +6,7 @@ import { assertInvariant } from '../core/failure.ts';
 import { getJournalData, type ModelJournalEntry } from '../models/journal-model.ts';
 import { streamPrefix } from './appends.ts';
 import { type Application, getOutcome } from './application.ts';
+import { ReadModel } from './read-model.ts';
 
 const name = 'sdk';
 /** The stream in which `commit` records each batch. */
@@ -16,15 +17,17 @@ const isConsumed = ({ stream }: ModelJournalEntry): boolean =>
 
 /**
  * Runs one consumer in several processes that stop and start. Checks that it skips no entry, and that
- * the effects of `commit` happen once.
+ * the effects of `commit` happen once. In one seed of four, the application stores the position.
  */
 export class ConsumerWorkload {
   readonly #env: Environment;
   /** The entries that a handler has processed, or that an operator has skipped after a trim. */
   readonly #handled = new Set<number>();
+  readonly #model: ReadModel | undefined;
 
   constructor(env: Environment) {
     this.#env = env;
+    this.#model = env.options.seed % 4 === 3 ? new ReadModel(env) : undefined;
   }
 
   get hasCaughtUp(): boolean {
@@ -36,19 +39,25 @@ export class ConsumerWorkload {
   async run(application: Application, signal: AbortSignal): Promise<void> {
     const { client, random, stopping } = application;
     const { electionTimeoutMs } = this.#env.options.timings;
+    const model = this.#model;
     while (!signal.aborted) {
       const stop = new AbortScope(signal);
       const deploy = (): unknown => stopping.aborted || stop.abort();
       system.setTimeout(deploy, random.between(1, 12) * electionTimeoutMs);
       await client.log
-        .consume(name, this.#createHandler(application, deploy), {
-          prefix: streamPrefix,
-          from: 1,
-          limit: random.pick([3, 100] as const),
-          ttlMs: 3 * electionTimeoutMs,
-          onError: () => undefined,
-          signal: stop.signal,
-        })
+        .consume(
+          name,
+          model?.createHandler(application) ?? this.#createHandler(application, deploy),
+          {
+            prefix: streamPrefix,
+            from: 1,
+            loadPosition: model && (() => model.database),
+            limit: random.pick([3, 100] as const),
+            ttlMs: 3 * electionTimeoutMs,
+            onError: () => undefined,
+            signal: stop.signal,
+          },
+        )
         .catch(error => this.#recover(application, error));
       stop.detach();
       await sleep(random.next() * electionTimeoutMs, signal);
@@ -58,10 +67,11 @@ export class ConsumerWorkload {
   check(): void {
     const position = this.#position;
     const { journal } = this.#env.checker.stateChecker;
+    const handled = new Set(this.#model?.database.seqs ?? this.#handled);
     const skipped = journal
       .filter(isConsumed)
       .map(({ seq }) => seq)
-      .filter(seq => seq < position && !this.#handled.has(seq));
+      .filter(seq => seq < position && !handled.has(seq));
     assertInvariant(skipped.length === 0, `the consumer skipped the entries ${skipped}`);
     const receipts = journal
       .filter(({ stream }) => stream === receiptStream)
@@ -73,6 +83,7 @@ export class ConsumerWorkload {
   }
 
   get #position(): number {
+    if (this.#model) return this.#model.database.next;
     const { consumers } = getJournalData(this.#env.checker.stateChecker.latest);
     return consumers.find(consumer => consumer.name === name)?.next ?? 1;
   }
@@ -105,6 +116,7 @@ export class ConsumerWorkload {
     const { firstSeq: next } = getJournalData(this.#env.checker.stateChecker.latest);
     if (next <= from) return;
     this.#env.coverage.increment('consumer overtaken');
+    if (this.#model) return this.#model.skipTo(next);
     for (let seq = from; seq < next; seq += 1) this.#handled.add(seq);
     await client
       .transaction({ success: [{ op: 'moveConsumer', name, from, next }] })
