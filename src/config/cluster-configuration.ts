@@ -143,10 +143,10 @@ export const memoryQuotaMinBytes = 16 * mebibyte;
 
 const limitsSchema = z.strictObject(
   {
-    /** Maximum request body size in bytes, before and after decompression. Defaults to 8 MiB. */
+    /** Maximum request body size in bytes, before and after decompression. Defaults to 10 MiB. */
     bodyMaxBytes: positiveInteger('bytes')
       .max(16 * mebibyte, { error: 'expected at most 16 MiB' })
-      .default(8 * mebibyte),
+      .default(10 * mebibyte),
     /**
      * Backpressure limit on the bytes of uncommitted writes, at the leader and at each gateway.
      * Defaults to 64 MiB.

@@ -16,7 +16,7 @@ import { times } from './times.ts';
 export type HttpRequest = readonly [path: string, body?: unknown, contentType?: string];
 
 /** The default of `limits.bodyMaxBytes`. */
-const bodyMaxBytes = 8 * mebibyte;
+const bodyMaxBytes = 10 * mebibyte;
 const fullArray = (): string => emptyObjects(Math.floor(bodyMaxBytes / 3) - 10);
 const jsonValue = (bytes: number): unknown => JSON.parse(emptyObjects(Math.floor(bytes / 3) - 1));
 const composeFile = `ServiceType: Mock\nservices:\n${times(

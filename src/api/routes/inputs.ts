@@ -8,7 +8,8 @@ export const commonInputs: Readonly<Record<string, string>> = {
   limit: 'The maximum number of items.',
   cursor: 'The `cursor` of the previous page.',
   start: 'The first item of the page: the `next` of the previous page.',
-  'X-Deadline-Ms': 'The timeout, counted from the arrival of the headers.',
+  'X-Deadline-Ms':
+    'The timeout, counted from the arrival of the headers. The default starts again whenever a part of the body arrives.',
   'Idempotency-Key': 'A unique value. A retry with the same value is applied only once.',
   'Last-Event-ID': 'Resume after this event. It takes precedence over the query.',
 };

@@ -20,7 +20,10 @@ export type GatewayState = {
   routeName?: string;
   /** The hint to send if the outcome of this request is unknown. */
   retryHint?: string;
-  /** The deadline as a `performance.now()` time, counted from the arrival of the headers. */
+  /**
+   * The deadline as a `performance.now()` time. X-Deadline-Ms counts from the arrival of the headers,
+   * and the default from that of the body's latest bytes.
+   */
   endsAtMs?: number;
   /** The time that was left until the deadline when the handler started. */
   timeLeftMs?: number | undefined;

@@ -247,6 +247,9 @@ const parseDeadlineHeader = createHeaderParser(deadlineHeaderSchema);
 export const peekDeadlineMs = ({ headers }: IncomingMessage): number =>
   Number(headers['x-deadline-ms']) || defaultDeadlineMs;
 
+export const hasExplicitDeadline = (ctx: Pick<Exchange, 'get'>): boolean =>
+  ctx.get(deadlineHeader) !== '';
+
 /** Returns the request timeout from X-Deadline-Ms, or the default. */
 export const readDeadlineMs = memoize(
   ctx => ctx.get(deadlineHeader),

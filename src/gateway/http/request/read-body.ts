@@ -10,6 +10,7 @@ import { paceUpload } from '../../../common/memory/pace-upload.ts';
 import type { Exchange } from '../exchange.ts';
 import { holdForRequest } from '../request-buffers.ts';
 import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
+import { hasExplicitDeadline, readDeadlineMs } from './parameters.ts';
 import { requireWholeBody } from './whole-body.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
@@ -71,14 +72,24 @@ async function readToEnd(
   const abortRead = (error: Error): unknown => stream.emit('error', error);
   const ignoreError = (): void => undefined;
   const timeLeftMs = requireTimeLeftMs(ctx);
+  const { req: request, state } = ctx;
+  const isExplicit = hasExplicitDeadline(ctx);
   const holder = holdForRequest(ctx, 'upload', () => abortRead(bodyStalledError));
   const upload = paceUpload(stream, holder, Number(options.length ?? options.limit));
   const expire = (): void => {
-    if (holder.isWaiting) abortRead(buffersFullError);
-    else abortRead(upload.wasDelayed() ? noTurnError : bodyTimeoutError);
+    const extendedMs = (state.endsAtMs ?? 0) - performance.now();
+    if (extendedMs > 0) timer = setTimeout(expire, Math.ceil(extendedMs));
+    else if (holder.isWaiting) abortRead(buffersFullError);
+    else if (upload.wasDelayed()) abortRead(noTurnError);
+    else abortRead(isExplicit ? bodyTimeoutError : noProgressError);
   };
-  const timer = setTimeout(expire, timeLeftMs);
-  ctx.state.permit?.suspend();
+  let timer = setTimeout(expire, timeLeftMs);
+  // A log shipper sets no deadline, and a slow link may need a minute for its batch.
+  const extendDeadline = (): void => {
+    state.endsAtMs = performance.now() + readDeadlineMs(ctx);
+  };
+  if (!isExplicit) request.on('data', extendDeadline);
+  state.permit?.suspend();
   stream.on('error', ignoreError);
   try {
     const bytes = await rawBody(stream, options);
@@ -89,6 +100,7 @@ async function readToEnd(
     throw error;
   } finally {
     clearTimeout(timer);
+    request.off('data', extendDeadline);
     stream.off('error', ignoreError);
     upload.stop();
   }
@@ -98,6 +110,12 @@ const bodyTimeoutError = new RequestProblem(
   'requestTimeout',
   'the request deadline passed before the complete body arrived',
   'Send the body faster, or allow more time with X-Deadline-Ms.',
+);
+
+const noProgressError = new RequestProblem(
+  'requestTimeout',
+  'the body stopped arriving before it was complete',
+  'Send the body again without pausing, or allow a longer pause with X-Deadline-Ms.',
 );
 
 const noTurnError = new ClusterError(
