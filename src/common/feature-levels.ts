@@ -129,6 +129,8 @@ export const featureLevels = {
   repeatedGroups: 17,
   /** A stream counts against the memory quota with the size of its packed row. */
   packedStreams: 17,
+  /** An append stores its trace context. */
+  entryTraces: 17,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -5,6 +5,10 @@ import { type BatchSelection, continueAfter, matchesFilter } from '../common/jou
 
 const batchHeaderBytes = 40;
 const nameOffset = batchHeaderBytes + 2;
+/** No JSON starts with this byte. Older releases take it for data, so their backups copy it intact. */
+const traceMarker = 0;
+/** The marker and the length of a trace context. */
+const tracePrefixBytes = 3;
 
 /** Journal entries that were appended together. `data` holds them as a JSON array. */
 export type ArchivedBatch = {
@@ -16,24 +20,31 @@ export type ArchivedBatch = {
   readonly count: number;
   readonly data: Uint8Array;
   readonly stream?: string | undefined;
+  /** The trace context of the append, as JSON. */
+  readonly trace?: string | undefined;
 };
 
 /**
- * Encodes the header that precedes a batch's data in a file. The name of a stream follows the fixed
- * fields, and a negated term announces it. Other batches keep the format of release 0.1.
+ * Encodes the header that precedes a batch's data in a file. A negated term announces that the name
+ * of a stream follows the fixed fields, and then perhaps a trace context. The name is empty if there
+ * is only the latter. Other batches keep the format of release 0.1.
  */
 export function encodeBatchHeader(batch: ArchivedBatch): Buffer {
-  const { index, term, wallMs, firstSeq, count, stream } = batch;
-  const sizeBytes =
-    stream === undefined ? batchHeaderBytes : nameOffset + Buffer.byteLength(stream);
-  const header = Buffer.allocUnsafe(sizeBytes);
+  const { index, term, wallMs, firstSeq, count, stream, trace } = batch;
+  const name = trace === undefined ? stream : (stream ?? '');
+  const nameEnd = name === undefined ? batchHeaderBytes : nameOffset + Buffer.byteLength(name);
+  const traceBytes = trace === undefined ? 0 : tracePrefixBytes + Buffer.byteLength(trace);
+  const header = Buffer.allocUnsafe(nameEnd + traceBytes);
   header.writeDoubleLE(index, 0);
-  header.writeDoubleLE(stream === undefined ? term : -term, 8);
+  header.writeDoubleLE(name === undefined ? term : -term, 8);
   header.writeDoubleLE(wallMs, 16);
   header.writeDoubleLE(firstSeq, 24);
   header.writeDoubleLE(count, 32);
-  if (stream !== undefined)
-    header.writeUInt16LE(header.write(stream, nameOffset), batchHeaderBytes);
+  if (name !== undefined) header.writeUInt16LE(header.write(name, nameOffset), batchHeaderBytes);
+  if (trace !== undefined) {
+    header[nameEnd] = traceMarker;
+    header.writeUInt16LE(header.write(trace, nameEnd + tracePrefixBytes), nameEnd + 1);
+  }
   return header;
 }
 
@@ -45,9 +56,14 @@ export function decodeBatch(frame: Buffer): ArchivedBatch {
   const count = frame.readDoubleLE(32);
   if (term >= 0)
     return { index, term, wallMs, firstSeq, count, data: frame.subarray(batchHeaderBytes) };
-  const dataOffset = nameOffset + frame.readUInt16LE(batchHeaderBytes);
-  const stream = frame.toString('utf8', nameOffset, dataOffset);
-  return { index, term: -term, wallMs, firstSeq, count, data: frame.subarray(dataOffset), stream };
+  const nameEnd = nameOffset + frame.readUInt16LE(batchHeaderBytes);
+  const stream = frame.toString('utf8', nameOffset, nameEnd) || undefined;
+  if (frame[nameEnd] !== traceMarker)
+    return { index, term: -term, wallMs, firstSeq, count, data: frame.subarray(nameEnd), stream };
+  const traceEnd = nameEnd + tracePrefixBytes + frame.readUInt16LE(nameEnd + 1);
+  const trace = frame.toString('utf8', nameEnd + tracePrefixBytes, traceEnd);
+  const data = frame.subarray(traceEnd);
+  return { index, term: -term, wallMs, firstSeq, count, data, stream, trace };
 }
 
 /** A hole is a batch without data. It keeps the numbers of entries that were trimmed. */

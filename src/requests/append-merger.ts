@@ -1,4 +1,5 @@
 import { isUnsupported } from '../api/jobs/job-notes.ts';
+import type { AppendOperation as Append } from '../api/journal/append-operation.ts';
 import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
 import type { TransactResponse } from '../client/write/transact-response.ts';
 import { ClusterError } from '../common/errors/cluster-error.ts';
@@ -9,9 +10,9 @@ import { isAppend } from '../machines/journal/appends.ts';
 import { cheapWriteMaxBytes } from '../machines/runtime/quota/write-cost.ts';
 import type { Operation } from '../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../machines/runtime/transaction.ts';
+import { sendToCluster } from './send-transaction.ts';
 
 type Client = Pick<ClusterClient, 'transact' | 'token'>;
-type Append = Extract<Operation, { op: 'journal.append' | 'journal.appendToStream' }>;
 
 type Member = {
   readonly operation: Append;
@@ -28,7 +29,7 @@ type Group = {
 /** A group stays a cheap write, so that it never waits for admission. */
 const membersMax = cheapMaxRows - 1;
 const memberMaxBytes = cheapWriteMaxBytes / 4;
-/** The encoded size of an append without its data and stream, rounded up. */
+/** The encoded size of an append without its data, stream and trace, rounded up. */
 const overheadBytes = 40;
 /** A group ends at its earliest deadline, so the deadlines may differ by only this much. */
 const deadlineToleranceMs = 50;
@@ -138,14 +139,18 @@ function findPlainAppend({ compare, success, failure }: Transaction): Append | u
 }
 
 const measureBytes = (append: Append): number =>
-  overheadBytes + append.data.length + ('stream' in append ? Buffer.byteLength(append.stream) : 0);
+  overheadBytes +
+  append.data.length +
+  ('stream' in append ? Buffer.byteLength(append.stream ?? '') : 0) +
+  ('trace' in append ? Buffer.byteLength(append.trace) : 0);
 
 /** Resolves the members, or returns false if the transaction aborted. */
 async function sendTogether(client: Client, members: readonly Member[]): Promise<boolean> {
   const success: Operation[] = members.map(({ operation }) => operation);
   success.push({ op: 'journal.endGroup', follows: undefined });
   const options = toOptions(Math.min(...members.map(({ endsAtMs }) => endsAtMs)));
-  const { result, leader, term, index } = await client.transact(
+  const { result, leader, term, index } = await sendToCluster(
+    client,
     { compare: [], success, failure: [] },
     options,
   );
@@ -162,7 +167,7 @@ async function sendTogether(client: Client, members: readonly Member[]): Promise
 }
 
 const sendAlone = (client: Client, { operation, endsAtMs }: Member): Promise<TransactResponse> =>
-  client.transact(singleOperation(operation), toOptions(endsAtMs));
+  sendToCluster(client, singleOperation(operation), toOptions(endsAtMs));
 
 const toOptions = (endsAtMs: number): TransactOptions => ({
   timeoutMs: Math.max(1, Math.ceil(endsAtMs - system.now())),

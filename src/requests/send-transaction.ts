@@ -1,5 +1,6 @@
 import { toAddOperation } from '../api/jobs/add-operation.ts';
 import { isUnsupported } from '../api/jobs/job-notes.ts';
+import { isTracedAppend, withoutTrace } from '../api/journal/append-operation.ts';
 import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
 import type { TransactResponse } from '../client/write/transact-response.ts';
 import { hasUnsetCount, withDefaultCounts } from '../machines/jobs/settings.ts';
@@ -14,7 +15,7 @@ import type { Transaction } from '../machines/runtime/transaction.ts';
 /**
  * Sends a transaction. Below feature level 13, sends it again without the trace contexts and error
  * details of its jobs, which must not keep them from being added or reported. Below level 14, the
- * counts that a queue's `keep` omits get their defaults.
+ * counts that a queue's `keep` omits get their defaults. Below level 17, appends lose their traces.
  */
 export function sendToCluster(
   client: Pick<ClusterClient, 'transact'>,
@@ -23,11 +24,17 @@ export function sendToCluster(
 ): Promise<TransactResponse> {
   const { compare, success, failure } = transaction;
   const response = client.transact(transaction, options);
-  if (!success.some(hasOlderForm) && !failure.some(hasOlderForm)) return response;
+  const hasTracedAppend = success.some(isTracedAppend) || failure.some(isTracedAppend);
+  if (!hasTracedAppend && !success.some(hasOlderForm) && !failure.some(hasOlderForm))
+    return response;
   return response.catch((error: unknown) => {
     if (!isUnsupported(error)) throw error;
-    const plain = { compare, success: success.map(toOlderForm), failure: failure.map(toOlderForm) };
-    return client.transact(plain, options);
+    // The newest feature goes first, because the cluster may have the others.
+    const convert = hasTracedAppend ? withoutTrace : toOlderForm;
+    const older = { compare, success: success.map(convert), failure: failure.map(convert) };
+    return hasTracedAppend
+      ? sendToCluster(client, older, options)
+      : client.transact(older, options);
   });
 }
 

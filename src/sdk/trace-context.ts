@@ -1,15 +1,14 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
 import { RequestProblem } from '../api/core/problem.ts';
+import { traceMaxBytes } from '../common/trace.ts';
 import requireOpenTelemetry from './require-opentelemetry.cts';
 
-/* Carries a trace context from the call that adds a job to its handler. */
+/* Carries a trace context from the call that adds a job or appends entries to their handler. */
 
 type Trace = Readonly<Record<string, string>>;
 
 /** OpenTelemetry stores its registrations under this key. Until it exists, there is no context. */
 const registryKey = Symbol.for('opentelemetry.js.api.1');
-/** The limit of the jobs machine, which `gossip-raft/client` does not load. */
-const traceMaxBytes = 1024;
 
 let loaded: { readonly api: typeof OpenTelemetry | undefined } | undefined;
 
@@ -20,7 +19,7 @@ function findApi(): typeof OpenTelemetry | undefined {
 }
 
 /** Returns the active context. If it is too large, drops its largest headers, such as `baggage`. */
-function captureTrace(): Trace | undefined {
+export function captureTrace(): Trace | undefined {
   const api = findApi();
   if (api === undefined) return undefined;
   const carrier: Record<string, string> = {};
@@ -33,21 +32,24 @@ function captureTrace(): Trace | undefined {
   return undefined;
 }
 
-/** Gives jobs the active trace context, unless they have their own. */
+/** Gives jobs or appends the active trace context, unless they have their own. */
 export type AddTrace = <Job extends { readonly trace?: Trace | undefined }>(
   jobs: readonly Job[],
 ) => readonly Job[];
 
 export const withoutTrace: AddTrace = jobs => jobs;
 
-/** Runs a request that adds jobs. For gateways up to 0.4.0, repeats it without the trace context. */
+/** Gateways refuse the field in a job up to 0.4.0, and in an append up to 0.8.0. */
+export const isTraceRefused = (error: unknown): boolean =>
+  error instanceof RequestProblem && error.message.includes('"trace"');
+
+/** Runs a request that adds jobs or appends. For older gateways, repeats it without the trace context. */
 export function sendTraced<Result>(send: (addTrace: AddTrace) => Promise<Result>): Promise<Result> {
   const trace = captureTrace();
   if (trace === undefined) return send(withoutTrace);
   const addTrace: AddTrace = jobs => jobs.map(job => ({ ...job, trace: job.trace ?? trace }));
   return send(addTrace).catch((error: unknown) => {
-    const isUnknownField = error instanceof RequestProblem && error.message.includes('"trace"');
-    if (!isUnknownField) throw error;
+    if (!isTraceRefused(error)) throw error;
     return send(withoutTrace);
   });
 }
@@ -57,4 +59,10 @@ export function runInTrace<Result>(trace: Trace | undefined, run: () => Result):
   const api = trace && findApi();
   if (api === undefined) return run();
   return api.context.with(api.propagation.extract(api.ROOT_CONTEXT, trace), run);
+}
+
+/** Runs a long-lived task outside the active context, so that its work does not join that trace. */
+export function runOutsideTrace<Result>(run: () => Result): Result {
+  const api = findApi();
+  return api === undefined ? run() : api.context.with(api.ROOT_CONTEXT, run);
 }

@@ -27,6 +27,7 @@ import {
   writeOldEntries,
 } from './level-16-retention.ts';
 import { writeLevel16 } from './level-16-scenario.ts';
+import { writeLevel17 } from './level-17-scenario.ts';
 import { createPattern } from './patterns.ts';
 import type { ReleaseFiles } from './release-files.ts';
 import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
@@ -179,6 +180,7 @@ async function writeScenarios(cluster: TestCluster, name: Round) {
   await writeLevel14(cluster, name);
   await writeLevel15(cluster, name);
   await writeLevel16(cluster, name);
+  await writeLevel17(cluster, name);
   const revision = importRevisions[name] + 2;
   await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
   await writeTimedOperations(http, name);

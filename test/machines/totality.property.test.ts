@@ -4,6 +4,7 @@ import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import type { Entry } from '../../src/consensus/state/types.ts';
 import { isAuthOperation } from '../../src/machines/auth/state.ts';
 import { QueryRefused } from '../../src/machines/contract/machine.ts';
+import { isAppend } from '../../src/machines/journal/appends.ts';
 import { authorizeTransaction } from '../../src/machines/runtime/access/authorize.ts';
 import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
 import { formatCommand } from '../../src/machines/runtime/encoding/command-text.ts';
@@ -124,8 +125,7 @@ const activation: Operation = {
 function toLoggable(operation: Operation): Operation {
   // Do not test extreme append counts: every release checked the count against the data, so no log
   // contains one.
-  if (operation.op === 'journal.append' || operation.op === 'journal.appendToStream')
-    return { ...operation, count: 1 };
+  if (isAppend(operation)) return { ...operation, count: 1 };
   // A server stops, by design, at the activation of code that it has not loaded.
   if (operation.op === 'custom.activate') return { ...operation, machine: 'ledger', version: 2 };
   // The leader logs only patches that its code has produced, so a random one must not take effect.

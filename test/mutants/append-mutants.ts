@@ -35,11 +35,11 @@ export const appendMutants: readonly Mutant[] = [
   ),
   mutant(
     'appends: an old server gets a group before its predecessor',
-    inFile(
-      'sdk/client/appends/group-sender.ts',
-      'if (follows === undefined) return',
-      'if (body) return',
-    ),
+    inFile('sdk/client/appends/group-sender.ts', 'if (follows === undefined) {', 'if (body) {'),
+  ),
+  mutant(
+    'appends: traces split a group for a cluster that misreads several batches',
+    inFile('sdk/client/appends/group-sender.ts', 'group.calls.length > 1', 'false'),
   ),
   mutant(
     'appends: a refused retry hides a lost attempt',

@@ -272,6 +272,11 @@ export const operationRows: OperationRows = {
     const count = scaled(10_000_000);
     return { batchId: 'b', stream: 'large', count, data: Buffer.from(emptyObjects(count)) };
   }),
+  'journal.appendTraced': load('streams', ({ scaled }) => {
+    const count = scaled(10_000_000);
+    const trace = JSON.stringify({ baggage: 'x'.repeat(1000) });
+    return { batchId: 'b', stream: 'large', count, data: Buffer.from(emptyObjects(count)), trace };
+  }),
   'journal.trim': load('streams', { before: 2 }),
   'journal.trimStreams': load('streams', { name: 'large', isPrefix: false, before: 2 }),
   'journal.setRule': load('streams', { prefix: 'logs/', maxAgeMs: 1e9 }, constant),

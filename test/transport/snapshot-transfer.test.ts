@@ -219,9 +219,10 @@ const createBatches = (): ArchivedBatch[] =>
   Array.from({ length: 12_000 }, (_, at) => {
     const header = { index: at + 1, term: 1, wallMs: 1.7e12 + at, firstSeq: at + 1, count: 1 };
     const text = 'x'.repeat(at === 5000 ? 2 * chunkMaxBytes : 100);
+    const trace = at % 10 === 0 && { trace: `{"é":"${at}"}` };
     return at % 2 === 1
       ? { ...header, data: Buffer.alloc(0) }
-      : { ...header, data: Buffer.from(`["${text}"]`), stream: `orders/é${at}` };
+      : { ...header, data: Buffer.from(`["${text}"]`), stream: `orders/é${at}`, ...trace };
   });
 
 for (const takesGroups of [true, false]) {
@@ -278,6 +279,7 @@ test('readBatchGroup rejects a group with a wrong count or an invalid batch', t 
     { firstSeq: 0 },
     { count: 0 },
     { stream: '\n' },
+    { trace: '{' },
     { stream: 'a'.repeat(257) },
   ])
     t.throws(() => read(fields));
@@ -325,7 +327,7 @@ test('a snapshot transfer rejects replies with an unrequested offset or invalid 
   const read = (fields: object) => {
     const assembler = new ChunkAssembler();
     return readTransferredBatch(
-      { batch: { ...batch, stream: '', ...fields }, piece: null },
+      { batch: { ...batch, stream: '', trace: '', ...fields }, piece: null },
       assembler,
     );
   };

@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { errorDetailsMaxBytes, traceMaxBytes } from '../../machines/jobs/notes.ts';
+import { traceMaxBytes } from '../../common/trace.ts';
+import { errorDetailsMaxBytes } from '../../machines/jobs/notes.ts';
 import { serializeWithinLimit } from '../core/raw-json.ts';
 
 /* A job's diagnostic data: its trace context, and the stacks and causes of its errors. */

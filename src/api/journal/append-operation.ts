@@ -1,16 +1,40 @@
 import { system } from '../../common/platform/system.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
+import { type AppendName, isAppend } from '../../machines/journal/appends.ts';
+import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import { expectResult, type ResultFor } from '../core/operation-result.ts';
 import type { AppendTarget } from './fields.ts';
 
-type AppendOperation = Extract<Operation, { op: 'journal.append' | 'journal.appendToStream' }>;
+export type AppendOperation = Extract<Operation, { op: AppendName }>;
 
 /** Creates the operation for a batch. Without a stream, every feature level supports it. */
 export function toAppendOperation(
   { count, data }: { readonly count: number; readonly data: Uint8Array },
   { stream, after, history }: AppendTarget,
+  batchId: string = system.randomUUID(),
 ): AppendOperation {
-  const batchId = system.randomUUID();
   return stream === undefined
     ? { op: 'journal.append', batchId, count, data }
     : { op: 'journal.appendToStream', batchId, count, data, stream, after, history };
 }
+
+/** Gives an append a trace context in JSON, unless it has one. Other operations stay as they are. */
+export function withTrace<Type extends Operation>(
+  operation: Type,
+  trace: string | undefined,
+): Type | AppendOperation {
+  if (trace === undefined || !isAppend(operation) || 'trace' in operation) return operation;
+  const { batchId, count, data, stream, after, history }: AppendOperation & AppendTarget =
+    operation;
+  return { op: 'journal.appendTraced', batchId, count, data, trace, stream, after, history };
+}
+
+export const isTracedAppend = ({ op }: Operation): boolean => op === 'journal.appendTraced';
+
+export const withoutTrace = (operation: Operation): Operation =>
+  operation.op === 'journal.appendTraced'
+    ? toAppendOperation(operation, operation, operation.batchId)
+    : operation;
+
+/** The trace may have been dropped, or missing from the request whose result is repeated. */
+export const expectAppendResult = (result: OperationResult | undefined): ResultFor<AppendName> =>
+  result !== undefined && isAppend(result) ? result : expectResult('journal.append', result);

@@ -17,6 +17,10 @@ const formatDay = cacheLast((day: number) =>
 const formatStream = cacheLast((stream: string) =>
   Buffer.from(`,"stream":${JSON.stringify(stream)}`),
 );
+/** Readers take the first `,"data":` for the start of the data, so no header may look like it. */
+const formatTrace = cacheLast((trace: string) =>
+  Buffer.from(`,"trace":${trace.replace(',"data":', ',"\\u0064ata":')}`),
+);
 
 function writeDigits(writer: ByteWriter, value: number, firstPower: number, suffix: string): void {
   for (let power = firstPower; power >= 1; power /= 10)
@@ -36,13 +40,14 @@ function writeTime(writer: ByteWriter, wallMs: number): void {
 
 /** `data` is the last member, so a reader can take it without parsing it. */
 function writeEntry(writer: ByteWriter, entry: PageEntry): void {
-  const { seq, term, wallMs, stream, groupSize, data } = entry;
+  const { seq, term, wallMs, stream, trace, groupSize, data } = entry;
   writer.latin1('{"seq":');
   writer.latin1(String(seq));
   writer.latin1(',"term":');
   writer.latin1(String(term));
   if (wallMs !== undefined) writeTime(writer, wallMs);
   if (stream !== undefined) writer.raw(formatStream(stream));
+  if (trace !== undefined) writer.raw(formatTrace(trace));
   if (groupSize !== undefined) writer.latin1(`,"count":${groupSize}`);
   writer.latin1(groupSize === undefined ? ',"data":' : ',"data":[');
   writer.raw(data);
@@ -84,7 +89,7 @@ export function serializePage(page: JournalPage, hasView: boolean): Buffer {
   });
   const writer = new ByteWriter(
     entries.reduce(
-      (sum, { data }) => sum + entryOverheadBytes + data.length,
+      (sum, { data, trace = '' }) => sum + entryOverheadBytes + data.length + trace.length,
       2 * entryOverheadBytes,
     ),
   );

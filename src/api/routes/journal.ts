@@ -21,6 +21,7 @@ import type { RouteGroup } from './definition.ts';
 const batchIdMaxLength = 64;
 
 const append = {
+  description: 'A `traceparent` header is stored as the `trace` of the entries.',
   permission: 'journal:write',
   isWrite: true,
   query: appendQuery,
@@ -61,7 +62,7 @@ export const journalGroup = {
       id: 'appendEntries',
       summary: 'Append an array of objects atomically',
       ...append,
-      description: 'With `Content-Type: application/x-ndjson`, the body has one object per line.',
+      description: `With \`Content-Type: application/x-ndjson\`, the body has one object per line. ${append.description}`,
       body: entriesBody,
       responses: ({ acknowledgement }) => ({ 200: acknowledgement }),
     },

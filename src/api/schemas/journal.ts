@@ -10,6 +10,7 @@ export const entry = named(
       .optional()
       .describe('When the leader appended it. Absent from a server up to 0.6.0.'),
     stream: text.optional(),
+    trace: z.record(z.string(), text).optional().describe('The trace context of the append.'),
     data: z.looseObject({}).describe('The object as it was sent.'),
   }),
 );

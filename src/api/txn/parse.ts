@@ -16,7 +16,7 @@ import { toInputText } from '../custom/call-fields.ts';
 import { toAddOperation } from '../jobs/add-operation.ts';
 import { toNewJob } from '../jobs/new-jobs.ts';
 import { toSendOperation, toValueLimit } from '../jobs/steps.ts';
-import { toAppendOperation } from '../journal/append-operation.ts';
+import { toAppendOperation, withTrace } from '../journal/append-operation.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
 import { secondsToMs } from '../kv/lease-fields.ts';
@@ -93,7 +93,7 @@ function* parseRawOperation(
         count: countObjects(body.entries),
         data: array,
       };
-      return toAppendOperation(batch, body);
+      return withTrace(toAppendOperation(batch, body), body.trace && JSON.stringify(body.trace));
     }
     case 'add_jobs': {
       const texts = yield* splitJsonMember(text, 'jobs');

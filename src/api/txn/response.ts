@@ -6,6 +6,7 @@ import { expectResult } from '../core/operation-result.ts';
 import { toResultField } from '../custom/call-fields.ts';
 import { expectAddResult } from '../jobs/add-operation.ts';
 import { toAddedJobs } from '../jobs/job-body.ts';
+import { expectAppendResult } from '../journal/append-operation.ts';
 import { toItemBody, toValueField, toVersionFields } from '../kv/item-body.ts';
 import type { OperationBody, TransactionBody } from './schema.ts';
 
@@ -62,8 +63,7 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
       return { value: item.value ?? '', ...toItemMetadata(item) };
     }
     case 'put_all': {
-      const op = operation.stream === undefined ? 'journal.append' : 'journal.appendToStream';
-      const { batchId: batch, first, last } = expectResult(op, result);
+      const { batchId: batch, first, last } = expectAppendResult(result);
       return { batch, first, last };
     }
     case 'open_consumer':

@@ -9,6 +9,7 @@ import { hasLoneSurrogate } from '../core/fields.ts';
 import { validateElements, validateInput } from '../core/validate.ts';
 import { machineName } from '../custom/call-fields.ts';
 import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-fields.ts';
+import { traceSchema } from '../jobs/job-notes.ts';
 import { newJobsSchema } from '../jobs/new-jobs.ts';
 import { messageSchema, stepNameSchema } from '../jobs/steps.ts';
 import {
@@ -161,6 +162,7 @@ const operationSchema = z.discriminatedUnion('op', [
       stream: streamName.optional(),
       after: nonNegativeInt.optional(),
       history: historyName.optional(),
+      trace: traceSchema.optional(),
     })
     .superRefine(checkAppendTarget),
   z

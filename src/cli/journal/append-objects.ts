@@ -3,6 +3,7 @@ import { asBuffer } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { joinJsonArray } from '../../common/codec/stored-json.ts';
 import type { AppendResult } from '../../sdk/client/operations.ts';
+import { isTraceRefused } from '../../sdk/trace-context.ts';
 import type { Api } from '../support/api.ts';
 import { Gateway } from '../support/gateway.ts';
 import { printNotice } from '../support/print.ts';
@@ -53,28 +54,40 @@ function requireWithinLimit({ servers }: Api, sizeBytes: number): void {
   throw new RequestProblem('tooLarge', detail, 'Send smaller objects.');
 }
 
-/** Appends lines of `log --json`, with one batch for each run of entries in the same stream. */
+/** Appends lines of `log --json`, with one batch for each run of entries with the same stream and trace. */
 async function appendLogLines(
   api: Api,
   lines: readonly ObjectText[],
   timeoutMs: number,
 ): Promise<AppendResult> {
-  const batches: { readonly streamMember: string; readonly entries: Uint8Array[] }[] = [];
+  const send = (kept: readonly string[]) =>
+    runOperations(api, toAppends(lines, kept), { timeoutMs });
+  const [{ first }] = (await send(['stream', 'trace']).catch((error: unknown) =>
+    isTraceRefused(error) ? send(['stream']) : Promise.reject(error),
+  )) as [AppendResult];
+  return { first, last: first + lines.length - 1 };
+}
+
+/** Returns the operations in JSON. They copy the members of the lines that `kept` names. */
+function toAppends(lines: readonly ObjectText[], kept: readonly string[]): string[] {
+  const batches: { readonly members: string; readonly entries: Uint8Array[] }[] = [];
   for (const { bytes } of lines) {
-    const [data, stream] = [findJsonMember(bytes, 'data'), findJsonMember(bytes, 'stream')];
+    const data = findJsonMember(bytes, 'data');
     if (data === undefined || findJsonMember(bytes, 'seq') === undefined) {
       const detail = '--from-log expects "seq" and "data", as "log --json" prints them';
       throw new RequestProblem('wrongShape', detail, 'Omit --from-log for other input.');
     }
-    const streamMember = stream === undefined ? '' : `"stream":${asBuffer(stream)},`;
+    const members = kept
+      .map(name => {
+        const value = findJsonMember(bytes, name);
+        return value === undefined ? '' : `"${name}":${asBuffer(value)},`;
+      })
+      .join('');
     const batch = batches.at(-1);
-    if (batch?.streamMember === streamMember) batch.entries.push(data);
-    else batches.push({ streamMember, entries: [data] });
+    if (batch?.members === members) batch.entries.push(data);
+    else batches.push({ members, entries: [data] });
   }
-  const operations = batches.map(
-    ({ streamMember, entries }) =>
-      `{"op":"put_all",${streamMember}"entries":${joinJsonArray(entries)}}`,
+  return batches.map(
+    ({ members, entries }) => `{"op":"put_all",${members}"entries":${joinJsonArray(entries)}}`,
   );
-  const [{ first }] = (await runOperations(api, operations, { timeoutMs })) as [AppendResult];
-  return { first, last: first + lines.length - 1 };
 }

@@ -9,6 +9,8 @@ export type JournalPage = {
     /** The time of the append. Undefined from a server up to 0.6.0. */
     readonly wallMs?: number | undefined;
     readonly stream?: string | undefined;
+    /** The trace context of the append, as JSON. */
+    readonly trace?: string | undefined;
     /** Set only if the read was grouped: `data` holds this many entries, separated by commas. */
     readonly groupSize?: number | undefined;
   }[];

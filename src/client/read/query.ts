@@ -7,6 +7,7 @@ import {
   readConsistency,
   writeConsistency,
 } from '../../transport/wire/consistency.ts';
+import { attachEntryTraces } from '../../transport/wire/entry-traces.ts';
 import { MalformedMessage, requireCount } from '../../transport/wire/validate.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
@@ -85,8 +86,10 @@ function parseQueryReply<Name extends QueryName>(name: Name, { answer }: QueryRe
   if (consistency === undefined) {
     throw new MalformedMessage(`consistency is ${answer.consistency}, which is unknown`);
   }
+  const result = decodeQueryResult(name, answer.fields);
+  attachEntryTraces((result as { entries?: readonly object[] }).entries ?? [], answer.entryTraces);
   return {
-    answer: attachJobNotes(decodeQueryResult(name, answer.fields), answer.jobNotes),
+    answer: attachJobNotes(result, answer.jobNotes),
     view: {
       server: view.server,
       term: requireCount(view.term, 'term'),

@@ -35,6 +35,9 @@ const changeOverheadBytes = 300;
 const allKeys: KeyBounds = { start: '\0' as ByteString, end: '' as ByteString };
 const userKeys: KeyBounds = { ...allKeys, start: firstUserKey };
 
+const measureEntry = ({ data, trace = '' }: { data: Uint8Array; trace?: string }): number =>
+  changeOverheadBytes + data.length + trace.length;
+
 const jobRouting: WatchRouting<'jobs'> = {
   widen: () => ({ queue: undefined, id: undefined }),
   topicPrefix: ({ queue = '', id }) => (id === undefined ? `queue:${queue}` : `id:${id}`),
@@ -83,7 +86,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     topics: () => [''],
     matches: () => true,
     revision: ({ seq }) => seq,
-    sizeBytes: ({ data }) => changeOverheadBytes + data.length,
+    sizeBytes: measureEntry,
   },
   'journal.select': {
     widen: ({ history }) => ({ stream: undefined, prefix: undefined, sinceMs: undefined, history }),
@@ -91,7 +94,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     topics: ({ stream = '' }) => [stream],
     matches: matchesFilter,
     revision: ({ seq }) => seq,
-    sizeBytes: ({ data }) => changeOverheadBytes + data.length,
+    sizeBytes: measureEntry,
   },
   auth: {
     widen: () => ({}),

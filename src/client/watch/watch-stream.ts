@@ -9,6 +9,7 @@ import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import { type ForwardedToken, isDenial, readAccessStatus } from '../../transport/wire/access.ts';
+import { attachEntryTraces } from '../../transport/wire/entry-traces.ts';
 import { requireCount } from '../../transport/wire/validate.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { refusalError } from '../connection/server-calls.ts';
@@ -151,7 +152,8 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#resetIdleTimer();
   }
 
-  #onReply({ changes, through, ended }: WatchReply): void {
+  #onReply(reply: WatchReply): void {
+    const { changes, ended } = reply;
     this.#resetIdleTimer();
     if (ended) {
       if (!this.#isPermanentRefusal(ended)) return;
@@ -161,7 +163,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     }
     this.#wrongClusterCount = 0;
     if (changes.length > 0) this.#unreadableCount = 0;
-    const decodedReply = this.#decode(changes, through);
+    const decodedReply = this.#decode(reply);
     if (decodedReply === undefined) return;
     const previousRevision = this.#deliveredRevision ?? -1;
     if (decodedReply.through <= previousRevision && decodedReply.changes.length === 0) return;
@@ -170,11 +172,14 @@ export class GrpcWatchStream<Name extends WatchName> {
   }
 
   /** Decodes a reply. If it is malformed, ends the watch and returns undefined. */
-  #decode(changes: readonly Uint8Array[], through: number) {
+  #decode({ changes, through, entryTraces }: WatchReply) {
     const { machine } = this.#options;
     try {
       return decodeOrThrow(() => ({
-        changes: changes.map(change => decodeChange(machine, change)),
+        changes: attachEntryTraces(
+          changes.map(change => decodeChange(machine, change)),
+          entryTraces,
+        ),
         through: requireCount(through, 'through'),
       }));
     } catch (error) {

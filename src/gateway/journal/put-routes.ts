@@ -1,20 +1,27 @@
-import { toAppendOperation } from '../../api/journal/append-operation.ts';
+import {
+  expectAppendResult,
+  toAppendOperation,
+  withTrace,
+} from '../../api/journal/append-operation.ts';
 import { journalGroup } from '../../api/routes/journal.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { readTraceHeaders } from '../http/request/trace-headers.ts';
 import { type Route, route } from '../http/route.ts';
-import { runOperation } from '../http/transact.ts';
+import { transact } from '../http/transact.ts';
 
 const createPutRoute = (key: 'POST /put_all' | 'POST /put_key'): Route =>
   route(journalGroup, key, async (ctx, context, request) => {
     const operation = toAppendOperation(request.body, request.query);
-    const appliedTransaction = await runOperation(ctx, context, operation, request).catch(
+    const transaction = singleOperation(withTrace(operation, readTraceHeaders(ctx)));
+    const appliedTransaction = await transact(ctx, context, transaction, request).catch(
       (error: unknown) => {
         throw attachBatchId(error, operation.batchId);
       },
     );
     if (request.body.wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
-    const { term, index, leader, answer } = appliedTransaction;
-    const { first, last, batchId: batch } = answer;
+    const { term, index, leader, answers } = appliedTransaction;
+    const { first, last, batchId: batch } = expectAppendResult(answers[0]);
     ctx.body = {
       msg: 'Data entries have been acknowledged by the server: [ack].',
       event: 'ack',

@@ -144,6 +144,7 @@ class PageBuilder {
       data,
       wallMs,
       stream: undefined,
+      trace: undefined,
       groupSize: this.#lowSeq - seq,
     });
   }
@@ -191,14 +192,14 @@ class PageBuilder {
   }
 
   #push(
-    { term, wallMs, stream }: ArchivedBatch,
+    { term, wallMs, stream, trace }: ArchivedBatch,
     seq: number,
     data: Uint8Array,
     groupSize: number | undefined,
   ): void {
-    this.entries.push({ seq, term, data, wallMs, stream, groupSize });
+    this.entries.push({ seq, term, data, wallMs, stream, trace, groupSize });
     this.#count += groupSize ?? 1;
-    this.#bytes += data.length;
+    this.#bytes += data.length + (trace?.length ?? 0);
     if (this.#step < 0) this.#highSeq = seq - 1;
     else this.#lowSeq = seq + (groupSize ?? 1);
   }

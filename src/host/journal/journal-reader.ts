@@ -19,6 +19,8 @@ export type JournalEntry = {
   readonly data: Uint8Array;
   readonly wallMs: number;
   readonly stream: string | undefined;
+  /** The trace context of the append, as JSON. Replies carry it beside the encoded entry. */
+  readonly trace?: string | undefined;
   /** If set, `data` holds this many consecutive entries, with the commas between them. */
   readonly groupSize: number | undefined;
 };
@@ -246,7 +248,7 @@ async function* readLogBatches(
   }
 }
 
-type JournalAppend = Pick<ArchivedBatch, 'count' | 'data' | 'stream'>;
+type JournalAppend = Pick<ArchivedBatch, 'count' | 'data' | 'stream' | 'trace'>;
 
 /** Decodes a log entry once, and returns a function that looks up its batches. */
 export function createBatchLookup(entry: Entry): (position: AppendPosition) => ArchivedBatch {
@@ -256,8 +258,8 @@ export function createBatchLookup(entry: Entry): (position: AppendPosition) => A
     const append = findAppend(position);
     if (append === undefined)
       throw new UnreadableJournalError(position.first, `log entry ${index} does not contain it`);
-    const { count, data, stream } = append;
-    return { index, term, wallMs, firstSeq: position.first, count, data, stream };
+    const { count, data, stream, trace } = append;
+    return { index, term, wallMs, firstSeq: position.first, count, data, stream, trace };
   };
 }
 

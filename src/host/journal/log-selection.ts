@@ -1,7 +1,9 @@
+import { decode } from '../../common/codec/codec.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
 import { type BatchChunk, chunkMaxBatches, takeChunk } from '../../formats/batch-chunks.ts';
 import { type ArchivedBatch, continueAfterBatch, isSelected } from '../../formats/journal-batch.ts';
-import { extendChecksumByWords } from '../../machines/journal/checksum.ts';
+import { traceCodec } from '../../machines/jobs/notes.ts';
+import { extendChecksum, extendChecksumByWords } from '../../machines/journal/checksum.ts';
 import type { LogPlace } from '../../machines/journal/position-table.ts';
 import {
   createBatchLookup,
@@ -37,11 +39,10 @@ export async function selectFromLog(
   const batches: ArchivedBatch[] = [];
   let totalBytes = 0;
   for (const place of places) {
-    const data = contents[batches.length];
-    if (data === undefined || !isIntact(place, data)) break;
-    const { index, term, wallMs, firstSeq, stream } = place;
-    batches.push({ index, term, wallMs, firstSeq, count: place.count, data, stream });
-    totalBytes += data.length;
+    const part = contents[batches.length];
+    if (part === undefined || !isIntact(place, part)) break;
+    batches.push(toBatch(place, part));
+    totalBytes += part.length;
   }
   const lastBatch = batches.at(-1);
   if (lastBatch === undefined) return decodeEntry(sources, selection, first.index);
@@ -53,8 +54,19 @@ export async function selectFromLog(
 }
 
 /** The record's own checksum covers the whole entry, so the journal's running one checks a part. */
-const isIntact = ({ previousChecksum, checksum }: LogPlace, data: Uint8Array): boolean =>
-  data.length > 0 && extendChecksumByWords(previousChecksum, data, 0, data.length) === checksum;
+function isIntact({ previousChecksum, checksum, traceBytes }: LogPlace, part: Uint8Array): boolean {
+  const dataBytes = part.length - traceBytes;
+  if (dataBytes <= 0) return false;
+  const afterData = extendChecksumByWords(previousChecksum, part, 0, dataBytes);
+  return extendChecksum(afterData, part, dataBytes) === checksum;
+}
+
+function toBatch(place: LogPlace, part: Uint8Array): ArchivedBatch {
+  const { index, term, wallMs, firstSeq, count, stream, traceBytes } = place;
+  const data = traceBytes === 0 ? part : part.subarray(0, -traceBytes);
+  const trace = traceBytes === 0 ? undefined : decode(traceCodec, part.subarray(-traceBytes));
+  return { index, term, wallMs, firstSeq, count, data, stream, trace };
+}
 
 /** Reads a whole log entry, because the place of a batch is unknown or has not passed its check. */
 async function decodeEntry(

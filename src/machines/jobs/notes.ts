@@ -1,9 +1,9 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
+import { traceMaxBytes } from '../../common/trace.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 
-export const traceMaxBytes = 1024;
 export const errorDetailsMaxBytes = 8 * 1024;
 /** A job keeps the error details of this many attempts. Changing it needs a new feature level. */
 export const errorDetailsKept = 5;

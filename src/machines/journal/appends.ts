@@ -1,4 +1,4 @@
-import type { ValuesOf } from '../../common/codec/codec.ts';
+import { encode, type ValuesOf } from '../../common/codec/codec.ts';
 import { bytes, count, identifier, optional } from '../../common/codec/codecs.ts';
 import { storedBatchText } from '../../common/codec/stored-json.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
@@ -9,6 +9,7 @@ import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
+import { traceCodec } from '../jobs/notes.ts';
 import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
 import { findDivergence, historyCodec, type JournalState, journalSlot } from './state.ts';
@@ -19,7 +20,11 @@ const checksumStepBytes = 256 * 1024;
 
 export const batchId = identifier({ max: batchIdMaxBytes });
 const batchInput = { batchId, count: count({ min: 1 }), data: bytes() };
+const conditionInput = { after: optional(count()), history: optional(historyCodec) };
 const output = { batchId, first: count(), last: count() };
+
+type Batch = ValuesOf<typeof batchInput> & { readonly trace?: string };
+type Condition = ValuesOf<typeof conditionInput>;
 
 const commonRules = {
   output,
@@ -42,7 +47,7 @@ export const append = stepwiseOperation({
     quotaFactor: () => unlimitedQuota,
   },
   apply: (draft, batch) => appendBatch(draft, batch, undefined),
-  text: ({ data }) => `PUT_ALL ${quoteToken(storedBatchText(data))}`,
+  text: formatAppend,
 });
 
 /** Like `append`, with a stream. With `after`, it aborts unless that is the stream's last entry. */
@@ -50,34 +55,28 @@ export const appendToStream = stepwiseOperation({
   ...commonRules,
   code: 3,
   since: featureLevels.journalStreams,
-  input: {
-    ...batchInput,
-    stream: streamNameCodec,
-    after: optional(count()),
-    history: optional(historyCodec),
-  },
+  input: { ...batchInput, stream: streamNameCodec, ...conditionInput },
   permission: ({ stream }) => needs.stream('write', stream),
-  whenFull: {
-    ...refused,
-    // Only a new stream takes memory.
-    quotaFactor: ({ stream }, draft) =>
-      draft.before(journalSlot).streams.has(stream) ? unlimitedQuota : 1,
-  },
-  *apply(draft, input) {
-    const { stream, after, history } = input;
-    const before = draft.get(journalSlot);
-    const { first = before.lastSeq + 1, last = 0 } = before.streams.get(stream) ?? {};
-    if (after !== undefined) {
-      draft.require(!findDivergence(before, history, after), `streamRestored ${last}`);
-      draft.require(after === last, `streamConflict ${last}`);
-    }
-    const batch = yield* appendBatch(draft, input, stream);
-    const state = getOwnState(draft);
-    state.streams = state.streams.with({ name: stream, first, last: batch.last });
-    return batch;
-  },
-  text: ({ stream, data, after }) =>
-    `PUT_STREAM ${quoteToken(stream)} ${quoteToken(storedBatchText(data))}${after === undefined ? '' : ` AFTER ${after}`}`,
+  whenFull: { ...refused, quotaFactor: getQuotaFactor },
+  apply: (draft, input) => appendIfCurrent(draft, input, input.stream),
+  text: formatAppend,
+});
+
+/** Like `append` or `appendToStream`, and stores the trace context of the call with the batch. */
+export const appendTraced = stepwiseOperation({
+  ...commonRules,
+  code: 31,
+  since: featureLevels.entryTraces,
+  // The trace follows the data, so that a read fetches both as one part of the log entry.
+  input: { ...batchInput, trace: traceCodec, stream: optional(streamNameCodec), ...conditionInput },
+  permission: ({ stream }) =>
+    stream === undefined ? needs.writeJournal() : needs.stream('write', stream),
+  whenFull: { ...refused, quotaFactor: getQuotaFactor },
+  apply: (draft, input) =>
+    input.stream === undefined
+      ? appendBatch(draft, input, undefined)
+      : appendIfCurrent(draft, input, input.stream),
+  text: formatAppend,
 });
 
 /**
@@ -116,14 +115,54 @@ export function nameRepeatedBatch(
 const isInOrder = ({ byBatchId }: JournalState, follows: string | undefined): boolean =>
   follows === undefined || byBatchId.get(follows) !== undefined;
 
+export type AppendName = 'journal.append' | 'journal.appendToStream' | 'journal.appendTraced';
+
 export const isAppend = <Operation extends { readonly op: string }>(
   operation: Operation,
-): operation is Extract<Operation, { op: 'journal.append' | 'journal.appendToStream' }> =>
-  operation.op === 'journal.append' || operation.op === 'journal.appendToStream';
+): operation is Extract<Operation, { op: AppendName }> =>
+  operation.op === 'journal.append' ||
+  operation.op === 'journal.appendToStream' ||
+  operation.op === 'journal.appendTraced';
+
+/** Only a new stream takes memory. */
+function getQuotaFactor(
+  { stream }: { readonly stream: string | undefined },
+  draft: Pick<Draft, 'before'>,
+): number {
+  return stream === undefined || draft.before(journalSlot).streams.has(stream) ? unlimitedQuota : 1;
+}
+
+function formatAppend({
+  data,
+  stream,
+  after,
+}: Batch & Partial<Condition> & { readonly stream?: string | undefined }): string {
+  const entries = quoteToken(storedBatchText(data));
+  if (stream === undefined) return `PUT_ALL ${entries}`;
+  return `PUT_STREAM ${quoteToken(stream)} ${entries}${after === undefined ? '' : ` AFTER ${after}`}`;
+}
+
+function* appendIfCurrent(
+  draft: Draft,
+  input: Batch & Condition,
+  stream: string,
+): Steps<ValuesOf<typeof output>> {
+  const { after, history } = input;
+  const before = draft.get(journalSlot);
+  const { first = before.lastSeq + 1, last = 0 } = before.streams.get(stream) ?? {};
+  if (after !== undefined) {
+    draft.require(!findDivergence(before, history, after), `streamRestored ${last}`);
+    draft.require(after === last, `streamConflict ${last}`);
+  }
+  const batch = yield* appendBatch(draft, input, stream);
+  const state = getOwnState(draft);
+  state.streams = state.streams.with({ name: stream, first, last: batch.last });
+  return batch;
+}
 
 function* appendBatch(
   draft: Draft,
-  { batchId, count, data }: ValuesOf<typeof batchInput>,
+  { batchId, count, data, trace }: Batch,
   stream: string | undefined,
 ): Steps<ValuesOf<typeof output>> {
   const state = getOwnState(draft);
@@ -136,13 +175,26 @@ function* appendBatch(
     if (start > 0) yield;
     checksum = extend(checksum, data, start, start + checksumStepBytes);
   }
+  const encodedTrace = trace === undefined ? undefined : encode(traceCodec, trace);
+  const traceBytes = encodedTrace?.length ?? 0;
+  if (encodedTrace !== undefined) checksum = extendChecksum(checksum, encodedTrace);
   state.validFrom = draft.level < featureLevels.validBatches ? 0 : state.validFrom || first;
   state.lastSeq = last;
   state.checksum = checksum;
   draft.onCommit(() => {
     const { term, index, item, wallMs, payload } = draft.at;
     const source = draft.level < featureLevels.wordChecksum ? undefined : payload;
-    const label = { term, wallMs, stream, count, data, source, previousChecksum, checksum };
+    const label = {
+      term,
+      wallMs,
+      stream,
+      count,
+      data,
+      traceBytes,
+      source,
+      previousChecksum,
+      checksum,
+    };
     state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, label);
     state.byBatchId.set(batchId, { first, last, term, index });
   });

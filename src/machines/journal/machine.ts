@@ -12,7 +12,7 @@ import {
   unitCost,
 } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { append, appendToStream, batchId, endGroup } from './appends.ts';
+import { append, appendToStream, appendTraced, batchId, endGroup } from './appends.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import {
@@ -95,6 +95,7 @@ export const journal = machine(journalSlot, {
     append,
     trim,
     appendToStream,
+    appendTraced,
     endGroup,
     forgetStreams: forgetOperation,
     trimStreams,

@@ -21,6 +21,8 @@ type BatchLabel = {
   readonly stream: string | undefined;
   readonly count: number;
   readonly data: Uint8Array;
+  /** The size of the encoded trace context that follows `data`, or 0. */
+  readonly traceBytes: number;
   /** The payload of which `data` is a view, if the checksums come from `extendChecksumByWords`. */
   readonly source: Uint8Array | undefined;
   /** The journal's checksum before and after the batch. */
@@ -28,7 +30,7 @@ type BatchLabel = {
   readonly checksum: number;
 };
 
-/** A batch, and the part of its log entry's payload that holds its data. */
+/** A batch, and the part of its log entry's payload that holds its data and trace context. */
 export type LogPlace = Omit<BatchLabel, 'data' | 'source'> & {
   readonly firstSeq: number;
   readonly index: number;
@@ -52,6 +54,7 @@ const createColumns = (capacity: number) => ({
   links: new Uint32Array(capacity),
   offsets: new Uint32Array(capacity),
   sizes: new Uint32Array(capacity),
+  traceSizes: new Uint16Array(capacity),
   previousChecksums: new Uint32Array(capacity),
 });
 type Columns = ReturnType<typeof createColumns>;
@@ -60,7 +63,7 @@ const toBucket = (stream: string): number => murmur3(stream)[0] % bucketCount;
 
 /**
  * The index of the batches that are not archived yet. It maps sequence numbers, times and streams to
- * places in the Raft log, at 52 bytes per record. Records never change, so a snapshot needs only
+ * places in the Raft log, at 54 bytes per record. Records never change, so a snapshot needs only
  * references to the arrays and the current bounds.
  */
 export class PositionTable {
@@ -106,7 +109,8 @@ export class PositionTable {
     columns.previousChecksums[row] = label.previousChecksum;
     if (source !== undefined) {
       columns.offsets[row] = data.byteOffset - source.byteOffset;
-      columns.sizes[row] = data.length;
+      columns.sizes[row] = data.length + label.traceBytes;
+      columns.traceSizes[row] = label.traceBytes;
     }
     if (stream === undefined) return;
     this.#chainHeads ??= new Int32Array(bucketCount).fill(-1);
@@ -202,6 +206,7 @@ export class PositionTable {
       stream: this.#streams[row],
       offset: offsets[row] ?? 0,
       sizeBytes: sizes[row] ?? 0,
+      traceBytes: this.#columns.traceSizes[row] ?? 0,
       previousChecksum: previousChecksums[row] ?? 0,
       checksum: isLast ? this.#checksum : (previousChecksums[row + 1] ?? 0),
     };

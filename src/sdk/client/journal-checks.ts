@@ -4,6 +4,7 @@ import {
   isStreamName,
   streamNameRule,
 } from '../../common/journal-filter.ts';
+import { isTrace, traceMaxBytes } from '../../common/trace.ts';
 import {
   condition,
   exclusive,
@@ -34,6 +35,9 @@ export const appendTargetFields: FieldChecks = {
   stream,
   after: condition(integer(0), 'add "?? 0" to require an empty stream'),
   history: checkHistory,
+  trace: optional(
+    expect(`headers such as { traceparent }, with at most ${traceMaxBytes} bytes as JSON`, isTrace),
+  ),
 };
 export const streamFilterFields: FieldChecks = { stream, prefix: optional(text) };
 export const hasOneStreamFilter = exclusive(['stream', 'prefix'], { isOptional: true });

@@ -26,6 +26,11 @@ export type LogEntry<Data = JsonObject> = {
    * `stream`, it is not enumerable, so that such an entry equals `{ seq, data }`.
    */
   readonly time?: string | undefined;
+  /**
+   * The trace context of the append, if it had one, as headers such as `traceparent`. Like `time`, it
+   * is enumerable only with a `stream`.
+   */
+  readonly trace?: Readonly<Record<string, string>> | undefined;
 };
 
 export type EntrySelection = StreamFilter & {
@@ -67,17 +72,22 @@ export type LogPage<Data = JsonObject> = {
 export const formatTime = (time: Date | string | undefined): string | undefined =>
   typeof time === 'object' ? time.toISOString() : time;
 
-export const decodeEntry = <Data>({ seq, data, stream, time }: EntryBody): LogEntry<Data> =>
-  stream === undefined
-    ? Object.defineProperty({ seq, data: data as Data }, 'time', { value: time, writable: true })
-    : { seq, stream, time, data: data as Data };
+export function decodeEntry<Data>({ seq, data, stream, time, trace }: EntryBody): LogEntry<Data> {
+  if (stream !== undefined)
+    return trace === undefined
+      ? { seq, stream, time, data: data as Data }
+      : { seq, stream, time, trace, data: data as Data };
+  const entry = { seq, data: data as Data };
+  if (trace !== undefined) Object.defineProperty(entry, 'trace', { value: trace, writable: true });
+  return Object.defineProperty(entry, 'time', { value: time, writable: true });
+}
 
 function decodeEntries<Data>(items: readonly EntryBody[]): LogEntry<Data>[] {
   const entries: LogEntry<Data>[] = [];
-  for (const { seq: firstSeq, count, data: content, stream, time } of items) {
+  for (const { seq: firstSeq, count, data: content, stream, time, trace } of items) {
     let seq = firstSeq;
     for (const data of count === undefined ? [content] : (content as unknown[]))
-      entries.push(decodeEntry({ seq: seq++, data, stream, time }));
+      entries.push(decodeEntry({ seq: seq++, data, stream, time, trace }));
   }
   return entries;
 }

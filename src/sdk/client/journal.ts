@@ -7,6 +7,7 @@ import {
   type Subscription,
   subscribe,
 } from '../session/subscription.ts';
+import { runOutsideTrace } from '../trace-context.ts';
 import { AppendQueue } from './appends/append-queue.ts';
 import { type CallOptions, callFields, checkCallOptions } from './call-options.ts';
 import { all, boolean, callback, integer, object, oneOf, optional, text } from './checks.ts';
@@ -124,6 +125,14 @@ export class Journal {
    * are stored in the order of the calls. One that fails does not stop the later ones.
    * @example await client.log.append([{ type: 'placed' }], { stream: 'orders/17', after: 0 });
    */
+  append<Data extends object>(
+    entries: readonly Data[],
+    options?: AppendTarget & FencedWriteOptions,
+  ): Promise<AppendResult>;
+  append(
+    entries: readonly object[],
+    options?: AppendTarget & FencedWriteOptions,
+  ): Promise<AppendResult>;
   async append(
     entries: readonly object[],
     options: AppendTarget & FencedWriteOptions = {},
@@ -202,7 +211,7 @@ export class Journal {
     checkConsumerName(name, 'log.consume: name');
     callback(handler, 'log.consume: handler');
     checkConsumeOptions(options, 'log.consume: options');
-    await new Consumer(this.#session, name, handler, options).run();
+    await runOutsideTrace(() => new Consumer(this.#session, name, handler, options).run());
   }
 
   /**

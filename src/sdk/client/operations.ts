@@ -67,6 +67,11 @@ export type AppendTarget = {
   readonly after?: number | undefined;
   /** The `history` of the page that gave `after`, so that a restore cannot make it match again. */
   readonly history?: string | undefined;
+  /**
+   * The trace context to store with the entries, as headers such as `traceparent`. Defaults to
+   * OpenTelemetry's active context, unless the call has an `idempotencyKey`.
+   */
+  readonly trace?: Readonly<Record<string, string>> | undefined;
 };
 
 type OperationTypes = {
@@ -208,12 +213,13 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
   },
   append: {
     check: fields({ entries: checkEntries, ...appendTargetFields }),
-    encode: ({ entries, stream, after, history }) => ({
+    encode: ({ entries, stream, after, history, trace }) => ({
       op: 'put_all',
       entries,
       stream,
       after,
       history,
+      trace,
     }),
     decode: ({ first, last }: AppendResult) => ({ first, last }),
   },

@@ -131,12 +131,19 @@ export async function sendPrepared(
   options: SendOptions,
 ): Promise<TransactionResponseBody> {
   const { compare, success, failure } = transaction;
-  const send = (addTrace: AddTrace): Promise<TransactionResponseBody> => {
-    const encode = ({ body }: PreparedOperation): object =>
-      'jobs' in body ? { ...body, jobs: addTrace(body.jobs as readonly object[]) } : body;
+  const sendWith = (toJobs: AddTrace, toAppends: AddTrace): Promise<TransactionResponseBody> => {
+    const encode = ({ op, body }: PreparedOperation): object => {
+      if (op === 'append') return toAppends([body])[0] as object;
+      return 'jobs' in body ? { ...body, jobs: toJobs(body.jobs as readonly object[]) } : body;
+    };
     const branches = { success: success.map(encode), failure: failure.map(encode) };
     return sendTransaction(session, { compare, ...branches }, options);
   };
+  // A gateway that refuses the traces of appends may still accept those of jobs.
+  const send = (toJobs: AddTrace): Promise<TransactionResponseBody> =>
+    toJobs !== withoutTrace && [...success, ...failure].some(({ op }) => op === 'append')
+      ? sendTraced(toAppends => sendWith(toJobs, toAppends))
+      : sendWith(toJobs, withoutTrace);
   try {
     // The caller may repeat its key in another trace, and the request must then be identical.
     return await (options.idempotencyKey === undefined ? sendTraced(send) : send(withoutTrace));

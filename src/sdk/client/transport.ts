@@ -100,6 +100,7 @@ export type EntryBody = {
   readonly data: unknown;
   readonly time?: string | undefined;
   readonly stream?: string | undefined;
+  readonly trace?: Readonly<Record<string, string>> | undefined;
 };
 export type EntryPageBody = {
   readonly entries: readonly EntryBody[];

@@ -1,5 +1,6 @@
 import { scanJson, scanJsonInSteps } from '../../common/codec/scan-json.ts';
 import { isSteps, type MaybeSteps, runToEnd, type Steps } from '../../common/steps.ts';
+import { isEntryTrace } from '../../common/trace.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
@@ -75,6 +76,8 @@ function validateOperation(operation: Operation): MaybeSteps<Violation> {
     case 'journal.append':
     case 'journal.appendToStream':
       return validateBatch(operation.data, operation.count);
+    case 'journal.appendTraced':
+      return validateTraced(operation) ?? validateBatch(operation.data, operation.count);
     case 'keys.put':
       return validateContentType(operation.type);
     case 'keys.acquire':
@@ -133,6 +136,18 @@ export function* validateBatch(data: Uint8Array, count: number): Steps<Violation
   }
   if (jsonScan.elementCount === count) return undefined;
   return invalidValue('count', count, `expected ${jsonScan.elementCount}, the length of data`);
+}
+
+function validateTraced({
+  trace,
+  stream,
+  after,
+}: Extract<Operation, { op: 'journal.appendTraced' }>): Violation {
+  if (stream === undefined && after !== undefined)
+    return invalidValue('after', after, 'which needs a stream');
+  return isEntryTrace(trace)
+    ? undefined
+    : 'trace is invalid, expected a JSON object of strings as JSON.stringify writes it';
 }
 
 function validateMachineInput(input: string | undefined): Violation {

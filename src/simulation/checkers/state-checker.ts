@@ -354,10 +354,11 @@ export class StateChecker {
     );
     const expected = JSON.stringify(matches.slice(0, request.limit));
     const actual = JSON.stringify(
-      entries.map(({ seq, wallMs, stream, data }) => ({
+      entries.map(({ seq, wallMs, stream, trace, data }) => ({
         seq,
         wallMs,
         stream,
+        trace,
         text: Buffer.from(data).toString(),
       })),
     );

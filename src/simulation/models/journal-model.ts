@@ -1,6 +1,7 @@
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { JournalFilter } from '../../common/journal-filter.ts';
+import { isAppend } from '../../machines/journal/appends.ts';
 import type { RetentionRule } from '../../machines/journal/retention-state.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
@@ -23,6 +24,7 @@ export type ModelJournalEntry = {
   readonly seq: number;
   readonly wallMs: number;
   readonly stream: string | undefined;
+  readonly trace?: string | undefined;
   readonly text: string;
 };
 type StreamData = { readonly name: string; readonly first: number; readonly last: number };
@@ -94,18 +96,11 @@ export const journalModel: MachineModel<'journal'> = {
   }),
   operations: {
     'journal.append': (draft, batch) => append(draft, batch, undefined),
-    'journal.appendToStream': (draft, { stream: name, after, ...batch }) => {
-      const { streams } = getJournalData(draft);
-      const known = streams.find(stream => stream.name === name);
-      const last = known?.last ?? 0;
-      draft.require((after ?? last) === last, `streamConflict ${last}`);
-      const range = append(draft, batch, name);
-      const updated = { name, first: known?.first ?? range.first, last: range.last };
-      draft.change<JournalData>('journal', {
-        streams: [...streams.filter(stream => stream !== known), updated],
-      });
-      return range;
-    },
+    'journal.appendToStream': (draft, batch) => appendToStream(draft, batch, batch.stream),
+    'journal.appendTraced': (draft, batch) =>
+      batch.stream === undefined
+        ? append(draft, batch, undefined)
+        : appendToStream(draft, batch, batch.stream),
     'journal.endGroup': (draft, { follows }) => {
       draft.require(
         follows === undefined || findBatch(draft, follows) !== undefined,
@@ -218,9 +213,14 @@ export const journalModel: MachineModel<'journal'> = {
     const count = 1 + random.below(2);
     const objects = Array.from({ length: count }, (_, index) => `"${batchId}.${index}"`);
     const batch = { batchId, count, data: Buffer.from(`[${objects.join()}]`) };
-    return level >= featureLevels.journalStreams && nonce % 3 > 0
-      ? randomStreamOperation(new Random(nonce), getJournalData(draft), batch)
-      : { op: 'journal.append', ...batch };
+    const operation: Operation =
+      level >= featureLevels.journalStreams && nonce % 3 > 0
+        ? randomStreamOperation(new Random(nonce), getJournalData(draft), batch)
+        : { op: 'journal.append', ...batch };
+    if (level < featureLevels.entryTraces || nonce % 7 < 4 || !isAppend(operation))
+      return operation;
+    const target = { stream: undefined, after: undefined, history: undefined };
+    return { ...target, ...operation, op: 'journal.appendTraced', trace: `{"n":"${nonce}"}` };
   },
   condition: () => undefined,
   question: (random, { draft }) => {
@@ -232,15 +232,38 @@ export const journalModel: MachineModel<'journal'> = {
   },
 };
 
-type Batch = { readonly batchId: string; readonly count: number; readonly data: Uint8Array };
+type Batch = {
+  readonly batchId: string;
+  readonly count: number;
+  readonly data: Uint8Array;
+  readonly trace?: string;
+};
 
-function append(draft: ModelDraft, { batchId, data }: Batch, stream: string | undefined) {
+function appendToStream(
+  draft: ModelDraft,
+  { after, ...batch }: Batch & { readonly after: number | undefined },
+  name: string,
+) {
+  const { streams } = getJournalData(draft);
+  const known = streams.find(stream => stream.name === name);
+  const last = known?.last ?? 0;
+  draft.require((after ?? last) === last, `streamConflict ${last}`);
+  const range = append(draft, batch, name);
+  const updated = { name, first: known?.first ?? range.first, last: range.last };
+  draft.change<JournalData>('journal', {
+    streams: [...streams.filter(stream => stream !== known), updated],
+  });
+  return range;
+}
+
+function append(draft: ModelDraft, { batchId, data, trace }: Batch, stream: string | undefined) {
   const { lastSeq, appendedBatches } = getJournalData(draft);
   const { term, index, wallMs } = draft.at;
   const entries = splitJsonArray(data).map((object, offset) => ({
     seq: lastSeq + 1 + offset,
     wallMs,
     stream,
+    trace,
     text: Buffer.from(object).toString(),
   }));
   const range = { batchId, first: lastSeq + 1, last: lastSeq + entries.length };

@@ -2,6 +2,7 @@ import { ByteReader } from '../../common/codec/byte-reader.ts';
 import { asBuffer } from '../../common/codec/byte-string.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { isStreamName, streamNameMaxBytes } from '../../common/journal-filter.ts';
+import { isEntryTrace, traceMaxBytes } from '../../common/trace.ts';
 import type { Position } from '../../consensus/state/types.ts';
 import type { BatchGroup__Output as WireGroup } from '../generated/gossipraft/BatchGroup.ts';
 import type {
@@ -78,15 +79,15 @@ export function readTransferHeader(header: WireHeader, resumeOffset: number): Tr
  * message would look like a stall.
  */
 export function* writeTransferredBatch(
-  { stream = '', ...batch }: TransferredBatch,
+  { stream = '', trace = '', ...batch }: TransferredBatch,
   { takesParts }: Pick<TransferRequest, 'takesParts'>,
 ): Generator<WireReply> {
   if (!takesParts || batch.data.length <= chunkMaxBytes) {
-    yield { batch: { ...batch, stream, data: asBuffer(batch.data) } };
+    yield { batch: { ...batch, stream, trace, data: asBuffer(batch.data) } };
     return;
   }
   for (const { bytes, piece } of splitIntoChunks(batch.data)) {
-    yield { batch: { ...batch, stream, data: asBuffer(bytes) }, piece };
+    yield { batch: { ...batch, stream, trace, data: asBuffer(bytes) }, piece };
   }
 }
 
@@ -96,11 +97,13 @@ export class BatchGroupWriter {
   #count = 0;
 
   /** Adds the batch unless it would make the message larger than a chunk. */
-  tryAdd({ index, term, wallMs, firstSeq, count, stream = '', data }: TransferredBatch): boolean {
+  tryAdd(batch: TransferredBatch): boolean {
+    const { index, term, wallMs, firstSeq, count, stream = '', trace = '', data } = batch;
     const writer = this.#writer;
     if (writer.length + data.length > chunkMaxBytes) return false;
     for (const number of [index, term, wallMs, firstSeq, count]) writer.count(number);
     writer.utf8(stream);
+    writer.utf8(trace);
     writer.count(data.length);
     writer.raw(data);
     this.#count += 1;
@@ -127,6 +130,7 @@ export function readBatchGroup({ count: batchCount, batches }: WireGroup): Trans
       firstSeq: reader.count(),
       count: reader.count(),
       stream: reader.utf8(streamNameMaxBytes),
+      trace: reader.utf8(traceMaxBytes),
     };
     group.push(validateBatch(batch, reader.raw(reader.count())));
   }
@@ -142,6 +146,7 @@ type TransferredBatch = {
   readonly count: number;
   readonly data: Uint8Array;
   readonly stream?: string | undefined;
+  readonly trace?: string | undefined;
 };
 
 /** Decodes a journal batch. Returns undefined while chunks are missing. */
@@ -160,9 +165,11 @@ function validateBatch(batch: Omit<TransferredBatch, 'data'>, data: Uint8Array):
   const entryCount = requireCount<number>(batch.count, 'count');
   if (firstSeq === 0 || entryCount === 0)
     throw new MalformedMessage('first_seq and count of a journal batch must be at least 1');
-  const { stream } = batch;
+  const { stream, trace } = batch;
   if (stream && !isStreamName(stream))
     throw new MalformedMessage('the stream of a journal batch has an invalid name');
+  if (trace && !isEntryTrace(trace))
+    throw new MalformedMessage('the trace context of a journal batch is invalid');
   return {
     index: requireCount(batch.index, 'index'),
     term: requireCount(batch.term, 'term'),
@@ -171,5 +178,6 @@ function validateBatch(batch: Omit<TransferredBatch, 'data'>, data: Uint8Array):
     count: entryCount,
     data,
     ...(stream ? { stream } : {}),
+    ...(trace ? { trace } : {}),
   };
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { withTrace } from '../../../src/api/journal/append-operation.ts';
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { type PageRequest, readPage } from '../../../src/host/journal/journal-page.ts';
 import { rejectIfRestored, startSelect } from '../../../src/host/journal/journal-queries.ts';
@@ -60,9 +61,10 @@ function appendRandomly(random: Random, server: JournalFixture, model: ModelJour
       { length: count },
       (_, at) => `{"${model.length + at}":"${'x'.repeat(random.below(2500))}"}`,
     );
+    const trace = model.length % 3 === 0 ? `{"é":"${'t'.repeat(model.length % 200)}"}` : undefined;
     for (const text of texts)
-      model.push({ seq: model.length + 1, wallMs: server.wallMs, stream, text });
-    return put(stream, { count, data: Buffer.from(`[${texts.join()}]`) });
+      model.push({ seq: model.length + 1, wallMs: server.wallMs, stream, trace, text });
+    return withTrace(put(stream, { count, data: Buffer.from(`[${texts.join()}]`) }), trace);
   });
   server.run(...operations);
 }
@@ -96,8 +98,8 @@ async function checkRandomRead(random: Random, server: JournalFixture, model: Mo
     const reading = read(server, { ...request, from, limit: 1 + random.below(80) });
     if (random.chance(0.05)) await server.save();
     const page = await reading;
-    for (const { seq, wallMs, stream, data } of page.entries)
-      actual.push({ seq, wallMs, stream, text: Buffer.from(data).toString() });
+    for (const { seq, wallMs, stream, trace, data } of page.entries)
+      actual.push({ seq, wallMs, stream, trace, text: Buffer.from(data).toString() });
     from = page.next;
   }
   return [

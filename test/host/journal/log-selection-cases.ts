@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { withTrace } from '../../../src/api/journal/append-operation.ts';
 import { type PageRequest, readPage } from '../../../src/host/journal/journal-page.ts';
 import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { WriteAheadLog } from '../../../src/storage/log/write-ahead-log.ts';
@@ -11,11 +12,14 @@ const [streamCount, streamLength] = [100, 50];
 const toText = (seq: number): string => `{"seq":${seq},"note":"${'x'.repeat(170)}"}`;
 
 /** Appends one entry to every stream in each log entry, and moves the log to segment files. */
-async function fillLog() {
+async function fillLog(trace?: string) {
   const server = await createServer();
   for (let round = 0; round < streamLength; round += 1) {
     const append = (_: unknown, at: number) =>
-      put(`s/${at}`, { data: Buffer.from(`[${toText(round * streamCount + at + 1)}]`) });
+      withTrace(
+        put(`s/${at}`, { data: Buffer.from(`[${toText(round * streamCount + at + 1)}]`) }),
+        trace,
+      );
     server.run(...Array.from({ length: streamCount }, append));
   }
   const disk = new SimulatedDisk();
@@ -49,6 +53,24 @@ async function fillLog() {
 }
 
 export const logSelectionCases: readonly Case[] = [
+  {
+    title: 'a read from the log fetches a batch and its trace without the rest of the log entry',
+    async run() {
+      const trace = JSON.stringify({ traceparent: 'é'.repeat(100) });
+      const { disk, log, read } = await fillLog(trace);
+      const before = disk.readBytes;
+      const entries = await read({ stream: 's/7' });
+      assert.deepEqual(
+        entries.map(entry => [Buffer.from(entry.data).toString(), entry.trace]),
+        Array.from({ length: streamLength }, (_, round) => [
+          toText(round * streamCount + 8),
+          trace,
+        ]),
+      );
+      assert.ok(disk.readBytes - before < 500 * streamLength);
+      await log.close();
+    },
+  },
   {
     title: 'a read from the log takes hardly more bytes than it returns',
     async run() {

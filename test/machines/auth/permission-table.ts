@@ -83,7 +83,10 @@ export const permissionTable = {
       etcdStep({ kind: 'txn', compare: [defaultInput] }),
     ),
     row('journal.append', writers, ['journal:write']),
-    row('journal.appendToStream', writers, ['journal:write:app/'], { stream: 'app/s' }),
+    row('journal.appendTraced', writers, ['journal:write'], { stream: undefined }),
+    row('journal.appendToStream journal.appendTraced', writers, ['journal:write:app/'], {
+      stream: 'app/s',
+    }),
     row('journal.openConsumer', writers, ['journal:read:app/', 'locks:write:consumers:c'], {
       name: 'c',
       prefix: 'app/',

@@ -48,6 +48,34 @@ export const appendCases: readonly Case[] = [
     },
   },
   {
+    title: 'concurrent appends share one transaction, with one batch for each trace',
+    async run() {
+      const { log, requests } = new AppendCluster();
+      await Promise.all(range(64).map(n => log.append([{ n }], { trace: { id: `${n >> 1}` } })));
+      assert.deepEqual(
+        requests.map(({ success }) =>
+          success.flatMap(append => ('trace' in append ? append.trace : [])),
+        ),
+        [range(32).map(id => `{"id":"${id}"}`)],
+      );
+    },
+  },
+  {
+    title: 'a cluster without groups gets concurrent traced appends as one batch',
+    async run() {
+      const cluster = new AppendCluster(async (apply, transaction) => {
+        const { success } = transaction;
+        if (success.some(({ op }) => op !== 'journal.append')) throw unsupported;
+        assert.equal(success.length, 1);
+        return apply();
+      });
+      const append = (n: number) => cluster.log.append([{ n }], { trace: { id: `${n}` } });
+      await Promise.all([0, 1, 2].map(append));
+      await Promise.all([3, 4, 5].map(append));
+      assert.deepEqual(cluster.numbers, range(6));
+    },
+  },
+  {
     title: 'appends with idempotency keys do not wait for each other',
     async run() {
       const { cluster, release } = createHeldCluster();

@@ -20,7 +20,7 @@ export async function* joinBatches(
     for (const last = lostThrough.get(nextSeq) ?? 0; nextSeq <= last; ) {
       const count = Math.min(batchMaxEntries, last - nextSeq + 1);
       const data = Buffer.from(`[${Array(count).fill(placeholder).join()}]`);
-      yield { ...batch, firstSeq: nextSeq, count, data, stream: undefined };
+      yield { ...batch, firstSeq: nextSeq, count, data, stream: undefined, trace: undefined };
       nextSeq += count;
     }
   }

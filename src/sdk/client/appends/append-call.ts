@@ -2,6 +2,7 @@ import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { system } from '../../../common/platform/system.ts';
 import { isError } from '../../is-error.ts';
 import { withCause } from '../../session/retry.ts';
+import { captureTrace } from '../../trace-context.ts';
 import type { AppendResult, AppendTarget } from '../operations.ts';
 import { encodeFence, type FencedWriteOptions } from '../transaction.ts';
 
@@ -18,6 +19,8 @@ export class AppendCall {
   readonly json: string;
   readonly count: number;
   readonly target: AppendTarget;
+  /** The trace context in JSON, or empty. */
+  readonly trace: string;
   /** The fence as an operation in JSON, or empty. */
   readonly guard: string;
   readonly idempotencyKey: string | undefined;
@@ -47,6 +50,9 @@ export class AppendCall {
     this.json = JSON.stringify(entries);
     this.count = entries.length;
     this.target = { stream, after, history };
+    // The caller may repeat its key in another trace, and the request must then be identical.
+    const trace = options.trace ?? (idempotencyKey === undefined ? captureTrace() : undefined);
+    this.trace = trace === undefined ? '' : JSON.stringify(trace);
     this.guard = fence === undefined ? '' : JSON.stringify(encodeFence(fence));
     this.idempotencyKey = idempotencyKey;
     this.signal = options.signal;

@@ -6,10 +6,12 @@ const groupMaxLength = 64 * 1024;
 /** A group ends at its earliest deadline, which may cost a call this share of its time. */
 const deadlineTolerance = 0.1;
 
+const measure = ({ json, trace }: AppendCall): number => json.length + trace.length;
+
 /** Calls that travel as one transaction, with one retry record. */
 export class AppendGroup {
   readonly calls: [AppendCall, ...AppendCall[]];
-  /** The number of characters in the entries. */
+  /** The number of characters in the entries and their traces. */
   length: number;
   /** The group in flight that must be stored before this one. */
   predecessor: GroupLink | undefined;
@@ -18,7 +20,11 @@ export class AppendGroup {
 
   constructor(call: AppendCall) {
     this.calls = [call];
-    this.length = call.json.length;
+    this.length = measure(call);
+  }
+
+  get hasTraces(): boolean {
+    return this.calls.some(({ trace }) => trace !== '');
   }
 
   canAdd(call: AppendCall): boolean {
@@ -26,7 +32,7 @@ export class AppendGroup {
     const lagMs = call.deadlineMs - first.deadlineMs;
     return (
       this.calls.length < Math.min(first.groupMax, call.groupMax) &&
-      this.length + call.json.length <= groupMaxLength &&
+      this.length + measure(call) <= groupMaxLength &&
       call.guard === first.guard &&
       lagMs >= 0 &&
       lagMs <= deadlineTolerance * call.timeoutMs
@@ -35,16 +41,16 @@ export class AppendGroup {
 
   add(call: AppendCall): void {
     this.calls.push(call);
-    this.length += call.json.length;
+    this.length += measure(call);
   }
 
   /**
    * Returns the body of `POST /v1/txn`. That of a single call must stay as `sendTransaction` encodes
    * it, because a caller can repeat an idempotency key after an upgrade.
    */
-  encode(): string {
+  encode(withTraces: boolean): string {
     const [{ guard }] = this.calls;
-    const operations = this.#toBatches().map(encodeBatch);
+    const operations = this.#toBatches(withTraces).map(calls => encodeBatch(calls, withTraces));
     if (guard !== '') operations.push(guard);
     return `{"compare":[],"then":[${operations.join()}],"else":[${guard}]}`;
   }
@@ -59,15 +65,17 @@ export class AppendGroup {
   }
 
   /**
-   * Joins neighbouring calls to one stream. A cluster without streams thus gets a single batch, which
-   * matters because its servers can misread a transaction that has several.
+   * Joins neighbouring calls with the same stream and trace. A cluster without streams gets no traces,
+   * and thus a single batch, which matters because its servers can misread a transaction that has several.
    */
-  #toBatches(): AppendGroup['calls'][] {
+  #toBatches(withTraces: boolean): AppendGroup['calls'][] {
     const batches: AppendGroup['calls'][] = [];
     for (const call of this.calls) {
       const batch = batches.at(-1);
-      if (batch && batch[0].target.stream === call.target.stream && !call.isConditional)
-        batch.push(call);
+      const isAlike =
+        batch?.[0].target.stream === call.target.stream &&
+        (!withTraces || batch?.[0].trace === call.trace);
+      if (batch && isAlike && !call.isConditional) batch.push(call);
       else batches.push([call]);
     }
     return batches;
@@ -83,10 +91,11 @@ export type GroupLink = {
   failure: 'rejected' | 'unknown' | undefined;
 };
 
-function encodeBatch(calls: AppendGroup['calls']): string {
-  const [{ json, target }] = calls;
+function encodeBatch(calls: AppendGroup['calls'], withTraces: boolean): string {
+  const [{ json, target, trace }] = calls;
   const entries =
     calls.length === 1 ? json : `[${calls.map(call => call.json.slice(1, -1)).join()}]`;
   const fields = JSON.stringify(target).slice(1, -1);
-  return `{"op":"put_all","entries":${entries}${fields && ','}${fields}}`;
+  const traceField = withTraces && trace !== '' ? `,"trace":${trace}` : '';
+  return `{"op":"put_all","entries":${entries}${fields && ','}${fields}${traceField}}`;
 }

@@ -9,6 +9,7 @@ import {
   isUnknown,
   UnrepeatableError,
 } from '../../session/retry.ts';
+import { isTraceRefused } from '../../trace-context.ts';
 import type { AppendResult } from '../operations.ts';
 import type { ClientSession, TransactionResponseBody, Transport } from '../transport.ts';
 import type { AppendGroup } from './append-group.ts';
@@ -18,7 +19,15 @@ export type GroupOutcome = 'stored' | 'overtook' | 'failed';
 
 type Reply = TransactionResponseBody | RequestProblem | 'overtook';
 
-/** How long groups are not pipelined after a gateway or the cluster has refused that. */
+/** A group in flight. Once its body has lost the traces, all retries keep that form. */
+type GroupRequest = {
+  readonly group: AppendGroup;
+  body: string;
+  hasTraces: boolean;
+  isInDoubt: boolean;
+};
+
+/** How long groups are not pipelined, or not traced, after a gateway or the cluster has refused that. */
 const refusalPauseMs = 10_000;
 /** The errors with which releases up to 0.7.0, and clusters below feature level 16, refuse it. */
 const unsupportedCodes = ['badParameter', 'level', 'notUnderstood', 'invalidOperation'];
@@ -35,6 +44,7 @@ export class GroupSender {
   lastError: ClusterError | undefined;
   readonly #session: ClientSession;
   #pipelinesFromMs = 0;
+  #tracesFromMs = 0;
 
   constructor(session: ClientSession) {
     this.#session = session;
@@ -74,29 +84,49 @@ export class GroupSender {
     const { idempotencyKey, deadlineMs } = first;
     const timeoutMs = getRemainingMs(deadlineMs);
     const options = { idempotencyKey, timeoutMs, signal: watchSignals(group) };
-    const body = group.encode();
-    let isInDoubt = false;
+    // Traces split a group into batches, so it must be one that clusters without streams refuse.
+    const canSplit = group.calls.length === 1 || group.link.batchId !== undefined;
+    const hasTraces =
+      canSplit &&
+      group.hasTraces &&
+      // The body that belongs to a caller's key must not depend on the time.
+      (idempotencyKey !== undefined || system.now() >= this.#tracesFromMs);
+    const request = { group, body: group.encode(hasTraces), hasTraces, isInDoubt: false };
     return this.#session.write<Reply>(options, async (transport, attempt) => {
       try {
-        return await this.#attempt(transport, attempt, { group, body, isInDoubt });
+        return await this.#attemptWithTraces(transport, attempt, request);
       } catch (error) {
-        isInDoubt ||= isUnknown(error);
+        request.isInDoubt ||= isUnknown(error);
         if (isTransient(error)) this.lastError = error;
         const abort = readAbort(group, error);
         if (abort === undefined) throw error;
         // The cluster records an abort in a slot, so that no earlier attempt can take effect. It does
         // not record one under a caller's key.
-        first.isInDoubt ||= isInDoubt && idempotencyKey !== undefined;
+        first.isInDoubt ||= request.isInDoubt && idempotencyKey !== undefined;
         return abort;
       }
     });
   }
 
-  async #attempt(
+  /** Repeats the attempt without the traces if the gateway does not know them. */
+  #attemptWithTraces(
     transport: Transport,
     attempt: Attempt,
-    { group, body, isInDoubt }: { group: AppendGroup; body: string; isInDoubt: boolean },
+    request: GroupRequest,
   ): Promise<Reply> {
+    const reply = this.#attempt(transport, attempt, request);
+    if (!request.hasTraces) return reply;
+    const endsAtMs = system.now() + attempt.timeoutMs;
+    return reply.catch((error: unknown) => {
+      if (!isTraceRefused(error)) throw error;
+      this.#tracesFromMs = system.now() + refusalPauseMs;
+      dropTraces(request);
+      return this.#attempt(transport, { ...attempt, timeoutMs: getRemainingMs(endsAtMs) }, request);
+    });
+  }
+
+  async #attempt(transport: Transport, attempt: Attempt, request: GroupRequest): Promise<Reply> {
+    const { group, body, isInDoubt } = request;
     const { link, predecessor } = group;
     if (link.batchId === undefined) return transport.transact(body, attempt);
     const follows = predecessor?.isStored ? undefined : predecessor?.batchId;
@@ -108,13 +138,22 @@ export class GroupSender {
     }
     this.#pipelinesFromMs = system.now() + refusalPauseMs;
     const timeoutMs = getRemainingMs(endsAtMs);
-    if (follows === undefined) return transport.transact(body, { ...attempt, timeoutMs });
+    if (follows === undefined) {
+      if (group.calls.length > 1) dropTraces(request);
+      return transport.transact(request.body, { ...attempt, timeoutMs });
+    }
     if (!isInDoubt || predecessor?.failure === 'rejected') return 'overtook';
     if (predecessor?.failure === 'unknown')
       throw new UnrepeatableError('outcomeUnknown', 'this append and an earlier one may be stored');
     // Only a retry of this request can tell whether its earlier attempt was stored.
     throw new ClusterError('overloaded', 'an earlier append is still in flight');
   }
+}
+
+/** If an earlier attempt has stored the other body, the cluster refuses this one, and the outcome is unknown. */
+function dropTraces(request: GroupRequest): void {
+  request.hasTraces = false;
+  request.body = request.group.encode(false);
 }
 
 /** Recognises the errors with which the state machine aborts a group. */

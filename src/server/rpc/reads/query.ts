@@ -7,6 +7,7 @@ import type { QueryReply } from '../../../transport/generated/gossipraft/QueryRe
 import type { QueryRequest__Output as QueryRequest } from '../../../transport/generated/gossipraft/QueryRequest.ts';
 import { messageMaxBytes } from '../../../transport/grpc/channel-options.ts';
 import { readConsistency, writeConsistency } from '../../../transport/wire/consistency.ts';
+import { writeEntryTraces } from '../../../transport/wire/entry-traces.ts';
 import { asWireMessage } from '../../../transport/wire/validate.ts';
 import type { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
@@ -132,11 +133,17 @@ async function runQuery(
         leaseRemainingMs,
         staleMs,
         jobNotes,
+        entryTraces: isEntryPage(name)
+          ? writeEntryTraces((answer as QueryResult<'journal.select'>).entries)
+          : [],
       }),
     };
   };
   return { sizeBytes: estimateBytes(answer), encode };
 }
+
+const isEntryPage = (name: QueryName): boolean =>
+  name === 'journal.select' || name === 'journal.selectStreams';
 
 /** A dry run refuses what the deployment would refuse, in the form of its other abort reasons. */
 const checkPlan = ({ applyLoop }: ServerContext, fields: QueryFields<QueryName>) =>

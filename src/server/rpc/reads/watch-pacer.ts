@@ -3,6 +3,7 @@ import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../../common/memory/outbox.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { defaultWatchLimits, type Watcher } from '../../../host/core/machine-watch.ts';
+import type { EntryTrace__Output as EntryTrace } from '../../../transport/generated/gossipraft/EntryTrace.ts';
 import type { WatchReply } from '../../../transport/generated/gossipraft/WatchReply.ts';
 import { CountedWriter, type MessageStream } from '../../../transport/grpc/counted-writer.ts';
 import type { CallBuffers } from '../call-buffers.ts';
@@ -20,6 +21,8 @@ type PacerOptions<Change> = {
   readonly isFarBehind: ((cursor: number) => boolean) | undefined;
   /** Returns undefined if the caller may no longer receive changes. */
   encode(changes: readonly Change[]): Uint8Array[] | undefined;
+  /** For a source of journal entries: lists their trace contexts. */
+  readonly listTraces?: ((changes: readonly Change[]) => EntryTrace[]) | undefined;
   readonly end: Watcher<Change>['end'];
   onFailure(error: unknown): void;
 };
@@ -132,7 +135,10 @@ export class WatchPacer<Change> {
   #send(changes: readonly Change[], through: number): void {
     const encodedChanges = this.#options.encode(changes);
     if (encodedChanges === undefined) return;
-    const bytes = encodedChanges.reduce((sum, { length }) => sum + length, messageOverheadBytes);
+    const entryTraces = this.#options.listTraces?.(changes) ?? [];
+    const bytes =
+      encodedChanges.reduce((sum, { length }) => sum + length, messageOverheadBytes) +
+      entryTraces.reduce((sum, { trace }) => sum + trace.length, 0);
     if (through !== this.#cursor) this.#endTurn();
     if (!this.#gate.pass(bytes)) {
       this.#dropPage();
@@ -140,7 +146,7 @@ export class WatchPacer<Change> {
     }
     if (changes.length > 0) this.#gate.release();
     this.#cursor = through;
-    this.#writer.write({ changes: encodedChanges, through }, bytes, this.advance);
+    this.#writer.write({ changes: encodedChanges, through, entryTraces }, bytes, this.advance);
   }
 
   #dropPage(): void {

@@ -15,6 +15,7 @@ import type { WatchChange, WatchFilter, WatchName } from '../../../machines/runt
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply } from '../../../transport/generated/gossipraft/WatchReply.ts';
 import type { WatchRequest__Output as WatchRequest } from '../../../transport/generated/gossipraft/WatchRequest.ts';
+import { writeEntryTraces } from '../../../transport/wire/entry-traces.ts';
 import type { AccessRule } from '../../access/access-control.ts';
 import { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
@@ -102,6 +103,7 @@ function streamChanges<Name extends WatchName>(
       return createWatch(context, watcher, { name, filter, after, onFailure, continueLater });
     },
     isFarBehind: isJournalFeed(name) ? isFarBehind : undefined,
+    listTraces: isJournalFeed(name) ? writeEntryTraces : undefined,
     encode: changes => {
       // The token may have expired since the last periodic check.
       const denial = access.isEnabled ? access.check(caller, rule) : undefined;

@@ -1,0 +1,272 @@
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
+import { startBackup } from '../../fixtures/backup-process.ts';
+import { allowOnly, createCliRunner, runCli } from '../../fixtures/cli-runner.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
+import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+import { openClient, transports } from '../../sdk/client/conformance.ts';
+import { take } from '../../sdk/client/streams.ts';
+import {
+  describeActiveTrace,
+  inTrace,
+  registerOpenTelemetry,
+} from '../../sdk/jobs/open-telemetry.ts';
+
+registerOpenTelemetry();
+
+type Entry = {
+  readonly data: object;
+  readonly trace?: Readonly<Record<string, string>> | undefined;
+};
+
+const toTraceparent = (digit: string): string => `00-${digit.repeat(32)}-${digit.repeat(16)}-01`;
+/** Returns the first digit of each entry's trace ID, or a dash. */
+const listTraces = (entries: readonly Entry[]): string =>
+  entries.map(({ trace }) => trace?.['traceparent']?.[3] ?? '-').join('');
+const readTraces = async (cluster: TestCluster, query = ''): Promise<string> =>
+  listTraces((await cluster.get<{ entries: Entry[] }>(`/v1/entries?${query}`)).body.entries);
+
+function connect(
+  t: ExecutionContext,
+  cluster: TestCluster,
+  transport: (typeof transports)[number] = 'http',
+) {
+  const client = openClient(cluster, transport);
+  t.teardown(() => client.close());
+  return client;
+}
+
+/** Appends in every way that the SDK has. The entries then have `expectedTraces`. */
+async function appendAll(client: ReturnType<typeof connect>, stream?: string): Promise<void> {
+  const append = (options = {}) => client.log.append([{}], { stream, ...options });
+  await inTrace('1', append);
+  await Promise.all([inTrace('2', append), append(), inTrace('3', append), inTrace('3', append)]);
+  await inTrace('4', () =>
+    client.transaction({ success: [{ op: 'append', entries: [{}], stream }] }),
+  );
+  await inTrace('f', () => append({ trace: { traceparent: toTraceparent('5') } }));
+  const idempotencyKey = crypto.randomUUID();
+  for (const digit of 'ef') await inTrace(digit, () => append({ idempotencyKey }));
+}
+const expectedTraces = '12-3345-';
+
+for (const transport of transports) {
+  test.serial(
+    `a trace leads from a request through its event and consumer to a job, over ${transport}`,
+    async t => {
+      const cluster = await TestCluster.start(t, { count: 1 });
+      const client = connect(t, cluster, transport);
+      await Promise.all(
+        [...'123'].map(digit =>
+          inTrace(digit, () => client.log.append([{ digit }], { stream: `orders/${digit}` })),
+        ),
+      );
+      const handlerTraces = new Set<string>();
+      const consumer = inTrace('f', () =>
+        client.log.consume(
+          'shipping',
+          async (entries, { commit }) => {
+            handlerTraces.add(describeActiveTrace());
+            const jobs = entries.map(({ data, trace }) => ({
+              queue: 'ship',
+              payload: data,
+              trace,
+            }));
+            await inTrace('9', () =>
+              commit({
+                success: [
+                  { op: 'addJobs', jobs },
+                  { op: 'append', entries: [{}], stream: 'shipped' },
+                ],
+              }),
+            );
+          },
+          { prefix: 'orders/' },
+        ),
+      );
+      const jobTraces: string[] = [];
+      const worker = new Worker<{ digit: string }>(cluster.url, 'ship', ({ data }) => {
+        jobTraces.push(`${data.digit}: ${describeActiveTrace()}`);
+      });
+      t.teardown(() => worker.close());
+      await until('three jobs', () => jobTraces.length === 3);
+      t.deepEqual(new Set(jobTraces), new Set(['1: 1 ada', '2: 2 ada', '3: 3 ada']));
+      t.deepEqual([...handlerTraces], ['undefined undefined']);
+      t.is(await readTraces(cluster, 'stream=shipped'), '9');
+      await worker.close();
+      await client.close();
+      await consumer;
+    },
+  );
+
+  test.serial(`reads and tails return the trace of each append, over ${transport}`, async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const client = connect(t, cluster, transport);
+    const tail = client.log.tail({ from: 1 });
+    await client.log.append([{}]);
+    await take(tail, 1);
+    await appendAll(client);
+    await appendAll(client, 'a');
+    t.is(listTraces(await take(tail, 16)), expectedTraces.repeat(2));
+    const { entries, history } = await client.log.read({ from: 2 });
+    t.is(listTraces(entries), expectedTraces.repeat(2));
+    t.deepEqual(entries[0], { seq: 2, data: {} });
+    t.deepEqual(entries[0]?.trace, { traceparent: toTraceparent('1'), baggage: 'user=ada' });
+    t.is(listTraces((await client.log.read({ stream: 'a', history })).entries), expectedTraces);
+    for (const trace of [{ traceparent: 'x'.repeat(1024) }, { n: 1 }, 'text'])
+      await t.throwsAsync(client.log.append([{}], { trace } as never), {
+        message: /options.trace .*1024 bytes/,
+      });
+  });
+}
+
+test.serial('the header traceparent applies to appends, but not to their idempotency', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const post = (path: string, body: unknown, traceparent: string, headers = {}) =>
+    cluster.send('POST', path, JSON.stringify(body), { traceparent, ...headers });
+  const append = { op: 'put_all', entries: [{}] };
+  await post('/put_all', [{}, {}], toTraceparent('1'), { tracestate: 'a=b' });
+  await post('/put_key?stream=a', {}, toTraceparent('2'), { tracestate: 'x'.repeat(2000) });
+  const then = [append, { ...append, trace: { traceparent: toTraceparent('4') } }];
+  await post('/v1/txn', { then }, toTraceparent('3'));
+  await post(`/v1/txn?batch=${crypto.randomUUID()}`, { then }, toTraceparent('f'));
+  for (const invalid of ['x', toTraceparent('0'), `${toTraceparent('f')}-more`])
+    await post('/put_all', [{}], invalid);
+  for (const traceparent of [toTraceparent('5'), toTraceparent('f'), ''])
+    t.like(await post('/put_all', [{}], traceparent, { 'idempotency-key': 'k' }), { status: 200 });
+  t.is(await readTraces(cluster), '11234-4---5');
+  const { entries } = (await cluster.get<{ entries: Entry[] }>('/v1/entries')).body;
+  t.deepEqual(entries[0]?.trace, { traceparent: toTraceparent('1'), tracestate: 'a=b' });
+  t.deepEqual(entries[2]?.trace, { traceparent: toTraceparent('2') });
+  // The gateway merges these into one transaction.
+  await Promise.all(
+    [...'6789'].map(digit => post(`/put_all?stream=b/${digit}`, [{}], toTraceparent(digit))),
+  );
+  for (const digit of '6789') t.is(await readTraces(cluster, `stream=b/${digit}`), digit);
+});
+
+test.serial('traces survive the archive, a trim, a join, backups and a copy', async t => {
+  const [cluster, target] = await Promise.all([
+    TestCluster.start(t, { count: 1 }),
+    TestCluster.start(t, { count: 1 }),
+  ]);
+  const cli = createCliRunner(() => cluster);
+  const run = async (...args: Parameters<typeof cli.run>) => {
+    const result = await cli.run(...args);
+    t.is(result.code, 0, result.text);
+  };
+  const client = connect(t, cluster);
+  await appendAll(client);
+  await appendAll(client, 'a');
+  // The header "data" must not be taken for the entry's data.
+  const trace = { traceparent: toTraceparent('6'), data: 'é' };
+  const { last } = await client.log.append([{ n: 1 }, { n: 2 }], { stream: 'b', trace });
+  await run('snapshot');
+  await client.log.trim({ stream: 'b', before: last });
+  await run('snapshot', '--erase');
+  const expected = `${expectedTraces.repeat(2)}6`;
+  t.is(await readTraces(cluster), expected);
+  t.is(await readTraces(cluster, 'prefix='), `${expectedTraces}6`);
+
+  t.is(
+    (await runCli(['log', '--from', String(last), '--url', cluster.url])).stdout,
+    `${last}\t{"n":2}\n`,
+  );
+  const { stdout: input } = await runCli(['log', '--json', '--url', cluster.url]);
+  t.like(await runCli(['put', '--from-log', '--url', target.url], { input }), { code: 0 });
+  t.is(await readTraces(target), expected);
+  t.like(await target.get('/v1/entries?stream=b'), {
+    body: { entries: [{ trace, data: { n: 2 } }] },
+  });
+
+  const restore = async (...args: string[]) => {
+    await cluster.kill('n0');
+    cluster.wipe('n0');
+    await run('restore', ...args);
+    cluster.startServer('n0');
+    await cluster.leader();
+  };
+  const file = join(cluster.folder, 'one.backup');
+  await run('backup', file);
+  await restore(file);
+  t.is(await readTraces(cluster), expected);
+  const folder = join(cluster.folder, 'continuous/');
+  const backup = startBackup([folder, '--follow', '--url', cluster.url], allowOnly(cluster.url));
+  t.teardown(() => void backup.stop('SIGKILL'));
+  await backup.waitFor(/following/);
+  await cluster.put([{}], { traceparent: toTraceparent('7') });
+  t.is(await backup.stop(), 0);
+  await restore(folder);
+  await run('snapshot');
+  await run('snapshot', '--erase');
+  t.is(await readTraces(cluster), `${expected}7`);
+  await cluster.resize(['n0', 'n1']);
+  await cluster.kill('client');
+  cluster.writeConfigFiles('client');
+  cluster.startGateway();
+  await until(
+    'the new server has the traces',
+    async () => (await readTraces(cluster, 'server=n1').catch(() => '')) === `${expected}7`,
+  );
+});
+
+test.serial(
+  'below feature level 17, appends are stored without their traces, and jobs with them',
+  async t => {
+    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.entryTraces - 1);
+    t.teardown(() => delete process.env['GOSSIP_RAFT_FEATURE_LEVEL']);
+    const cluster = await TestCluster.start(t, { count: 1 });
+    for (const transport of transports) await appendAll(connect(t, cluster, transport), 'a');
+    await Promise.all(
+      [...'123'].map(digit => cluster.put([{}], { traceparent: toTraceparent(digit) })),
+    );
+    t.is(await readTraces(cluster), '-'.repeat(19));
+    await checkJobTrace(t, cluster);
+  },
+);
+
+async function checkJobTrace(t: ExecutionContext, cluster: TestCluster): Promise<void> {
+  const { results } = await inTrace('1', () =>
+    connect(t, cluster, 'http').transaction({
+      success: [
+        { op: 'addJobs', jobs: [{ queue: 'q', payload: 1 }] },
+        { op: 'append', entries: [{}] },
+      ],
+    }),
+  );
+  const queue = new Queue(cluster.url, 'q');
+  t.teardown(() => queue.close());
+  t.like(await queue.get(results[0]?.[0]?.id ?? ''), {
+    trace: { traceparent: toTraceparent('1') },
+  });
+}
+
+testUnless(missingRelease('0.8.0'))(
+  'release 0.8.0 reads traced entries, and its gateway stores appends without traces',
+  async t => {
+    const program = buildRelease('0.8.0').main;
+    const cluster = await TestCluster.start(t, { count: 1 });
+    await appendAll(connect(t, cluster, 'http'), 'a');
+    await cluster.kill('client');
+    cluster.startGateway(program);
+    await cluster.leader();
+    const client = connect(t, cluster, 'http');
+    await appendAll(client, 'a');
+    await appendAll(connect(t, cluster, 'http'));
+    t.is(await readTraces(cluster), '-'.repeat(24));
+    t.is(
+      listTraces((await connect(t, cluster, 'grpc').log.read({ limit: 9 })).entries),
+      `${expectedTraces}-`,
+    );
+    const tail = client.log.tail({ from: 25 });
+    await inTrace('1', () => connect(t, cluster, 'grpc').log.append([{ n: 1 }]));
+    t.deepEqual(await take(tail, 1), [{ seq: 25, data: { n: 1 } }]);
+    const input = JSON.stringify({ seq: 1, trace: { traceparent: toTraceparent('1') }, data: {} });
+    t.like(await runCli(['put', '--from-log', '--url', cluster.url], { input }), { code: 0 });
+    await checkJobTrace(t, cluster);
+  },
+);
