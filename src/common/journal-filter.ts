@@ -78,3 +78,6 @@ export const narrowToRange = (
     Math.max(selection.firstSeq, firstSeq),
     Math.min(selection.lastSeq, lastSeq),
   );
+
+/** Lists show the prefix `logs/` as `logs/*`, which matches nothing when it is copied into a filter. */
+export const wildcardWarning = '* is not a wildcard; a prefix such as logs/ needs none';

@@ -6,6 +6,10 @@ import { z } from 'zod';
  */
 export const jsonSchemaKeywords = z.registry<Readonly<Record<string, unknown>>>();
 
+/** Returns a component's name for an operation of a transaction, such as `TxnPutAllResult`. */
+export const toComponentName = (op: string, suffix: 'Operation' | 'Result'): string =>
+  `Txn${op.replaceAll(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())}${suffix}`;
+
 /** Makes a JSON type read-only. Pass `undefined` as `Omitted` to allow it in optional fields. */
 export type Json<Value, Omitted = never> = unknown extends Value
   ? unknown

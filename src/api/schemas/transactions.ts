@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { toComponentName } from '../core/json-schema.ts';
 import { anyJson, flag, integer, named, text } from './fields.ts';
 import { addedJob } from './jobs.ts';
 import { item, prev, valueFields, versionFields } from './keys.ts';
@@ -38,6 +39,8 @@ const resultFields: Readonly<Record<string, z.ZodRawShape>> = {
 export const operationResult = named(
   'OperationResult',
   z.union(
-    Object.entries(resultFields).map(([op, fields]) => z.object({ op: z.literal(op), ...fields })),
+    Object.entries(resultFields).map(([op, fields]) =>
+      named(toComponentName(op, 'Result'), z.object({ op: z.literal(op), ...fields })),
+    ),
   ),
 );

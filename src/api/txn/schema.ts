@@ -6,6 +6,7 @@ import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
 import { hasLoneSurrogate } from '../core/fields.ts';
+import { jsonSchemaKeywords, toComponentName } from '../core/json-schema.ts';
 import { validateElements, validateInput } from '../core/validate.ts';
 import { machineName } from '../custom/call-fields.ts';
 import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-fields.ts';
@@ -230,6 +231,12 @@ const operationSchema = z.discriminatedUnion('op', [
     min_version: z.number({ error: 'expected an integer' }).int().positive().optional(),
   }),
 ]);
+
+// Without names, code generators number the classes, once for each branch.
+jsonSchemaKeywords.add(comparisonSchema, { id: 'TxnComparison' });
+jsonSchemaKeywords.add(operationSchema, { id: 'TxnOperation' });
+for (const option of operationSchema.options)
+  jsonSchemaKeywords.add(option, { id: toComponentName(option.shape.op.value, 'Operation') });
 
 /** Bounds the array length, because validating a million invalid elements takes many seconds. */
 const tooMany = { error: `expected at most ${operationsMax} elements` };

@@ -73,6 +73,8 @@ export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<
 
 /** Every release sends `seq` as the first member of an entry, and `data` as the last. */
 export const getSeq = (entry: string): number => Number.parseInt(entry.slice('{"seq":'.length), 10);
+export const hasStream = (entry: string): boolean =>
+  entry.lastIndexOf(',"stream":', entry.indexOf(dataName)) >= 0;
 export const getData = (entry: string): string =>
   entry.slice(entry.indexOf(dataName) + dataName.length, -1);
 

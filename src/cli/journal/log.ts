@@ -10,12 +10,14 @@ import { printNotice, toJsonLine } from '../support/print.ts';
 import {
   getData,
   getSeq,
+  hasStream,
   readBounds,
   readPage,
   type TextPage,
   tailEntries,
   withJournal,
 } from './journal.ts';
+import { warnOfWildcard } from './wildcard.ts';
 
 type LogOptions = ClientOptions &
   StreamFilter & {
@@ -67,6 +69,7 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
     since: parseTime(options, 'since'),
     until: parseTime(options, 'until'),
   };
+  warnOfWildcard(options);
   const bounds = await readBounds(api, options);
   const query = {
     ...filter,
@@ -82,11 +85,12 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
   // Without --from, retention may move the start until the first page is read.
   let isFixed = options.from !== undefined;
   const warnIfTruncated = createTruncationWarning(options);
-  warnIfTruncated(bounds);
+  await warnIfTruncated(bounds);
   while (from !== null && from >= 1 && from <= last) {
-    const page: TextPage = await readPage(api, { ...query, from, history }, patience);
+    const pageQuery = { ...query, from, history };
+    const page: TextPage = await readPage(api, pageQuery, patience);
     if (isFixed) requireRetained(page, from);
-    warnIfTruncated(page);
+    await warnIfTruncated(page, () => readPage(api, { ...pageQuery, prefix: '' }, patience));
     last = Math.min(last, page.last);
     yield page.entries.filter(entry => getSeq(entry) <= last);
     [from, history, isFixed] = [page.next, page.history, true];
@@ -94,13 +98,23 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
   if (follow === true) yield* tailEntries(api, filter, { from: last + 1, history });
 }
 
-function createTruncationWarning({ stream }: StreamFilter): (page: TextPage) => void {
+/**
+ * Returns a function that checks each page, and warns once. Only filtered pages report `truncated`,
+ * so output that can become a copy calls `readStreams` for the same entries, with a filter.
+ */
+function createTruncationWarning({ stream, prefix, json }: LogOptions) {
   const subject = stream === undefined ? 'some of these streams' : `the stream "${stream}"`;
-  let hasWarned = false;
-  return ({ truncated = false }) => {
-    if (truncated && !hasWarned)
+  const isUnfilteredCopy = json === true && (stream ?? prefix) === undefined;
+  let [hasWarned, entryCount] = [false, 0];
+  return async (page: TextPage, readStreams?: () => Promise<TextPage>): Promise<void> => {
+    if (hasWarned) return;
+    const { entries } = page;
+    entryCount += entries.length;
+    const hasGap = entries.length > 0 && getSeq(entries.at(-1) ?? '') !== entryCount;
+    const isInDoubt = isUnfilteredCopy && hasGap && entries.some(hasStream);
+    hasWarned = (isInDoubt ? await readStreams?.() : page)?.truncated === true;
+    if (hasWarned)
       printNotice(`warning: retention or a trim has deleted the first entries of ${subject}`);
-    hasWarned ||= truncated;
   };
 }
 

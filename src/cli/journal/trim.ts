@@ -9,6 +9,7 @@ import type { Api } from '../support/api.ts';
 import { printNotice, printResult } from '../support/print.ts';
 import { readConsumers } from './consumers.ts';
 import { withJournal } from './journal.ts';
+import { warnOfWildcard } from './wildcard.ts';
 
 type TrimOptions = ClientOptions &
   Omit<TrimRequest, 'olderThanMs'> & { readonly olderThan?: number };
@@ -87,8 +88,6 @@ async function warnOfOvertakenConsumers(api: Api): Promise<void> {
 
 /** Explains the usual reasons why a filter matches nothing. */
 export function warnOfPattern({ stream, prefix }: StreamFilter): void {
-  if ((stream ?? prefix)?.includes('*'))
-    printNotice('warning: * is not a wildcard; a prefix such as logs/ needs none');
-  else if (stream?.endsWith('/'))
+  if (!warnOfWildcard({ stream, prefix }) && stream?.endsWith('/'))
     printNotice(`for all streams that start with "${stream}", pass --prefix`);
 }

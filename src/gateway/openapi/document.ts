@@ -22,7 +22,7 @@ import { version } from '../../common/platform/package.ts';
 import { deadlineHeaderSchema, idempotencyHeaderSchema } from '../http/request/parameters.ts';
 import { formatRoutePath, type Route } from '../http/route.ts';
 import { ErrorResponses, listCommonErrors, problemSchema } from './errors.ts';
-import { describeProperties, SchemaConverter } from './schema-converter.ts';
+import { SchemaConverter } from './schema-converter.ts';
 
 const groups: readonly RouteGroup[] = Object.values(groupsByName);
 
@@ -157,7 +157,7 @@ function describeRequestBody(
   const content: Record<string, object> = {};
   const acceptedSchema = getAcceptedSchema(body);
   if (acceptedSchema !== undefined) {
-    const schema = describeProperties(schemas.convert(acceptedSchema), inputs);
+    const schema = schemas.describeProperties(schemas.convert(acceptedSchema), inputs);
     content['application/json'] = { schema, example: body?.example && JSON.parse(body.example) };
   }
   for (const [type, schema] of Object.entries(rawBody)) {

@@ -3,6 +3,8 @@ import { jsonSchemaKeywords } from '../../api/core/json-schema.ts';
 
 export type JsonSchema = z.core.JSONSchema.BaseSchema;
 
+const componentPath = '#/components/schemas/';
+
 /** Converts zod schemas to JSON Schema, and collects those with a name as shared components. */
 export class SchemaConverter {
   readonly components: Record<string, JsonSchema> = {};
@@ -19,10 +21,31 @@ export class SchemaConverter {
       override: completeSchema,
     });
     const { properties, $defs } = JSON.parse(
-      JSON.stringify(converted).replaceAll('"#/$defs/', '"#/components/schemas/'),
+      JSON.stringify(converted).replaceAll('"#/$defs/', `"${componentPath}`),
     );
     Object.assign(this.components, $defs);
     return properties.root;
+  }
+
+  /** Gives each property without a description, at any depth, the one listed under its name. */
+  describeProperties(
+    schema: JsonSchema,
+    descriptions: Readonly<Record<string, string>>,
+  ): JsonSchema {
+    // A set visits what is added during the loop, and a recursive component only once.
+    const schemas = new Set([schema]);
+    for (const { properties = {}, anyOf, oneOf, items, additionalProperties, $ref } of schemas) {
+      for (const [name, property] of Object.entries(properties)) {
+        const description = descriptions[name];
+        if (typeof property === 'object' && description !== undefined)
+          property.description ??= description;
+      }
+      const component = $ref && this.components[$ref.slice(componentPath.length)];
+      const children = [Object.values(properties), anyOf, oneOf, items, additionalProperties];
+      for (const child of [...children.flat(), component])
+        if (typeof child === 'object') schemas.add(child);
+    }
+    return schema;
   }
 }
 
@@ -46,23 +69,4 @@ function completeSchema({
   if (jsonSchema.type !== 'integer' && jsonSchema.type !== 'boolean') return;
   // zod omits the default of a value that is parsed from a string.
   if (zodSchema instanceof z.ZodDefault) jsonSchema.default = zodSchema.def.defaultValue;
-}
-
-/** Gives each property without a description, at any depth, the one listed under its name. */
-export function describeProperties(
-  schema: JsonSchema,
-  descriptions: Readonly<Record<string, string>>,
-): JsonSchema {
-  const { properties = {}, anyOf = [], oneOf = [], items, additionalProperties } = schema;
-  for (const [name, property] of Object.entries(properties)) {
-    const description = descriptions[name];
-    if (typeof property === 'object' && description !== undefined) {
-      property.description ??= description;
-    }
-  }
-  const children = [Object.values(properties), anyOf, oneOf, items, additionalProperties].flat();
-  for (const child of children) {
-    if (typeof child === 'object') describeProperties(child, descriptions);
-  }
-  return schema;
 }

@@ -1,5 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import type { BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
@@ -91,8 +92,13 @@ export class WatchHub {
     readOptions: ReadOptions,
     timeoutMs: number,
   ): Promise<number> {
-    if (machine === 'journal' || machine === 'journal.select')
-      return (await readBounds(caller, filter as StreamFilter, readOptions, timeoutMs)).lastSeq;
+    if (machine === 'journal' || machine === 'journal.select') {
+      const selection = filter as StreamFilter & { readonly history?: string };
+      const { lastSeq, history } = await readBounds(caller, selection, readOptions, timeoutMs);
+      // The end of another history would make a position that was taken back look like a future one.
+      if (selection.history === undefined || selection.history === history) return lastSeq;
+      throw new ClusterError('restored', `the history "${selection.history}" has ended`);
+    }
     if (machine === 'jobs' || machine === 'jobs.details') {
       const { answer } = await caller.query('jobs.newest', {}, readOptions, timeoutMs);
       return answer.revision;

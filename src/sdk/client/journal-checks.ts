@@ -1,11 +1,15 @@
+import { warnOnce } from '../../common/errors/warn-once.ts';
 import {
   consumerNameRule,
   isConsumerName,
   isStreamName,
   streamNameRule,
+  wildcardWarning,
 } from '../../common/journal-filter.ts';
 import { isTrace, traceMaxBytes } from '../../common/trace.ts';
 import {
+  all,
+  type Check,
   condition,
   exclusive,
   expect,
@@ -39,5 +43,16 @@ export const appendTargetFields: FieldChecks = {
     expect(`headers such as { traceparent }, with at most ${traceMaxBytes} bytes as JSON`, isTrace),
   ),
 };
-export const streamFilterFields: FieldChecks = { stream, prefix: optional(text) };
+
+/** A name may contain `*`, so this is no error. */
+const warnOfWildcard: Check = (name, path) => {
+  if (typeof name === 'string' && name.includes('*'))
+    warnOnce(`wildcard in ${path}`, `${path}: ${wildcardWarning}`);
+};
+
+export const checkStreamPrefix = optional(all(text, warnOfWildcard));
+export const streamFilterFields: FieldChecks = {
+  stream: all(stream, warnOfWildcard),
+  prefix: checkStreamPrefix,
+};
 export const hasOneStreamFilter = exclusive(['stream', 'prefix'], { isOptional: true });

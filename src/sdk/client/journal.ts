@@ -22,6 +22,7 @@ import {
   appendTargetFields,
   checkConsumerName,
   checkHistory,
+  checkStreamPrefix,
   checkTime,
   hasOneStreamFilter,
   streamFilterFields,
@@ -104,7 +105,7 @@ const checkTail = all(
   hasOneStreamFilter,
 );
 const checkStreamList = object({
-  prefix: optional(text),
+  prefix: checkStreamPrefix,
   start: optional(text),
   limit: optional(integer(1, 1000)),
   ...callFields,

@@ -69,6 +69,10 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
     (await cli.run('log', '--stream', 'a/1')).text,
     /warning: .* first entries of the stream/,
   );
+  t.regex((await cli.run('log', '--json')).text, /warning: .* first entries of some of these/);
+  t.notRegex((await cli.run('log', '--json', '--limit', '2')).text, /warning/);
+  t.regex((await cli.run('log', '--prefix', 'a/*')).text, /not a wildcard/);
+  t.regex((await cli.run('stream', 'list', '--prefix', 'a/*')).text, /not a wildcard/);
   t.is((await cli.run('log', '--tail', '2')).text, '4\t{}\n8\t{}\n');
   t.regex((await cli.run('backup', join(cluster.folder, 'one.backup'))).text, / and 3 entries/);
   await until(

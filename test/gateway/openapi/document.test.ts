@@ -65,6 +65,22 @@ test.serial('parameters have the type, range and default that the gateway enforc
   });
 });
 
+test.serial('each operation of a transaction, and its result, is a named schema', t => {
+  const { paths, components } = JSON.parse(text);
+  const { schemas } = components;
+  const resolve = ({ $ref }: { $ref: string }) => schemas[$ref.split('/').at(-1) ?? ''];
+  const listOps = (references: { $ref: string }[]) =>
+    references.map(reference => resolve(reference).properties.op.const).sort(byName);
+  const { properties } = paths['/v1/txn'].post.requestBody.content['application/json'].schema;
+  for (const branch of ['then', 'else'])
+    t.is(resolve(properties[branch].items), schemas.TxnOperation);
+  t.is(resolve(properties.compare.items), schemas.TxnComparison);
+  t.deepEqual(listOps(schemas.TxnOperation.oneOf), listOps(schemas.OperationResult.anyOf));
+  t.is(schemas.PutResult.properties.op, undefined);
+  t.is(schemas.TxnOpenConsumerOperation.properties.op.const, 'open_consumer');
+  t.is(schemas.TxnPutOperation.properties.ttl.description, 'The lifetime in seconds.');
+});
+
 test.serial('the example of every request body is accepted by the gateway', t => {
   for (const route of routes) {
     const { example } = route.body ?? {};

@@ -24,6 +24,19 @@ test('a condition that is present but undefined causes one warning', async t => 
   t.is(await countWarnings(/fence is undefined/), 1);
 });
 
+test('a filter of streams with a * causes one warning for each call', async t => {
+  const { log } = openClient();
+  const signal = AbortSignal.abort();
+  for (const prefix of ['orders/', 'orders/*', 'logs/*']) {
+    await Promise.allSettled([
+      log.read({ prefix, signal }),
+      log.streams({ prefix, signal }),
+      log.consume('c', () => t.fail(), { stream: prefix, signal }),
+    ]);
+    t.is(await countWarnings(/options\.\w+: \* is not a wildcard/), prefix.includes('*') ? 3 : 0);
+  }
+});
+
 for (const [code, status] of [
   ['wrongShape', 400],
   ['level', 503],
