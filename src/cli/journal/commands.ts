@@ -19,10 +19,10 @@ export function addJournalCommands(program: Command): void {
       integerParser(0),
     )
     .addOption(
-      new Option('--from-log', 'read the output of "log --json", and keep its streams').conflicts([
-        'stream',
-        'after',
-      ]),
+      new Option(
+        '--from-log',
+        'read the output of "log --json", and keep its streams and traces',
+      ).conflicts(['stream', 'after']),
     )
     .addOption(configOption())
     .action(async (file: string | undefined, options) =>
