@@ -1,7 +1,9 @@
 import { join } from 'node:path';
+import { propagation, ROOT_CONTEXT } from '@opentelemetry/api';
 import test, { type ExecutionContext } from 'ava';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
+import { readCodeBlocks } from '../../docs/pages.ts';
 import { startBackup } from '../../fixtures/backup-process.ts';
 import { allowOnly, createCliRunner, runCli } from '../../fixtures/cli-runner.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
@@ -11,6 +13,7 @@ import { until } from '../../fixtures/until.ts';
 import { openClient, transports } from '../../sdk/client/conformance.ts';
 import { take } from '../../sdk/client/streams.ts';
 import {
+  createTracer,
   describeActiveTrace,
   inTrace,
   registerOpenTelemetry,
@@ -123,6 +126,62 @@ for (const transport of transports) {
       });
   });
 }
+
+test.serial(
+  "with OpenTelemetry's SDK, the guide's consumer and its jobs continue each request's trace",
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const client = connect(t, cluster);
+    const { tracer, exporter } = createTracer();
+    const orders = [1, 2, 3];
+    await Promise.all(
+      orders.map(order =>
+        tracer.startActiveSpan(`request ${order}`, async span => {
+          await client.log.append([{ order }], { stream: `orders/${order}` });
+          span.end();
+        }),
+      ),
+    );
+    const [example] = readCodeBlocks('docs/guides/journal.md', 'Tracing');
+    const program = example
+      .replace('gossip-raft/client', import.meta.resolve('gossip-raft/client'))
+      .replace('http://127.0.0.1:8000', cluster.url);
+    await tracer.startActiveSpan('startup', async span => {
+      await import(`data:text/javascript,${encodeURIComponent(program)}`);
+      span.end();
+    });
+    await client.log.consume<{ order: number }>(
+      'billing',
+      entries => {
+        for (const { data, trace } of entries)
+          tracer
+            .startSpan(`bill ${data.order}`, {}, propagation.extract(ROOT_CONTEXT, trace ?? {}))
+            .end();
+      },
+      { prefix: 'orders/', untilCaughtUp: true },
+    );
+    const worker = new Worker<{ order: number }>(cluster.url, 'ship', ({ data }) => {
+      tracer.startSpan(`ship ${data.order}`).end();
+    });
+    t.teardown(() => worker.close());
+    await until('all spans', () => exporter.getFinishedSpans().length === 3 * orders.length + 1);
+    await worker.close();
+
+    const spans = new Map(exporter.getFinishedSpans().map(span => [span.name, span]));
+    const traceIds = [...spans.values()].map(span => span.spanContext().traceId);
+    t.is(new Set(traceIds).size, orders.length + 1);
+    for (const order of orders) {
+      const request = spans.get(`request ${order}`);
+      t.is(request?.parentSpanContext, undefined);
+      const { traceId, spanId } = request?.spanContext() ?? t.fail();
+      for (const step of ['bill', 'ship']) {
+        const span = spans.get(`${step} ${order}`);
+        t.is(span?.spanContext().traceId, traceId);
+        t.like(span?.parentSpanContext, { traceId, spanId, isRemote: true });
+      }
+    }
+  },
+);
 
 test.serial('the header traceparent applies to appends, but not to their idempotency', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });

@@ -1,5 +1,13 @@
 import { createRequire } from 'node:module';
-import { type Context, context, propagation, ROOT_CONTEXT, trace } from '@opentelemetry/api';
+import {
+  type Context,
+  context,
+  propagation,
+  ROOT_CONTEXT,
+  type SpanContext,
+  type Tracer,
+  trace,
+} from '@opentelemetry/api';
 
 const require = createRequire(import.meta.url);
 
@@ -10,6 +18,23 @@ export function registerOpenTelemetry(): void {
   const propagators = [new core.W3CTraceContextPropagator(), new core.W3CBaggagePropagator()];
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   propagation.setGlobalPropagator(new core.CompositePropagator({ propagators }));
+}
+
+type FinishedSpan = {
+  readonly name: string;
+  readonly parentSpanContext?: SpanContext;
+  spanContext(): SpanContext;
+};
+
+/** Returns a tracer of OpenTelemetry's own SDK, and the exporter that collects its spans. */
+export function createTracer(): {
+  tracer: Tracer;
+  exporter: { getFinishedSpans(): FinishedSpan[] };
+} {
+  const sdk = require('@opentelemetry/sdk-trace-base');
+  const exporter = new sdk.InMemorySpanExporter();
+  const spanProcessors = [new sdk.SimpleSpanProcessor(exporter)];
+  return { tracer: new sdk.BasicTracerProvider({ spanProcessors }).getTracer('test'), exporter };
 }
 
 /** Runs a function inside a span of the trace whose ID repeats `digit`. */
