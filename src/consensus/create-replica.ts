@@ -140,6 +140,9 @@ const initDiskState = (): DiskState => ({
   lastSyncMs: 0,
   syncedAt: distantPast,
   persistedGeneration: 0,
+  isOutOfRoom: false,
+  reserveBytes: 0,
+  overdraftBytes: 0,
 });
 
 const initPullState = (now: MonotonicMs): PullState => ({

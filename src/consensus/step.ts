@@ -126,6 +126,7 @@ type StorageEvent = Extract<
       | 'journalLimits'
       | 'entriesRead'
       | 'compacted'
+      | 'commitLearned'
       | 'snapshotFetched'
       | 'diverged'
       | 'repair'
@@ -154,6 +155,9 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
     case 'compacted':
       onCompacted(replica, event.baseIndex);
       break;
+    case 'commitLearned':
+      if (replica.role !== 'leader') adoptCommit(replica, context, event.position);
+      break;
     case 'snapshotFetched':
       onSnapshotFetched(replica, context, event);
       break;
@@ -172,12 +176,13 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
 }
 
 function onGossipEvent(
-  { ownFact }: Replica,
+  { ownFact, disk }: Replica,
   event: Extract<Event, { type: 'diskMeasured' | 'note' | 'hashNote' | 'machines' }>,
 ): void {
   switch (event.type) {
     case 'diskMeasured':
       ownFact.diskRoom = event.room;
+      disk.reserveBytes = event.reserveBytes ?? 0;
       break;
     case 'note':
       ownFact.note = event.note;

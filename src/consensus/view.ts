@@ -123,6 +123,8 @@ export type View = {
   durableIndexOf(peer: NodeId): number;
   /** The position at an index that is still in the log. */
   positionAt(index: LogIndex): Position;
+  /** The committed position in the log that is closest to `index`. */
+  committedPositionNear(index: LogIndex): Position;
   /** Whether the server is a member or, before bootstrap, is listed in the configuration file. */
   isKnown(server: Pick<Identity, 'id' | 'directoryId'>): boolean;
   /**
@@ -384,6 +386,11 @@ class ReplicaView implements View {
 
   positionAt(index: LogIndex): Position {
     return positionAt(this.#replica.log, index);
+  }
+
+  committedPositionNear(index: LogIndex): Position {
+    const { log, commit } = this.#replica;
+    return index >= commit.index ? commit : positionAt(log, Math.max(index, log.base.index));
   }
 
   isKnown({ id, directoryId }: Pick<Identity, 'id' | 'directoryId'>): boolean {

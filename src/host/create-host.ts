@@ -47,6 +47,7 @@ import { JobMeter } from './jobs/metrics.ts';
 import { ScheduleLateness } from './jobs/schedule-lateness.ts';
 import { createScheduler } from './jobs/scheduler.ts';
 import { Compactor } from './journal/compactor.ts';
+import { SpaceReclaimer } from './journal/space-reclaimer.ts';
 import { LeaseManager } from './leases/lease-manager.ts';
 import { QueryExecutor } from './queries.ts';
 import { createRetention, type RetentionOptions } from './retention/create-retention.ts';
@@ -164,8 +165,9 @@ const createSnapshotter = (
   });
 
 const createInstaller = (
-  { snapshotStore, observer }: HostOptions,
+  { snapshotStore, observer, clock }: HostOptions,
   { host, applyLoop, snapshotter }: Pick<HostContext, 'host' | 'applyLoop' | 'snapshotter'>,
+  reclaimer: SpaceReclaimer,
   onFailure: (error: Error) => void,
 ): SnapshotInstaller =>
   new SnapshotInstaller({
@@ -176,6 +178,8 @@ const createInstaller = (
       applyLoop.replace(fetchedState);
       observer.skippedTo(fetchedState.appliedIndex as LogIndex, host.view().commit.term);
     },
+    reclaim: (source, wastedMs) => reclaimer.reclaim(source, wastedMs),
+    clock,
     onFailure,
   });
 
@@ -285,22 +289,19 @@ export function createHost(options: HostOptions): CreatedHost {
     },
     failed: halt,
   });
-  const snapshotInstaller = createInstaller(options, { host, applyLoop, snapshotter }, halt);
+  const core = { host, timers, applyLoop, requests, snapshotter };
+  const reclaimer = new SpaceReclaimer(core, options, compactor);
   const context: HostContext = {
+    ...core,
     clock,
-    timers,
-    host,
     log,
-    applyLoop,
-    requests,
     counters: createCounters(),
     conditions: new ConditionMonitor(host.view().identity.id),
-    snapshotter,
-    snapshots: snapshotInstaller,
+    snapshots: createInstaller(options, core, reclaimer, halt),
   };
+  context.conditions.addSource(() => reclaimer.listConditions());
   const snapshotScheduler: SnapshotScheduler = new SnapshotScheduler(context);
-  const { metadata, outbox } = options;
-  const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
+  const runEffect = createEffectRunner({ ...options, context, reclaimer });
   const tasks = createTasks(context, options, jobMeter, compactor);
   const { backgroundTasks, nodeLease, ...services } = tasks;
   const { customMachines } = services;
@@ -313,7 +314,7 @@ export function createHost(options: HostOptions): CreatedHost {
       host.start(effects => runStep(effects, runEffect));
       for (const task of backgroundTasks) task.start();
     },
-    persistCommit: () => persistCommit(host, metadata),
-    stop: () => stopAll(context, [...backgroundTasks, nodeLease, snapshotScheduler]),
+    persistCommit: () => persistCommit(host, options.metadata),
+    stop: () => stopAll(context, [...backgroundTasks, nodeLease, snapshotScheduler, reclaimer]),
   };
 }

@@ -3,8 +3,72 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const retentionMutant = (name: string, file: string, from: string, to: string): Mutant =>
   withFocus('retention')(`retention: ${name}`, inFile(file, from, to));
 
+const smallDiskMutants: readonly Mutant[] = [
+  retentionMutant(
+    'a follower pulls beyond its room',
+    'consensus/replication/pull-room.ts',
+    'if (ownFact.diskRoom === undefined) return true;',
+    'return true;',
+  ),
+  retentionMutant(
+    'a full follower uses its reserve although the others can commit',
+    'consensus/replication/pull-room.ts',
+    'if (canOthersCommit(replica, neededBytes, now)) return false;',
+    '',
+  ),
+  retentionMutant(
+    'a full follower takes a long backlog',
+    'consensus/replication/pull-room.ts',
+    'if (disk.overdraftBytes + bytes > disk.reserveBytes / 2) return false;',
+    '',
+  ),
+  retentionMutant(
+    'a full follower refuses a short backlog',
+    'consensus/replication/pull-room.ts',
+    'return tryOverdraft(replica, bytes);',
+    'return false;',
+  ),
+  retentionMutant(
+    'a peer names an uncommitted position to a full member',
+    'consensus/view.ts',
+    'index >= commit.index ? commit : positionAt(log, Math.max(index, log.base.index))',
+    'positionAt(log, Math.min(index, log.lastIndex))',
+  ),
+  retentionMutant(
+    'a full member does not learn that its log is committed',
+    'host/journal/space-reclaimer.ts',
+    "host.dispatch({ type: 'commitLearned', position: trims.committed });",
+    '',
+  ),
+  retentionMutant(
+    'a full member deletes what a backup is reading',
+    'host/journal/space-reclaimer.ts',
+    '!archive.watchHolds()()',
+    'false',
+  ),
+  retentionMutant(
+    'a full member without limits drops expired entries',
+    'host/journal/space-reclaimer.ts',
+    'hasLimit ? journal.expiredBefore : 1',
+    'journal.expiredBefore',
+  ),
+  retentionMutant(
+    'a full member drops retained entries',
+    'host/journal/space-reclaimer.ts',
+    'Math.min(firstSeq, lastSeq + 1)',
+    'lastSeq + 1',
+  ),
+  retentionMutant(
+    'a download without room frees none',
+    'host/core/snapshot-installer.ts',
+    '!isRepair && store.wasOutOfSpace()',
+    'false',
+  ),
+];
+
 /** Mutants of trims of streams, and of the majority's clocks and limits. */
 export const retentionMutants: readonly Mutant[] = [
+  ...smallDiskMutants,
   retentionMutant(
     'the fastest clock decides',
     'host/retention/majority.ts',

@@ -51,6 +51,8 @@ const healthyRepair = {
   prepareSnapshot: () => Promise.resolve(),
 };
 
+const emptyLogView = { committedPositionNear: () => ({ term: 0, index: 0 }) as Position };
+
 /** Aborts the call after the given number of snapshot bytes. */
 function breakAfter(call: Call, bytes: number): void {
   const write = call.write.bind(call);
@@ -106,6 +108,7 @@ test('an interrupted snapshot download resumes after the bytes already received 
   const [port = 0] = await freePorts(1);
   const log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
   const snapshotSource = new SnapshotSource({
+    view: emptyLogView,
     isMember: ({ id }) => id === 'n0',
     directory: source,
     sources: { state, log, archive, timers: systemTimers },
@@ -236,6 +239,7 @@ for (const takesGroups of [true, false]) {
     await archive.add(Readable.from(batches), lastSeq);
     const log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
     const source = new SnapshotSource({
+      view: emptyLogView,
       isMember: () => true,
       directory,
       sources: { state, log, archive, timers: systemTimers },
@@ -288,6 +292,7 @@ test('readBatchGroup rejects a group with a wrong count or an invalid batch', t 
 test('a snapshot request from a non-member is rejected', async t => {
   const [port = 0] = await freePorts(1);
   const snapshotSource = new SnapshotSource({
+    view: emptyLogView,
     isMember: () => false,
     directory: tmpdir(),
     sources: undefined as never,

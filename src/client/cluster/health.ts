@@ -123,7 +123,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
   const problems = [
     ...describeConnectivity(member, leader),
     ...(isRecovering ? ['is recovering lost log entries'] : []),
-    ...(fact?.isDiskStalled === true ? ['has a stalled disk'] : []),
+    ...(fact?.isDiskStalled === true && !member.isDiskFull ? ['has a stalled disk'] : []),
     ...(isReplaying(member) ? ['is replaying the log'] : []),
     ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...describeCorruption(member),

@@ -20,6 +20,14 @@ export const diskConditions = {
     remedy: `${freeSpace} Writes resume automatically.`,
     limits: ['limits.diskReserveBytes', 'diskFull'],
   },
+  diskTooSmall: {
+    check: 'disk',
+    severity: 'error',
+    summary: 'A member has stopped following, because the retained data does not fit its disk',
+    remedy:
+      'Trim the journal, or give that server more disk space. It then catches up automatically.',
+    limits: ['limits.diskReserveBytes'],
+  },
   diskReserveLow: {
     check: 'disk',
     severity: 'error',

@@ -4,7 +4,7 @@ import type { Replica } from '../state/replica.ts';
 import type { DiskRoom, MonotonicMs, NodeId } from '../state/types.ts';
 
 /** An entry needs space in the log, and again in the next snapshot or in the journal archive. */
-const copiesPerEntry = 2;
+export const copiesPerEntry = 2;
 
 /** Returns the servers whose lack of disk space rules out an ordinary write of this size. */
 export function listFullDisks(replica: Replica, writeBytes: number, now: MonotonicMs): NodeId[] {

@@ -27,6 +27,7 @@ import type {
 import { append, truncate } from './append.ts';
 import { awaitsCommits } from './commit-waiters.ts';
 import { startSnapshotFetch } from './install-snapshot.ts';
+import { admitPulledEntries } from './pull-room.ts';
 import { recordBatchLatency } from './pull-timeout.ts';
 import { dropSource } from './sync-source.ts';
 
@@ -73,7 +74,8 @@ function sendPullRequest(replica: Replica, step: StepContext, pullStream: PullSt
     prev: pullStream.isMatched ? lastPosition(replica.log) : pullStream.requestedPrev,
     logGeneration: replica.log.generation,
     consumedBytes: pullStream.consumedBytes,
-    windowBytes: replica.limits.pullWindowBytes,
+    // The source sends one batch beyond the window, which is enough to test for room again.
+    windowBytes: replica.disk.isOutOfRoom ? 1 : replica.limits.pullWindowBytes,
     awaitsCommits: pullStream.awaitsCommits,
     isPadded: pullStream.source === replica.leader && isLeaderReplaceable(replica, step.now),
   };
@@ -168,9 +170,12 @@ export function onPullBatch(
 
 /**
  * Reopens the stream from our last entry after a lost batch. Does so at most once per heartbeat
- * interval, or batches of abandoned streams would congest the link.
+ * interval, or batches of abandoned streams would congest the link. After a batch for which the disk
+ * had no room, it waits for an election timeout.
  */
 function reopenAfterGap(replica: Replica, step: StepContext, pullStream: PullStream): void {
+  const { disk, timings } = replica;
+  if (disk.isOutOfRoom && step.now - pullStream.openedAt < timings.electionTimeoutMs) return;
   if (step.now - pullStream.openedAt < replica.timings.heartbeatIntervalMs) return;
   openPullStream(replica, step, pullStream.source, lastPosition(replica.log));
 }
@@ -181,9 +186,10 @@ function acceptBatch(
   pullStream: PullStream,
   batch: PullBatch,
 ): void {
-  pullStream.consumedBytes += totalEntryBytes(batch.entries);
   const offset = batch.entries.findIndex(({ index, term }) => termAt(replica.log, index) !== term);
   const firstNewEntry = batch.entries[offset];
+  if (firstNewEntry !== undefined && !checkRoom(replica, step, pullStream, batch, offset)) return;
+  pullStream.consumedBytes += totalEntryBytes(batch.entries);
   if (firstNewEntry !== undefined) {
     if (!truncateConflicts(replica, step, firstNewEntry, batch.sourceLast)) return;
     appendPulledEntries(replica, step, batch.entries.slice(offset));
@@ -191,6 +197,21 @@ function acceptBatch(
   const isWindowUpdateDue =
     pullStream.consumedBytes - pullStream.ackedBytes >= replica.limits.pullWindowBytes / 4;
   if (isWindowUpdateDue) sendPullRequest(replica, step, pullStream);
+}
+
+/** Treats a batch for which the disk has no room as lost, and asks the host to free space. */
+function checkRoom(
+  replica: Replica,
+  step: StepContext,
+  pullStream: PullStream,
+  { entries }: PullBatch,
+  offset: number,
+): boolean {
+  replica.disk.isOutOfRoom = !admitPulledEntries(replica, entries.slice(offset), step.now);
+  if (!replica.disk.isOutOfRoom) return true;
+  pullStream.hasGap = true;
+  step.effects.push({ type: 'reclaimSpace', source: pullStream.source });
+  return false;
 }
 
 /**

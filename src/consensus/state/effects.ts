@@ -51,6 +51,8 @@ export type Effect =
    * `replacesThrough`, the log index that the snapshot must cover.
    */
   | { readonly type: 'fetchSnapshot'; readonly source: NodeId; readonly replacesThrough?: LogIndex }
+  /** Deletes what the trims on `source` hide, because the disk has no room for more entries. */
+  | { readonly type: 'reclaimSpace'; readonly source: NodeId }
   /**
    * Discards all entries and restarts the log after `base`. Takes effect before any later append.
    */

@@ -95,7 +95,13 @@ export type Event =
   /** The replaced state equals the majority's at `index`. */
   | { readonly type: 'repaired'; readonly index: number }
   /** Sets the gossip about this server's disk space. Undefined means that it has plenty. */
-  | { readonly type: 'diskMeasured'; readonly room: DiskRoom | undefined }
+  | {
+      readonly type: 'diskMeasured';
+      readonly room: DiskRoom | undefined;
+      readonly reserveBytes?: number;
+    }
+  /** A peer has named a committed position outside its gossip. */
+  | { readonly type: 'commitLearned'; readonly position: Position }
   /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
   /** Like `note`, for the hashes of this server's replicated state. */

@@ -374,6 +374,12 @@ export type DiskState = {
   syncedAt: MonotonicMs;
   /** The log generation of the latest completed write. Earlier removals are durable. */
   persistedGeneration: number;
+  /** Whether the last pulled entries were discarded for lack of space. */
+  isOutOfRoom: boolean;
+  /** The space for remedies on a full disk. */
+  reserveBytes: number;
+  /** How much of it a backlog of committed entries has taken. */
+  overdraftBytes: number;
 };
 
 /** State for detecting and recovering from log loss (see log-loss.ts). */

@@ -1,5 +1,5 @@
 import { unreachable } from '../../common/assert.ts';
-import type { Effect, LogIndex, Message } from '../../consensus/state/types.ts';
+import type { Effect, LogIndex, Message, NodeId } from '../../consensus/state/types.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Counters } from './counters.ts';
 import type { HostListener, MetadataWriter, Observer, Outbox } from './environment.ts';
@@ -13,6 +13,7 @@ export type EffectRunnerOptions = {
   readonly outbox: Outbox;
   readonly observer: Observer;
   readonly listener: HostListener;
+  readonly reclaimer: { reclaim(source: NodeId): Promise<void> };
 };
 
 /**
@@ -25,6 +26,7 @@ export function createEffectRunner({
   outbox,
   observer,
   listener,
+  reclaimer,
 }: EffectRunnerOptions): (effect: Effect) => void {
   const persist = (write: () => void): void => {
     const startedAt = host.now();
@@ -59,6 +61,8 @@ export function createEffectRunner({
         return log.reset(effect.base, effect.logGeneration);
       case 'fetchSnapshot':
         return snapshots.fetch(effect.source, effect.replacesThrough);
+      case 'reclaimSpace':
+        return void reclaimer.reclaim(effect.source);
       case 'loadSnapshot':
         return snapshots.load(effect.position);
       case 'send':

@@ -114,6 +114,13 @@ export type Archive = {
 };
 
 export type SavedSnapshot = { readonly sizeBytes: number };
+/** A peer's answer to a member that has no disk space for the log entries with the latest trims. */
+export type PeerTrims = {
+  /** A committed position. If possible, it has the index of the member's last log entry. */
+  readonly committed: Position;
+  /** The snapshot records of the journal's applied state, which decides what is hidden. */
+  readonly records: Iterable<Uint8Array>;
+};
 export type FetchedSnapshot = { readonly position: Position; readonly state: ReplicatedState };
 
 /** Saves local snapshots and fetches snapshots from peers. */
@@ -133,6 +140,10 @@ export type SnapshotStore = {
    * must cover that log index, and the peer's journal replaces the whole archive.
    */
   fetch(source: NodeId, replacesThrough?: LogIndex): Promise<FetchedSnapshot | undefined>;
+  /** Whether the last `fetch` failed for lack of disk space. */
+  wasOutOfSpace(): boolean;
+  /** Asks a peer for its trims, without using the disk. This server's log ends at `lastIndex`. */
+  fetchTrims(source: NodeId, lastIndex: LogIndex): Promise<PeerTrims>;
   /**
    * Keeps the files and the captured state of a server that diverged at `index`. Never rejects: the
    * repair matters more than the evidence.

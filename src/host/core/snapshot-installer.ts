@@ -1,6 +1,6 @@
 import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import type { FetchedSnapshot, SnapshotStore } from './environment.ts';
+import type { Clock, FetchedSnapshot, SnapshotStore } from './environment.ts';
 import type { Snapshotter } from './snapshotter.ts';
 
 export type SnapshotInstallerOptions = {
@@ -10,6 +10,9 @@ export type SnapshotInstallerOptions = {
   readonly fetched: (position: Position | undefined, isRepair: boolean) => void;
   /** Replaces the local state with the state of the snapshot. */
   readonly install: (state: ReplicatedState) => void;
+  /** Frees disk space after a download that took `wastedMs` and found too little. */
+  readonly reclaim: (source: NodeId, wastedMs: number) => Promise<void>;
+  readonly clock: Clock;
   readonly onFailure: (error: Error) => void;
 };
 
@@ -59,7 +62,11 @@ export class SnapshotInstaller {
   async #fetch(source: NodeId, replacesThrough: LogIndex | undefined): Promise<void> {
     if (this.#isStopped) return;
     const isRepair = replacesThrough !== undefined;
+    const { store, clock, reclaim } = this.#options;
+    const startedAtMs = clock.monotonicNow();
     this.#fetchedSnapshot = await this.#options.store.fetch(source, replacesThrough);
+    if (!isRepair && store.wasOutOfSpace())
+      await reclaim(source, clock.monotonicNow() - startedAtMs);
     const position = this.#fetchedSnapshot?.position;
     if (!this.#isStopped) this.#options.fetched(position, isRepair);
     const isLoaded = this.#fetchedSnapshot === undefined;

@@ -1,4 +1,6 @@
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
+import { countTrims } from '../../machines/journal/retention-state.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
 import type { CompactableLog } from '../core/environment.ts';
 import {
   findJournalGap,
@@ -29,6 +31,8 @@ export class Compactor {
   #snapshotIndex: number;
   /** The next compaction goes up to this index. */
   #retainedIndex: number;
+  /** The journal's state on a peer, until this server has applied as many trims. */
+  #peerJournal: JournalState | undefined;
   /** Serializes compactions. */
   #compactionQueue: Promise<unknown> = Promise.resolve();
 
@@ -36,6 +40,11 @@ export class Compactor {
     this.#options = options;
     this.#snapshotIndex = options.snapshotIndex;
     this.#retainedIndex = options.snapshotIndex;
+  }
+
+  /** Keeps the entries that a peer's committed state hides out of the archive. */
+  adoptTrims(journal: JournalState): void {
+    this.#peerJournal = journal;
   }
 
   /** With `keepsLog`, it only archives, and the snapshot does not count as the previous one. */
@@ -51,7 +60,10 @@ export class Compactor {
     const batches = readUnarchivedBatches(sources, index);
     // A backup that began before a trim still needs its entries. A purge removes them later.
     const isUnread = archive.watchHolds();
-    await archive.add(isUnread() ? removeTrimmed(getJournalState(state), batches) : batches, index);
+    await archive.add(
+      isUnread() ? removeTrimmed(this.#findNewestTrims(), batches) : batches,
+      index,
+    );
     await archive.drop();
     getJournal(state).places.dropThrough(archive.throughIndex);
     this.#snapshotIndex = index;
@@ -75,6 +87,13 @@ export class Compactor {
   /** Compacts the log up to the newest snapshot, keeping nothing for lagging followers. */
   dropCoveredLog(): Promise<void> {
     return this.#enqueue(() => this.#options.sources.log.dropThrough(this.#coveredIndex));
+  }
+
+  #findNewestTrims(): JournalState {
+    const journal = getJournalState(this.#options.sources.state);
+    if (this.#peerJournal !== undefined && countTrims(this.#peerJournal) <= countTrims(journal))
+      this.#peerJournal = undefined;
+    return this.#peerJournal ?? journal;
   }
 
   get #coveredIndex(): LogIndex {

@@ -24,7 +24,7 @@ export function publishDiskStatus(
     if (room?.roomBytes === published?.roomBytes && room?.isReserveLow === published?.isReserveLow)
       return;
     published = room;
-    host.dispatch({ type: 'diskMeasured', room });
+    host.dispatch({ type: 'diskMeasured', room, reserveBytes: space.reserveBytes });
   });
 }
 

@@ -50,6 +50,7 @@ export function openTransport(
   const snapshotSource = new SnapshotSource({
     isMember,
     directory,
+    view: raftView,
     sources: journalSources,
     getRepair,
   });
@@ -87,6 +88,7 @@ export function createSnapshotStore(
     directory,
     archive,
     beforeInstall: commandLevel => metadata.prepareForSnapshot(commandLevel),
+    reserveBytes: space.reserveBytes,
     security,
     addressOf: source => resolvePeerAddresses(raftView).find(({ id }) => id === source),
     log: text => eventLog.log('info', text),
@@ -101,6 +103,8 @@ export function createSnapshotStore(
       return await writeSnapshot(space.withHalfReserve(), directory, header, records, isStopped);
     },
     fetch: (source, replacesThrough) => fetcher.fetch(source, replacesThrough),
+    wasOutOfSpace: () => fetcher.wasOutOfSpace,
+    fetchTrims: (source, lastIndex) => fetcher.fetchTrims(source, lastIndex),
     keepEvidence: async (index, { position, records }, isStopped) => {
       const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
       const evidence = { index, header, records, isStopped };

@@ -3,12 +3,12 @@ import type { ClientReadableStream } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, Envelope, NodeId, Position } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, joinHoles } from '../../formats/journal-batch.ts';
-import type { FetchedSnapshot } from '../../host/core/environment.ts';
+import type { FetchedSnapshot, PeerTrims } from '../../host/core/environment.ts';
 import { getJournal } from '../../host/journal/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
-import { type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
+import { isOutOfSpace, type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { installFetchedSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply__Output as Reply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
 import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
@@ -16,7 +16,7 @@ import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ServerToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
 import { ChunkAssembler } from '../../transport/wire/chunks.ts';
-import { writeEnvelope } from '../../transport/wire/gossip.ts';
+import { readPosition, writeEnvelope } from '../../transport/wire/gossip.ts';
 import {
   readBatchGroup,
   readTransferHeader,
@@ -24,6 +24,7 @@ import {
 } from '../../transport/wire/snapshot.ts';
 import { requirePresent } from '../../transport/wire/validate.ts';
 import { DownloadProgress } from './download-progress.ts';
+import { createSpaceGuard } from './download-space.ts';
 import { readState } from './load-state.ts';
 
 /** A download fails if the source sends nothing for this long. */
@@ -44,6 +45,8 @@ export type SnapshotFetcherOptions = {
   readonly security?: PeerSecurity;
   /** Receives the feature level of a verified snapshot. */
   readonly beforeInstall?: (commandLevel: number) => void;
+  /** A download fails before it leaves less free disk space than this. Default: 0. */
+  readonly reserveBytes?: number;
   readonly log: (text: string) => void;
 };
 
@@ -66,6 +69,8 @@ export class SnapshotFetcher {
   #progress: DownloadProgress | undefined;
   #snapshotCall: ClientReadableStream<Reply> | undefined;
   #journalCall: ClientReadableStream<Reply> | undefined;
+  #trimsCall: ClientReadableStream<Reply> | undefined;
+  #wasOutOfSpace = false;
 
   constructor(options: SnapshotFetcherOptions) {
     this.#options = options;
@@ -76,10 +81,32 @@ export class SnapshotFetcher {
    * passes `minIndex`, which the snapshot must cover, and gets the whole journal again.
    */
   fetch(source: NodeId, minIndex = 0): Promise<FetchedSnapshot | undefined> {
-    return this.#fetch(source, minIndex).catch(({ message }: Error) => {
-      this.#options.log(`could not fetch a snapshot from ${source}: ${message}`);
+    const wasOutOfSpace = this.#wasOutOfSpace;
+    this.#wasOutOfSpace = false;
+    return this.#fetch(source, minIndex).catch((error: Error) => {
+      this.#wasOutOfSpace = isOutOfSpace(error);
+      // The compaction that makes room needs the space of the partial file.
+      if (this.#wasOutOfSpace) this.#discardPartial();
+      if (!(wasOutOfSpace && this.#wasOutOfSpace))
+        this.#options.log(`could not fetch a snapshot from ${source}: ${error.message}`);
       return undefined;
     });
+  }
+
+  /** Whether the last `fetch` failed for lack of disk space. */
+  get wasOutOfSpace(): boolean {
+    return this.#wasOutOfSpace;
+  }
+
+  /** Downloads a peer's trims into memory. This server's log ends at `lastIndex`. */
+  async fetchTrims(source: NodeId, lastIndex: number): Promise<PeerTrims> {
+    const trims = await this.#withClient(source, client => {
+      const envelope = writeEnvelope(this.#options.envelope(source));
+      this.#trimsCall = client.fetchSnapshot({ envelope, trimsForIndex: lastIndex });
+      return withReplies(this.#trimsCall, replies => receiveTrims(source, replies));
+    });
+    if (trims === undefined) throw new Error(`the address of ${source} is unknown`);
+    return trims;
   }
 
   /** Describes the bytes received and the time left, or returns undefined between downloads. */
@@ -91,6 +118,7 @@ export class SnapshotFetcher {
   cancel(): void {
     this.#snapshotCall?.cancel();
     this.#journalCall?.cancel();
+    this.#trimsCall?.cancel();
   }
 
   /** Downloads a range of lost journal entries and passes them to `store`. */
@@ -181,8 +209,11 @@ export class SnapshotFetcher {
   }
 
   async *#measure(replies: AsyncGenerator<Reply>): AsyncGenerator<Reply> {
+    const requireSpace = createSpaceGuard(this.#options.directory, this.#options.reserveBytes ?? 0);
     for await (const reply of replies) {
-      this.#progress?.add(estimateStoredBytes(reply), performance.now());
+      const bytes = estimateStoredBytes(reply);
+      requireSpace(reply.header ? reply.header.sizeBytes - reply.header.offset : bytes);
+      this.#progress?.add(bytes, performance.now());
       yield reply;
     }
   }
@@ -292,6 +323,15 @@ async function copyToFile(
     await file.write(reply.data, partialSnapshot.sizeBytes);
     partialSnapshot.sizeBytes += reply.data.length;
   }
+}
+
+async function receiveTrims(source: NodeId, replies: AsyncGenerator<Reply>): Promise<PeerTrims> {
+  const { committed } = await nextReply(replies);
+  if (!committed) throw new Error(`${source} runs a release that cannot send its trims`);
+  const records: Uint8Array[] = [];
+  for (let reply = await nextReply(replies); !reply.isComplete; reply = await nextReply(replies))
+    records.push(requirePresent(reply.data, 'data'));
+  return { committed: readPosition(committed, 'committed'), records };
 }
 
 async function* receiveBatches(

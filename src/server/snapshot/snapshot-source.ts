@@ -1,7 +1,8 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
+import type { View } from '../../consensus/index.ts';
 import { isSamePosition } from '../../consensus/state/position.ts';
-import type { Envelope, Identity, Position } from '../../consensus/state/types.ts';
+import type { Envelope, Identity, LogIndex, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import {
@@ -9,6 +10,7 @@ import {
   type JournalSources,
   readBatches,
 } from '../../host/journal/journal-reader.ts';
+import { captureTrims } from '../../host/journal/peer-trims.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { listSnapshotPaths, readSnapshotHeader } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
@@ -31,6 +33,7 @@ type Call = ServerWritableStream<FetchSnapshotRequest, FetchSnapshotReply>;
 export class SnapshotSource {
   readonly #isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
   readonly #directory: string;
+  readonly #view: Pick<View, 'committedPositionNear'>;
   readonly #journalSources: JournalSources;
   readonly #getRepair: () => Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
 
@@ -38,11 +41,13 @@ export class SnapshotSource {
     /** Only members may download the cluster's state. */
     readonly isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
     readonly directory: string;
+    readonly view: Pick<View, 'committedPositionNear'>;
     readonly sources: JournalSources;
     readonly getRepair: () => Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
   }) {
     this.#isMember = options.isMember;
     this.#directory = options.directory;
+    this.#view = options.view;
     this.#journalSources = options.sources;
     this.#getRepair = options.getRepair;
   }
@@ -70,6 +75,8 @@ export class SnapshotSource {
     const { afterSeq, throughSeq, minIndex } = request;
     const assertAgrees = this.#getRepair().createGuard();
     assertAgrees();
+    if (request.trimsForIndex !== undefined)
+      return this.#sendTrims(call, request.trimsForIndex, assertAgrees);
     if (throughSeq > 0) {
       // The peer is repairing its archive and needs only a range of journal entries.
       const batches = readBatches(this.#journalSources, afterSeq + 1, throughSeq);
@@ -87,6 +94,18 @@ export class SnapshotSource {
     await sendBatches(call, batches, { ...request, assertAgrees }, position.index);
     assertAgrees();
     await writeWithBackpressure(call, { isComplete: true, firstKeptSeq: fromSeq });
+  }
+
+  async #sendTrims(call: Call, lastIndex: LogIndex, assertAgrees: () => void): Promise<void> {
+    const { committed, records } = await captureTrims(this.#journalSources, this.#view, lastIndex);
+    await writeWithBackpressure(call, { committed });
+    for (const data of records) {
+      if (call.cancelled) return;
+      await writeWithBackpressure(call, { data });
+      await this.#journalSources.timers.yieldToEventLoop();
+    }
+    assertAgrees();
+    await writeWithBackpressure(call, { isComplete: true });
   }
 
   async #prepareSnapshot(call: Call, minIndex: number): Promise<void> {

@@ -27,6 +27,10 @@ export class SimulatedArchive implements Archive {
     return this.#batches.slice(0, 1).map(({ firstSeq }) => ({ firstSeq, lastSeq, sizeBytes: 0 }));
   }
 
+  get sizeBytes(): number {
+    return this.#batches.reduce((sum, { data }) => sum + data.length, 0);
+  }
+
   get firstSeq(): number | undefined {
     return this.lastSeq === 0 ? undefined : this.#droppedBefore;
   }

@@ -1,5 +1,6 @@
-import type { Entry, NodeId } from '../../consensus/state/types.ts';
+import type { Entry, LogIndex, NodeId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import type { PeerTrims } from '../../host/core/environment.ts';
 import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { InvariantChecker } from '../checkers/invariant-checker.ts';
@@ -17,6 +18,7 @@ export type PeerData = {
   readonly repair: Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
   /** Reads the journal batches up to `index` that are only in the log. */
   readUnarchived(index: number): AsyncIterable<ArchivedBatch>;
+  captureTrims(lastIndex: LogIndex): Promise<PeerTrims>;
 };
 
 /** The simulation services shared by servers and clients. */

@@ -23,6 +23,7 @@ import { getServerOptions } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { countResults } from './count-results.ts';
 import type { SimulatedDisk } from './disk.ts';
+import type { SimulatedDiskSpace } from './disk-space.ts';
 import type { Environment, ProcessLifetime } from './environment.ts';
 import { SimulatedLog } from './log.ts';
 import type { PlantedDivergence } from './planted-divergence.ts';
@@ -49,6 +50,7 @@ export type ProcessOwner = {
   readonly planted: PlantedDivergence;
   readonly slowness: Slowness;
   readonly journalLimits: JournalLimits;
+  readonly diskSpace: SimulatedDiskSpace | undefined;
   /** Called after the consensus core has processed an event, before the resulting effects run. */
   beforeEffects(): void;
   /** Called after an event's effects have run or a simulated power loss has interrupted them. */
@@ -74,6 +76,7 @@ const seedsPerPausingSeed = 8;
 const entryPauseProbability = 0.1;
 /** The longest such pause, in heartbeat intervals. Reads, snapshots and crashes fall into it. */
 const entryPauseMaxHeartbeats = 0.25;
+const diskPollIntervalMs = 100;
 const untracedEffects = new Set<Effect['type']>([
   ...(['send', 'tell', 'append', 'truncate', 'resetLog', 'apply', 'persistVote'] as const),
   ...(['persistConfig', 'fetchSnapshot', 'loadSnapshot', 'removed', 'halt'] as const),
@@ -114,9 +117,10 @@ export class SimulatedProcess implements ProcessLifetime {
       {
         // Delay the notification, so that the log may be truncated before the host receives it.
         persisted: (logGeneration, index) =>
-          this.after(random.delay(20), () =>
-            this.host.host.dispatch({ type: 'persisted', logGeneration, index }),
-          ),
+          this.after(random.delay(20), () => {
+            this.#measureDisk();
+            this.host.host.dispatch({ type: 'persisted', logGeneration, index });
+          }),
         failed: error => {
           throw error;
         },
@@ -154,6 +158,21 @@ export class SimulatedProcess implements ProcessLifetime {
 
   start(): void {
     this.host.start((effects, runEffect) => this.#runEffects(effects, runEffect));
+    if (this.#options.owner.diskSpace !== undefined) this.#pollDisk();
+  }
+
+  #pollDisk(): void {
+    this.#measureDisk();
+    this.after(diskPollIntervalMs, () => this.#pollDisk());
+  }
+
+  #measureDisk(): void {
+    const { id, disk, env, owner } = this.#options;
+    if (owner.diskSpace === undefined) return;
+    const { entries } = this.store.durable;
+    if (owner.diskSpace.countFreeBytes(disk, entries) < 0)
+      env.fail(`${id} has overfilled its disk`);
+    this.host.host.dispatch(owner.diskSpace.measure(disk, entries));
   }
 
   /** Ends the process. Only the first `survivingWriteCount` pending writes reach the disk. */
@@ -293,7 +312,7 @@ export class SimulatedProcess implements ProcessLifetime {
       }),
       metadata: this.#createMetadataWriter(),
       archive: disk.archive,
-      snapshotStore: new SimulatedSnapshots(this, this.#options),
+      snapshotStore: new SimulatedSnapshots(this, this.#options, this.store),
       outbox: {
         send: message => {
           owner.onSend(message);
@@ -330,6 +349,8 @@ export class SimulatedProcess implements ProcessLifetime {
         jobsMaxBytes: defaultJobsMaxBytes,
       },
       retention: owner.journalLimits,
+      isDiskFull: () =>
+        owner.diskSpace !== undefined && this.replica.ownFact.diskRoom?.roomBytes === 0,
     });
   }
 
@@ -423,6 +444,8 @@ export class SimulatedProcess implements ProcessLifetime {
       after: (delayMs, run) => {
         let isActive = true;
         this.after(Math.max(0.01, clock.trueDuration(delayMs)), () => {
+          // A pass of the space reclaimer starts from a timer's promise.
+          if (this.#options.owner.diskSpace !== undefined) this.#options.env.flushPromises();
           if (isActive) run();
         });
         return () => {

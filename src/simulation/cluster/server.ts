@@ -9,6 +9,7 @@ import type {
   Position,
 } from '../../consensus/state/types.ts';
 import { readUnarchivedBatches } from '../../host/journal/journal-reader.ts';
+import { captureTrims } from '../../host/journal/peer-trims.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { LeasesState } from '../../machines/leases/lease-table.ts';
 import type { ObservedServer } from '../checkers/invariant-checker.ts';
@@ -19,6 +20,7 @@ import { createLottery, ticketCount } from '../models/custom/lottery-machine.ts'
 import type { SimulatedArchive } from './archive.ts';
 import { SimulatedDisk, type SimulatedSnapshot } from './disk.ts';
 import { DiskHealth } from './disk-rollback.ts';
+import type { SimulatedDiskSpace } from './disk-space.ts';
 import type { Environment, PeerData } from './environment.ts';
 import { PlantedDivergence } from './planted-divergence.ts';
 import { type ProcessOwner, SimulatedProcess } from './process.ts';
@@ -32,6 +34,8 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   stepCount = 0;
   slowness = noSlowness;
   journalLimits: JournalLimits = { maxBytes: undefined, maxAgeMs: undefined };
+  /** Limits the disk's size from the next start on. Default: unlimited. */
+  diskSpace: SimulatedDiskSpace | undefined;
   readonly #env: Environment;
   readonly #random: Random;
   readonly #clock: SimulatedClock;
@@ -174,13 +178,14 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   /** The snapshot and archive that peers can fetch, or undefined while the server is down. */
   get peerData(): PeerData | undefined {
     if (this.#process === undefined) return undefined;
-    const { repair, applyLoop, log, timers } = this.#process.host;
+    const { host, repair, applyLoop, log, timers } = this.#process.host;
     const sources = { state: applyLoop.state, log, archive: this.#disk.archive, timers };
     return {
       disk: this.#disk,
       planted: this.planted,
       repair,
       readUnarchived: index => readUnarchivedBatches(sources, index),
+      captureTrims: lastIndex => captureTrims(sources, host.view(), lastIndex),
     };
   }
 

@@ -1,8 +1,15 @@
 import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
-import type { FetchedSnapshot, SavedSnapshot, SnapshotStore } from '../../host/core/environment.ts';
+import type {
+  FetchedSnapshot,
+  PeerTrims,
+  SavedSnapshot,
+  SnapshotStore,
+} from '../../host/core/environment.ts';
+import type { MemoryStore } from '../../storage/log/memory-store.ts';
 import type { Random } from '../core/random.ts';
 import type { SimulatedArchive } from './archive.ts';
-import type { SimulatedDisk } from './disk.ts';
+import type { SimulatedDisk, SimulatedSnapshot } from './disk.ts';
+import type { SimulatedDiskSpace } from './disk-space.ts';
 import {
   type Environment,
   neverSettles,
@@ -17,15 +24,21 @@ export type SimulatedSnapshotsOptions = {
   readonly random: Random;
   readonly env: Environment;
   readonly commandLevel: number;
-  readonly owner: { readonly slowness: Slowness };
+  readonly owner: {
+    readonly slowness: Slowness;
+    readonly diskSpace: SimulatedDiskSpace | undefined;
+  };
 };
 
 /** A snapshot store that saves to the simulated disk and fetches from the disks of peers. */
 export class SimulatedSnapshots implements SnapshotStore {
   readonly #lifetime: ProcessLifetime;
   readonly #options: SimulatedSnapshotsOptions;
+  readonly #log: MemoryStore;
+  #wasOutOfSpace = false;
 
-  constructor(lifetime: ProcessLifetime, options: SimulatedSnapshotsOptions) {
+  constructor(lifetime: ProcessLifetime, options: SimulatedSnapshotsOptions, log: MemoryStore) {
+    this.#log = log;
     this.#lifetime = lifetime;
     this.#options = options;
   }
@@ -53,6 +66,7 @@ export class SimulatedSnapshots implements SnapshotStore {
     const { id, random, env } = this.#options;
     const { network, options, coverage } = env;
     if (this.#lifetime.hasExited) return neverSettles;
+    this.#wasOutOfSpace = false;
     const isPartitioned = (): boolean => !network.canDial(id, source);
     const initialPeer = env.getPeerData(source);
     const initialSnapshot = initialPeer?.disk.snapshot;
@@ -75,6 +89,20 @@ export class SimulatedSnapshots implements SnapshotStore {
       coverage.increment(fetched === undefined ? 'snapshot not fetched' : 'snapshot fetched');
       return fetched;
     });
+  }
+
+  wasOutOfSpace(): boolean {
+    return this.#wasOutOfSpace;
+  }
+
+  async fetchTrims(source: NodeId, lastIndex: LogIndex): Promise<PeerTrims> {
+    const { id, random, env } = this.#options;
+    await this.#lifetime.resolveAfter(random.between(0, 20), () => undefined);
+    const peer = env.network.canDial(id, source) ? env.getPeerData(source) : undefined;
+    if (peer === undefined) throw new Error(`${source} cannot be reached`);
+    peer.repair.createGuard()();
+    const trims = await peer.captureTrims(lastIndex);
+    return this.#lifetime.resolveAfter(random.between(0, 20), () => trims);
   }
 
   /**
@@ -108,12 +136,22 @@ export class SimulatedSnapshots implements SnapshotStore {
     // Hashes single out only a minority, so keep damage that is not detected yet from spreading.
     if (peer.planted.isInSnapshot()) return undefined;
     if (replacesThrough !== undefined) disk.archive.clear();
+    this.#wasOutOfSpace = !this.#hasRoomFor(snapshot, archive);
+    if (this.#wasOutOfSpace) return undefined;
     disk.archive.copyFrom(archive, snapshot.position.index);
     disk.storeSnapshot(snapshot);
     return {
       position: snapshot.position,
       state: disk.load(commandLevel, this.#options.env.quota?.getUsage),
     };
+  }
+
+  #hasRoomFor(snapshot: SimulatedSnapshot, journal: SimulatedArchive): boolean {
+    const { disk, owner } = this.#options;
+    if (owner.diskSpace === undefined) return true;
+    const archive = disk.archive.copy();
+    archive.copyFrom(journal, snapshot.position.index);
+    return owner.diskSpace.fits({ snapshot, archive }, this.#log.durable.entries);
   }
 
   keepEvidence(): Promise<void> {

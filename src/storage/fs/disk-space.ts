@@ -85,7 +85,11 @@ export class DiskSpace {
   /** Takes space from the reserve if the disk has almost none. Call it before the first write. */
   freeSpaceForStartup(): void {
     const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
-    if (freeBytes < startupFreeMinBytes) this.#logReserve.release(startupFreeMinBytes - freeBytes);
+    if (freeBytes >= startupFreeMinBytes) return;
+    this.#logReserve.release(startupFreeMinBytes - freeBytes);
+    // If the log has used up its reserve, the lock file takes space from that of the metadata.
+    if (this.#fileSystem.getSpace(this.#directory).freeBytes < releaseMarginBytes)
+      this.#metadataReserve.release(2 * releaseMarginBytes);
   }
 
   /** Returns a file system for the log and the metadata, whose writes may use the whole reserve. */

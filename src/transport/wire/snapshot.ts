@@ -3,7 +3,7 @@ import { asBuffer } from '../../common/codec/byte-string.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { isStreamName, streamNameMaxBytes } from '../../common/journal-filter.ts';
 import { isEntryTrace, traceMaxBytes } from '../../common/trace.ts';
-import type { Position } from '../../consensus/state/types.ts';
+import type { LogIndex, Position } from '../../consensus/state/types.ts';
 import type { BatchGroup__Output as WireGroup } from '../generated/gossipraft/BatchGroup.ts';
 import type {
   FetchSnapshotReply as WireReply,
@@ -31,6 +31,8 @@ export type TransferRequest = {
   readonly takesGroups: boolean;
   /** The log index that the snapshot must cover, or 0 for the newest snapshot. */
   readonly minIndex: number;
+  /** If set, the receiver wants only the trims, and its log ends at this index. */
+  readonly trimsForIndex?: LogIndex;
 };
 
 export function readTransferRequest(request: WireRequest): TransferRequest {
@@ -43,6 +45,9 @@ export function readTransferRequest(request: WireRequest): TransferRequest {
     takesParts,
     takesGroups,
     minIndex: requireCount(minIndex, 'min_index'),
+    ...(request.trimsForIndex !== undefined && {
+      trimsForIndex: requireCount<LogIndex>(request.trimsForIndex, 'trims_for_index'),
+    }),
   };
 }
 

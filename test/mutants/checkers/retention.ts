@@ -1,6 +1,7 @@
 import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { trimCases } from '../../host/retention/trim-cases.ts';
 import { expiryCases } from '../../simulation/retention/expiry-cases.ts';
+import { smallDiskCases } from '../../simulation/retention/small-disk-cases.ts';
 import type { Checker } from '../checker.ts';
 
 export const checkers: readonly Checker[] = [
@@ -9,4 +10,5 @@ export const checkers: readonly Checker[] = [
     focus: 'retention',
     cases: () => [...expiryCases, ...trimCases, ...retentionCases],
   },
+  { name: 'small disks', focus: 'retention', cases: () => smallDiskCases },
 ];

@@ -33,7 +33,8 @@ export const checkDisk: Check = ({ members }, { servers }) => {
 };
 
 function checkSync({ id, fact, isDiskFull }: MemberView, disk: DiskProbe | undefined): Finding[] {
-  if (fact?.isDiskStalled === true) {
+  // On a full disk, writes wait for space.
+  if (fact?.isDiskStalled === true && !isDiskFull) {
     const remedy = `Check the disk and the kernel log of ${id}. The server resumes when the disk responds.`;
     return [error('diskStalled', [id], `disk writes have stalled on ${id}`, remedy)];
   }

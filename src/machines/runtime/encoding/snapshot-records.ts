@@ -163,6 +163,23 @@ export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   })();
 }
 
+/** Like `captureState`, but the records restore only one machine, without its `omitted` sections. */
+export function captureOneMachine(
+  state: ReplicatedState,
+  machine: string,
+  omitted: readonly string[],
+): Iterable<Uint8Array> {
+  assert(!state.isMidEntry, 'a half-applied entry must not be captured');
+  const sections = captureSections(state).filter(
+    section =>
+      section.rule === headerSection ||
+      (section.machine === machine && !omitted.includes(section.name)),
+  );
+  return (function* records(): Generator<Uint8Array> {
+    for (const section of sections) yield* encodeSection(section);
+  })();
+}
+
 /** Captures every persisted section. Snapshots and state hashes are both made of these. */
 export function captureSections(state: ReplicatedState): readonly CapturedSection[] {
   assert(state.legacy === undefined, 'a legacy state cannot be captured in a snapshot');

@@ -1,0 +1,197 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
+import type { JournalLimits } from '../../common/journal-limits.ts';
+import type { NodeId } from '../../consensus/state/types.ts';
+import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
+import { countTrims } from '../../machines/journal/retention-state.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import type { Archive, CompactableLog, Observer, SnapshotStore } from '../core/environment.ts';
+import type { HostContext } from '../core/host-context.ts';
+import type { Compactor } from './compactor.ts';
+import { getJournal } from './journal-reader.ts';
+import { restoreTrims } from './peer-trims.ts';
+import { hideTrimmed, removeTrimmed } from './trimmed-entries.ts';
+
+/** The pause after an attempt to catch up is this multiple of its duration, within these bounds. */
+const pauseFactor = 4;
+const [pauseMinMs, pauseMaxMs] = [1000, 60_000];
+/** A pass waits this long for the log to be applied, and then compacts what has been. */
+const applyWaitMs = 2000;
+const batchesPerTurn = 100;
+
+type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'requests' | 'snapshotter'>;
+
+export type SpaceReclaimerOptions = {
+  readonly log: CompactableLog;
+  readonly archive: Archive;
+  readonly snapshotStore: Pick<SnapshotStore, 'fetchTrims'>;
+  readonly retention: JournalLimits;
+  readonly observer: Pick<Observer, 'retentionFailed'>;
+};
+
+/**
+ * Frees the disk of a member that has no room to catch up, and so cannot reach the trims that would
+ * make room. It asks a peer for the trims, and deletes the entries that they hide. The member's state,
+ * term, vote and log position stay as they are.
+ */
+export class SpaceReclaimer {
+  readonly #context: Context;
+  readonly #options: SpaceReclaimerOptions;
+  readonly #compactor: Compactor;
+  #activePass: Promise<void> | undefined;
+  #nextPassAtMs = Number.NEGATIVE_INFINITY;
+  #endPause: (() => void) | undefined;
+  /** Where the log ended when the disk last had no room. */
+  #blockedAtIndex: number | undefined;
+  #compactedIndex = 0;
+  /** Up to `lastSeq`, the archive holds no entry that this many trims hide. */
+  #swept = { trimCount: 0, lastSeq: 0 };
+  #lastFailure: string | undefined;
+  #isStopped = false;
+
+  constructor(context: Context, options: SpaceReclaimerOptions, compactor: Compactor) {
+    this.#context = context;
+    this.#options = options;
+    this.#compactor = compactor;
+  }
+
+  /** Runs a pass or joins the current one. `wastedMs` is the length of a failed download. Never rejects. */
+  reclaim(source: NodeId, wastedMs = 0): Promise<void> {
+    this.#blockedAtIndex = this.#context.host.view().lastIndex;
+    this.#activePass ??= this.#runPass(source, wastedMs).finally(() => {
+      this.#activePass = undefined;
+    });
+    return this.#activePass;
+  }
+
+  listConditions(): ConditionReport[] {
+    const { identity, lastIndex, knownCommitIndex } = this.#context.host.view();
+    if (lastIndex !== this.#blockedAtIndex || knownCommitIndex <= lastIndex) return [];
+    const cause = `${identity.id} has no disk space to catch up with the cluster`;
+    return [{ code: 'diskTooSmall', cause }];
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#endPause?.();
+    await this.#activePass;
+  }
+
+  async #runPass(source: NodeId, wastedMs: number): Promise<void> {
+    const { host } = this.#context;
+    await this.#pause(this.#nextPassAtMs - host.now());
+    const startedAtMs = host.now();
+    // Any step may free the space that another one lacks, so a failure does not end the pass.
+    const journal = await this.#attempt(() => this.#learnTrims(source));
+    if (journal !== undefined) {
+      await this.#attempt(() => this.#dropExpired(journal));
+      await this.#attempt(() => this.#sweepArchive(journal));
+    }
+    await this.#attempt(() => this.#compactLog());
+    const pauseMs = pauseFactor * (host.now() - startedAtMs + wastedMs);
+    this.#nextPassAtMs = host.now() + Math.min(pauseMaxMs, Math.max(pauseMinMs, pauseMs));
+  }
+
+  async #pause(durationMs: number): Promise<void> {
+    if (this.#isStopped) return;
+    await new Promise<void>(resolve => {
+      const cancelTimer = this.#context.timers.after(Math.max(0, durationMs), resolve);
+      this.#endPause = () => {
+        cancelTimer();
+        resolve();
+      };
+    });
+  }
+
+  /** Resolves to undefined if `run` fails. */
+  async #attempt<Result>(run: () => Promise<Result>): Promise<Result | undefined> {
+    try {
+      return this.#isStopped ? undefined : await run();
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#lastFailure && !this.#isStopped)
+        this.#options.observer.retentionFailed(error as Error);
+      this.#lastFailure = message;
+      return undefined;
+    }
+  }
+
+  async #learnTrims(source: NodeId): Promise<JournalState> {
+    const { host } = this.#context;
+    const trims = await this.#options.snapshotStore.fetchTrims(source, host.view().lastIndex);
+    const journal = restoreTrims(trims);
+    this.#compactor.adoptTrims(journal);
+    // A log that ends in an earlier term would otherwise stay unapplied, and could not be compacted.
+    host.dispatch({ type: 'commitLearned', position: trims.committed });
+    return journal;
+  }
+
+  async #dropExpired(journal: JournalState): Promise<void> {
+    const { archive, retention } = this.#options;
+    const hasLimit = retention.maxAgeMs !== undefined || retention.maxBytes !== undefined;
+    const firstSeq = Math.max(journal.firstSeq, hasLimit ? journal.expiredBefore : 1);
+    const lastSeq = Math.max(archive.lastSeq, getJournal(this.#context.applyLoop.state).lastSeq);
+    archive.expireBefore(Math.min(firstSeq, lastSeq + 1));
+    await archive.drop();
+    await archive.rewriteOldestFile();
+  }
+
+  async #sweepArchive(journal: JournalState): Promise<void> {
+    const { archive } = this.#options;
+    const trimCount = countTrims(journal);
+    const sweptSeq = trimCount > this.#swept.trimCount ? 0 : this.#swept.lastSeq;
+    const files = archive.files.filter(({ lastSeq }) => lastSeq > sweptSeq);
+    if (trimCount === 0 || trimCount < this.#swept.trimCount || files.length === 0) return;
+    // A backup that began before a trim still needs its entries.
+    if (!archive.watchHolds()()) throw new Error('a backup or a peer is reading the archive');
+    let isComplete = true;
+    for (const file of files) {
+      const isClean = await this.#attempt(async () => {
+        if (await this.#holdsTrimmed(journal, file))
+          await archive.rewrite(file.lastSeq, batches =>
+            removeTrimmed(journal, this.#pace(batches)),
+          );
+        return true;
+      });
+      isComplete &&= isClean === true;
+    }
+    if (isComplete) this.#swept = { trimCount, lastSeq: files.at(-1)?.lastSeq ?? 0 };
+  }
+
+  async #holdsTrimmed(journal: JournalState, file: Archive['files'][number]): Promise<boolean> {
+    const stored = this.#pace(this.#options.archive.read(file.firstSeq));
+    async function* readFile(): AsyncGenerator<ArchivedBatch> {
+      for await (const batch of stored) {
+        if (!isHole(batch)) yield batch;
+        if (batch.firstSeq + batch.count > file.lastSeq) return;
+      }
+    }
+    for await (const batch of hideTrimmed(journal, readFile())) if (isHole(batch)) return true;
+    return false;
+  }
+
+  async *#pace(batches: AsyncIterable<ArchivedBatch>): AsyncGenerator<ArchivedBatch> {
+    let count = 0;
+    for await (const batch of batches) {
+      yield batch;
+      if (++count % batchesPerTurn === 0) await this.#context.timers.yieldToEventLoop();
+    }
+  }
+
+  /** Moves the applied part of the log into a snapshot and the archive, without trimmed entries. */
+  async #compactLog(): Promise<void> {
+    const { host, requests, applyLoop, snapshotter } = this.#context;
+    const { log } = this.#options;
+    const { state } = applyLoop;
+    await new Promise(resolve =>
+      requests.whenApplied(host.view().commit.index, state.appliedIndex, resolve, applyWaitMs),
+    );
+    const { appliedIndex } = state;
+    if (appliedIndex < log.firstIndex || state.legacy !== undefined) return;
+    if (appliedIndex > this.#compactedIndex) {
+      log.seal();
+      await snapshotter.takeSnapshot(state, index => host.view().positionAt(index));
+      this.#compactedIndex = appliedIndex;
+    }
+    await this.#compactor.dropCoveredLog();
+  }
+}

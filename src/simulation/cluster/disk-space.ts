@@ -1,0 +1,45 @@
+import type { Entry, Event } from '../../consensus/state/types.ts';
+import type { DiskContent } from './disk.ts';
+
+/** As on a real disk, a twentieth is reserved. */
+const reserveFraction = 1 / 20;
+
+/** A disk of limited size. Its log, archive and snapshot take the bytes of their payloads. */
+export class SimulatedDiskSpace {
+  readonly #capacityBytes: number;
+  readonly #reserveBytes: number;
+  readonly #isFull: boolean;
+
+  /** With `isFull`, the disk reports no room whatever it holds. */
+  constructor(capacityBytes: number, { isFull = false } = {}) {
+    this.#isFull = isFull;
+    this.#capacityBytes = capacityBytes;
+    this.#reserveBytes = capacityBytes * reserveFraction;
+  }
+
+  /** Whether the files leave the reserve free. */
+  fits(disk: DiskContent, log: readonly Entry[]): boolean {
+    return this.countFreeBytes(disk, log) >= this.#reserveBytes;
+  }
+
+  countFreeBytes(disk: DiskContent, log: readonly Entry[]): number {
+    const usedBytes = countLogBytes(log) + disk.archive.sizeBytes + countSnapshotBytes(disk);
+    return this.#capacityBytes - usedBytes;
+  }
+
+  /** Keeps the reserve and the space for a compaction, like the server's `DiskSpace`. */
+  measure(disk: DiskContent, log: readonly Entry[]): Extract<Event, { type: 'diskMeasured' }> {
+    const reserveBytes = this.#reserveBytes;
+    const unarchived = log.filter(({ index }) => index > disk.archive.throughIndex);
+    const keptBytes = reserveBytes + countSnapshotBytes(disk) + countLogBytes(unarchived);
+    const spareBytes = this.countFreeBytes(disk, log) - keptBytes;
+    const roomBytes = spareBytes < 0 || this.#isFull ? 0 : Math.ceil(spareBytes + reserveBytes / 2);
+    return { type: 'diskMeasured', room: { roomBytes, isReserveLow: false }, reserveBytes };
+  }
+}
+
+const countLogBytes = (entries: readonly Entry[]): number =>
+  entries.reduce((sum, { payload }) => sum + payload.length, 0);
+
+const countSnapshotBytes = ({ snapshot }: DiskContent): number =>
+  snapshot?.records.reduce((sum, { length }) => sum + length, 0) ?? 0;
