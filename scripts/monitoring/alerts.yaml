@@ -292,6 +292,14 @@ groups:
         annotations:
           summary: A disk is full, so new data is rejected if a commit needs that server{{ with $labels.server }} ({{ . }}){{ end }}
           description: Delete other files from the disk, enlarge it, limit the journal with "retention", or delete keys and jobs. Writes resume automatically.
+      - alert: GossipRaftDiskTooSmall
+        expr: max by (job, server) (gossip_raft_condition{code="diskTooSmall"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member has stopped following, because the retained data does not fit its disk{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Trim the journal, or give that server more disk space. It then catches up automatically.
       - alert: GossipRaftDiskReserveLow
         expr: max by (job, server) (gossip_raft_condition{code="diskReserveLow"}) == 1
         for: 2m

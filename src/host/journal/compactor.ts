@@ -60,10 +60,8 @@ export class Compactor {
     const batches = readUnarchivedBatches(sources, index);
     // A backup that began before a trim still needs its entries. A purge removes them later.
     const isUnread = archive.watchHolds();
-    await archive.add(
-      isUnread() ? removeTrimmed(this.#findNewestTrims(), batches) : batches,
-      index,
-    );
+    const journal = this.#findNewestTrims();
+    await archive.add(isUnread() ? removeTrimmed(journal, batches) : batches, index);
     await archive.drop();
     getJournal(state).places.dropThrough(archive.throughIndex);
     this.#snapshotIndex = index;
