@@ -175,7 +175,7 @@ export function onPullBatch(
  */
 function reopenAfterGap(replica: Replica, step: StepContext, pullStream: PullStream): void {
   const { disk, timings } = replica;
-  if (disk.isOutOfRoom && step.now - pullStream.openedAt < timings.electionTimeoutMs) return;
+  if (disk.isOutOfRoom && step.now < pullStream.openedAt + timings.electionTimeoutMs) return;
   if (step.now - pullStream.openedAt < replica.timings.heartbeatIntervalMs) return;
   openPullStream(replica, step, pullStream.source, lastPosition(replica.log));
 }
@@ -207,11 +207,11 @@ function checkRoom(
   { entries }: PullBatch,
   offset: number,
 ): boolean {
-  replica.disk.isOutOfRoom = !admitPulledEntries(replica, entries.slice(offset), step.now);
-  if (!replica.disk.isOutOfRoom) return true;
-  pullStream.hasGap = true;
-  step.effects.push({ type: 'reclaimSpace', source: pullStream.source });
-  return false;
+  const isOutOfRoom = !admitPulledEntries(replica, entries.slice(offset), step.now);
+  replica.disk.isOutOfRoom = isOutOfRoom;
+  pullStream.hasGap ||= isOutOfRoom;
+  if (isOutOfRoom) step.effects.push({ type: 'reclaimSpace', source: pullStream.source });
+  return !isOutOfRoom;
 }
 
 /**
