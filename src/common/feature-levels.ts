@@ -131,6 +131,8 @@ export const featureLevels = {
   packedStreams: 17,
   /** An append stores its trace context. */
   entryTraces: 17,
+  /** Retention by group: rules with a size that outrank the limits, and the losses of consumers. */
+  retentionGroups: 17,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -232,10 +232,10 @@ const retentionSchema = z.strictObject(
   {
     /**
      * Journal size in bytes above which the oldest entries are dropped, in files of up to 16 MiB.
-     * Unlimited by default.
+     * With retention rules, it takes from the largest group. Unlimited by default.
      */
     entriesMaxBytes: positiveInteger('bytes').optional(),
-    /** Age in whole hours after which journal entries are dropped. Unlimited by default. */
+    /** Age in whole hours after which journal entries without a rule are dropped. Unlimited by default. */
     entriesMaxHours: positiveInteger('hours').optional(),
   },
   { error: formatObjectError },

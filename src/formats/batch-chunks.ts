@@ -1,6 +1,6 @@
 import { type BatchSelection, continueAfter } from '../common/journal-filter.ts';
 import { mebibyte } from '../common/types.ts';
-import type { ArchivedBatch } from './journal-batch.ts';
+import type { ArchivedBatch, BatchExtent } from './journal-batch.ts';
 
 /* A selection is read in chunks: the batches of one are located first, and then fetched together. */
 
@@ -14,11 +14,7 @@ export type BatchChunk = {
   readonly rest: BatchSelection;
 };
 
-type BatchExtent = {
-  readonly firstSeq: number;
-  readonly count: number;
-  readonly sizeBytes: number;
-};
+type Extent = Pick<BatchExtent, 'firstSeq' | 'count' | 'sizeBytes'>;
 
 /**
  * Yields the batches of a selection. `limit` is the number of entries that the caller expects to take.
@@ -42,7 +38,7 @@ export async function* readChunks(
 }
 
 /** Takes the first `count` entries from the places that a search of the range `searched` has found. */
-export function takeChunk<Place extends BatchExtent>(
+export function takeChunk<Place extends Extent>(
   found: readonly Place[],
   selection: BatchSelection,
   count: number,
@@ -64,6 +60,6 @@ export function takeChunk<Place extends BatchExtent>(
 
 export const countSelected = (
   selection: BatchSelection,
-  { firstSeq, count }: Omit<BatchExtent, 'sizeBytes'>,
+  { firstSeq, count }: Omit<Extent, 'sizeBytes'>,
 ): number =>
   Math.min(selection.lastSeq + 1, firstSeq + count) - Math.max(selection.firstSeq, firstSeq);

@@ -24,6 +24,17 @@ export type ArchivedBatch = {
   readonly trace?: string | undefined;
 };
 
+/** What an index knows of a batch. The size includes its frame and its header. */
+export type BatchExtent = Pick<ArchivedBatch, 'stream' | 'firstSeq' | 'count' | 'wallMs'> & {
+  readonly sizeBytes: number;
+};
+
+/** The size of a hole in a file. Every other batch is larger. */
+export const holeFrameBytes = 8 + batchHeaderBytes;
+
+export const estimateFrameBytes = (dataBytes: number, stream: string | undefined): number =>
+  holeFrameBytes + dataBytes + (stream === undefined ? 0 : 2 + Buffer.byteLength(stream));
+
 /**
  * Encodes the header that precedes a batch's data in a file. A negated term announces that the name
  * of a stream follows the fixed fields, and then perhaps a trace context. The name is empty if there

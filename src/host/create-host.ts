@@ -212,7 +212,7 @@ function createTasks(
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
   context.conditions.addSource(() => customMachines.listConditions());
   const verifier = new StateVerifier(context, options.hashing);
-  const { retention, dates, proposer } = createRetention(context, options, compactor);
+  const { retention, proposer, ...journal } = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const tasks = [
     // Starts first, because its command must precede all others.
@@ -232,8 +232,8 @@ function createTasks(
     proposer,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
-  const jobSources = { dispatcher, meter };
-  const queries = new QueryExecutor({ ...context, ...sources, ...jobSources, dates, runner });
+  const readers = { dispatcher, meter, runner, ...journal };
+  const queries = new QueryExecutor({ ...context, ...sources, ...readers });
   const writes = new WriteScheduler(context, options.limits.transactionMaxCost);
   context.conditions.addSource(() =>
     [queries, writes, executor].flatMap(source => source.listConditions()),

@@ -41,6 +41,7 @@ import {
 } from './journal/journal-reader.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
 import type { EntryDates } from './retention/entry-dates.ts';
+import type { GroupProposer } from './retention/group-proposer.ts';
 import { findAgeLimit } from './retention/journal-limits.ts';
 import { planTrim } from './retention/trim-plan.ts';
 import type { NodeLease } from './services/node-lease.ts';
@@ -76,6 +77,7 @@ type QueryServices = HostContext &
   OverviewSources & {
     readonly archive: Archive;
     readonly dates: EntryDates;
+    readonly groups: Pick<GroupProposer, 'describe'>;
     readonly leases: LeaseManager;
     readonly nodeLease: NodeLease;
     readonly nodeMonitor: NodeMonitor;
@@ -379,6 +381,8 @@ export class QueryExecutor {
       case 'journal.select':
       case 'journal.selectStreams':
         return startSelect(sources, query as SelectRequest);
+      case 'journal.usage':
+        return () => this.#context.groups.describe();
       case 'journal.planTrim':
         return () => planTrim(sources, dates, query as QueryFields<typeof name>);
       case 'journal.consumers': {

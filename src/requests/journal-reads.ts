@@ -120,15 +120,15 @@ export async function listConsumers(
   timeoutMs: number,
 ): Promise<z.output<typeof consumerList>> {
   try {
-    const { answer } = await client.query(
-      'journal.consumerProgress',
-      { name },
-      linearizable,
-      timeoutMs,
-    );
-    return {
-      consumers: answer.consumers.map(({ ageMs, ...rest }) => ({ ...rest, age_ms: ageMs })),
-    };
+    const [{ answer }, losses] = await Promise.all([
+      client.query('journal.consumerProgress', { name }, linearizable, timeoutMs),
+      readLosses(client, name, timeoutMs),
+    ]);
+    const consumers = answer.consumers.map(({ ageMs, ...rest }) => {
+      const missed = losses.get(rest.name);
+      return { ...rest, age_ms: ageMs, ...(missed && { missed }) };
+    });
+    return { consumers };
   } catch (error) {
     if (!isUnknownQuery(error)) throw error;
   }
@@ -142,6 +142,14 @@ export async function listConsumers(
     overtaken: isOvertaken(consumer, firstKept),
   }));
   return { consumers };
+}
+
+/** Returns the missed entries by consumer. Servers up to 0.8.0 record none. */
+async function readLosses(client: ClusterClient, name: string | undefined, timeoutMs: number) {
+  const read = await client
+    .query('journal.missed', { name }, linearizable, timeoutMs)
+    .catch((error: unknown) => (isUnknownQuery(error) ? undefined : Promise.reject(error)));
+  return new Map(read?.answer.consumers.map(({ name, ...range }) => [name, range]));
 }
 
 function explainOldServer(error: unknown): never {

@@ -97,15 +97,7 @@ async function trimOnOldServer(
   return { ...(await trimOldest(before ?? answer.seq, write)), leader: view.server };
 }
 
-/** Returns the body of `GET /v1/retention`. */
-export async function listRetentionRules(client: Client, timeoutMs: number) {
-  const { answer } = await client
-    .query('journal.rules', {}, linearizable, timeoutMs)
-    .catch((error: unknown) => Promise.reject(isUnknownQuery(error) ? trimLevelError() : error));
-  return { rules: answer.rules.map(({ prefix, maxAgeMs }) => ({ prefix, max_age_ms: maxAgeMs })) };
-}
-
-const trimLevelError = (): ClusterError =>
+export const trimLevelError = (): ClusterError =>
   new ClusterError(
     'level',
     'trims of streams, dry runs and retention rules need feature level 16; upgrade all servers',

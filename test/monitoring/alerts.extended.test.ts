@@ -103,6 +103,14 @@ const scenarios: Readonly<
     { 'condition{code="consumerStuck",server="",severity="warning"}': constant(1) },
     { ConsumerStuck: [{}] },
   ],
+  'entries that a consumer has missed': [
+    { 'condition{code="consumerMissedEntries",server="",severity="warning"}': constant(1) },
+    { ConsumerMissedEntries: [{}] },
+  ],
+  'a size limit that overrides a rule': [
+    { 'condition{code="retentionSizeLimit",server="",severity="warning"}': constant(1) },
+    { RetentionSizeLimit: [{}] },
+  ],
   'a slow disk': [
     histogram('server_disk_sync_seconds', 0.25, 0.5),
     { SlowDisk: [{ server: 'n0' }] },

@@ -36,10 +36,18 @@ export const eraseMutants: readonly Mutant[] = [
   ),
   mutant(
     'retention leaves dropped entries in the log',
-    inFile(retention, 'if (isInLog) await purger.purge();', ''),
+    inFile(
+      'host/retention/journal-purger.ts',
+      'return this.#holdsDroppedEntries && (await',
+      'return false && (await',
+    ),
   ),
   mutant(
     'retention reports success while dropped entries remain in the archive',
-    inFile(retention, 'if (!archive.holdsEntriesBefore(seq)) return;', 'return;'),
+    inFile(
+      'host/retention/journal-purger.ts',
+      'if (this.#purgedBefore < expiredBefore)',
+      'if (false)',
+    ),
   ),
 ];

@@ -126,7 +126,7 @@ export const retentionMutants: readonly Mutant[] = [
   retentionMutant(
     'a page hides that a stream was trimmed',
     'machines/journal/trims.ts',
-    'Math.max(firstKept, findFloor(floors, { stream }))',
+    'Math.max(firstKept, floor)',
     'firstKept',
   ),
   retentionMutant(
@@ -161,7 +161,7 @@ export const retentionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'a purge does not wait for a backup',
-    'host/retention/stream-purger.ts',
+    'host/retention/journal-purger.ts',
     '!haveReadersEnded()',
     'false',
   ),
@@ -173,20 +173,74 @@ export const retentionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'a purge leaves entries in the log',
-    'host/retention/stream-purger.ts',
+    'host/retention/journal-purger.ts',
     'await purgeLog();',
     ';',
   ),
   retentionMutant(
     'a purge skips the trims that it missed',
-    'host/retention/stream-purger.ts',
-    "return [{ prefix: '', firstSeq: 1, lastSeq: journal.lastSeq }];",
-    'continue;',
+    'host/retention/trimmed-ranges.ts',
+    'trims.length < countTrims(journal) - count',
+    'false',
   ),
   retentionMutant(
     'a purge ignores corrupt files',
-    'host/retention/stream-purger.ts',
-    'selectWithin(selections, range).length > 0',
+    'host/retention/journal-purger.ts',
+    'overlapsAny(trims, range)',
     'false',
+  ),
+  retentionMutant(
+    'the trim of a group hides the rules within it',
+    'machines/journal/groups.ts',
+    'findGroup(rules, prefix) === group',
+    'prefix.startsWith(group)',
+  ),
+  retentionMutant(
+    'the trim of a group forgets the streams of the rules within it',
+    'machines/journal/group-trims.ts',
+    '{ prefix: group }, range)',
+    '{ prefix: group })',
+  ),
+  retentionMutant(
+    'a decision outlives the rules by which it was made',
+    'machines/journal/group-trims.ts',
+    'ruleVersion !== state.ruleVersion || ',
+    '',
+  ),
+  retentionMutant(
+    'a size counts entries that are already hidden',
+    'host/retention/journal-usage.ts',
+    'if (ranges.length === 0) return;',
+    'if (ranges.length >= 0) return;',
+  ),
+  retentionMutant(
+    'the total limit takes from every group',
+    'host/retention/group-limits.ts',
+    'freeBytes -= sizeBytes;',
+    'freeBytes /= 2;',
+  ),
+  retentionMutant(
+    'a full disk drops the oldest entries despite a rule',
+    'host/retention/journal-retention.ts',
+    ' || usesGroups(state)',
+    '',
+  ),
+  retentionMutant(
+    'the limits ignore the rules',
+    'host/retention/expiry-proposer.ts',
+    'if (usesGroups(state)) return this.#trimGroups(term);',
+    '',
+  ),
+  retentionMutant(
+    'a consumer loses entries without a record',
+    'machines/journal/missed-entries.ts',
+    'next > last) return',
+    'next >= last) return',
+  ),
+  retentionMutant(
+    'a read ahead survives the trim of a group',
+    'host/journal/journal-epoch.ts',
+    'murmur3(floors)[0]',
+    '0',
   ),
 ];

@@ -56,8 +56,8 @@ export const streamMutants: readonly Mutant[] = [
     'streams: a trim forgets a stream that still has an entry',
     inFile(
       'machines/journal/streams.ts',
-      'toNameRange(filter), before)',
-      'toNameRange(filter), before + 1)',
+      'withoutEnded(range, before)',
+      'withoutEnded(range, before + 1)',
     ),
   ),
   mutant(

@@ -280,6 +280,23 @@ export const operationRows: OperationRows = {
   'journal.trim': load('streams', { before: 2 }),
   'journal.trimStreams': load('streams', { name: 'large', isPrefix: false, before: 2 }),
   'journal.setRule': load('streams', { prefix: 'logs/', maxAgeMs: 1e9 }, constant),
+  'journal.setSizedRule': load(
+    'streams',
+    { prefix: 'logs/', maxAgeMs: 1e9, maxBytes: 1e9 },
+    constant,
+  ),
+  'journal.trimGroup': load(
+    'streams',
+    ({ lastEntry }) => ({
+      group: '',
+      before: lastEntry + 1,
+      ruleVersion: 0,
+      isWholePrefix: false,
+      unread: [],
+    }),
+    { ...serversOnly, ...consumes },
+  ),
+  'journal.acceptLoss': load('streams', { name: 'c' }, constant),
   'journal.markQuiet': load('streams', { ranges: [] }),
   'journal.redate': load(
     'streams',

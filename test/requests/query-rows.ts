@@ -99,6 +99,8 @@ export const queryRows: QueryRows = {
     isGrouped: false,
   }),
   'journal.planTrim': load('streams', { prefix: '' }),
+  'journal.usage': load('streams', {}),
+  'journal.missed': load('streams', {}, constant),
   'journal.rules': load('streams', {}, constant),
   'journal.streams': load('streams', { prefix: '', start: '', ...page }),
   'journal.consumerProgress': load('streams', {}, constant),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { counterMax } from '../../common/types.ts';
+import { counterMax, mebibyte } from '../../common/types.ts';
 import { checkStreamFilter, streamName } from './fields.ts';
 
 const positiveInteger = z.int().min(1).max(counterMax);
@@ -25,7 +25,10 @@ export type TrimBody = {
   readonly last: number;
 };
 
+export const ruleMinBytes = mebibyte;
+
 export const retentionRuleSchema = z.strictObject({
   prefix: streamName,
   maxAgeMs: positiveInteger.min(1000),
+  maxBytes: positiveInteger.min(ruleMinBytes).optional(),
 });

@@ -136,6 +136,16 @@ export const journalGroup = {
       inputs: { name: 'Only this consumer.' },
       responses: ({ consumerList }) => ({ 200: consumerList }),
     },
+    'DELETE /v1/consumers/missed': {
+      id: 'acceptConsumerLoss',
+      summary: "End the report that retention has removed a consumer's unprocessed entries",
+      ...ruleChange,
+      permission: 'locks:write',
+      query: consumersQuery.required(),
+      inputs: { name: 'The consumer.' },
+      responses: () => ({ 200: z.object({ existed: z.boolean(), leader }) }),
+      errors: ['consumerNotFound'],
+    },
     'POST /v1/entries/trim': {
       id: 'trimEntries',
       summary: 'Delete streams or the oldest entries on every server',
@@ -171,18 +181,19 @@ export const journalGroup = {
     },
     'GET /v1/retention': {
       id: 'listRetentionRules',
-      summary: 'List the retention rules',
+      summary: 'List the retention rules, and the size of each group of entries',
       permission: 'cluster:monitor',
-      responses: () => ({
-        200: z.object({ rules: z.array(z.object({ prefix: z.string(), max_age_ms: integer })) }),
-      }),
+      responses: ({ retentionList }) => ({ 200: retentionList }),
     },
     'PUT /v1/retention': {
       id: 'setRetentionRule',
       summary: 'Keep the streams with a prefix for a limited time',
       ...ruleChange,
       body: jsonBody(retentionRuleSchema, '{"prefix":"logs/","maxAgeMs":604800000}'),
-      inputs: { maxAgeMs: 'The age at which an entry is trimmed.' },
+      inputs: {
+        maxAgeMs: 'The age at which an entry is trimmed.',
+        maxBytes: 'The size beyond which the oldest entries are trimmed.',
+      },
     },
     'DELETE /v1/retention': {
       id: 'removeRetentionRule',

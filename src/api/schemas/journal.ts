@@ -83,6 +83,31 @@ export const consumerList = z.object({
       stuck: flag.optional().describe('Whether it has had work for a minute without moving.'),
       holder: text.optional().describe('The active process, if there is one.'),
       overtaken: flag.describe('Whether entry `next` has been dropped.'),
+      missed: z
+        .object({ first: integer, last: integer })
+        .optional()
+        .describe('The range in which retention has removed entries that it had not processed.'),
     }),
   ),
+});
+
+const groupContent = {
+  size_bytes: integer.optional().describe('The stored size of the retained entries.'),
+  oldest: z.object({ seq: integer, time }).optional().describe('The oldest retained entry.'),
+};
+
+export const retentionList = z.object({
+  rules: z.array(
+    z.object({ prefix: text, max_age_ms: integer, max_bytes: integer.optional(), ...groupContent }),
+  ),
+  rest: z
+    .object({ max_age_ms: integer.optional(), ...groupContent })
+    .optional()
+    .describe('The entries without a rule. A leader up to 0.8.0 reports neither them nor sizes.'),
+  max_bytes: integer.optional().describe('The size limit of the whole journal.'),
+  largest: z
+    .array(z.object({ prefix: text, size_bytes: integer }))
+    .optional()
+    .describe('Up to five of the largest names of streams, each cut after its first slash.'),
+  measuring: flag.optional().describe('True while the sizes are incomplete, and so too low.'),
 });

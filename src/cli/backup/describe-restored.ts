@@ -1,12 +1,24 @@
-import { getJournal } from '../../host/journal/journal-reader.ts';
+import { getJournal, getJournalState } from '../../host/journal/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { describeData } from '../../machines/runtime/restored-state.ts';
+import { describeLimits } from '../journal/retention-text.ts';
 
 /** Describes a new cluster's data, and where the readers of its journal must continue. */
 export function describeRestored(state: ReplicatedState): string {
   const { lastSeq } = getJournal(state);
   return (
     `data in the new cluster: ${describeData(state)}\n` +
-    `the last journal number is ${lastSeq}; a reader that is past it must continue from ${lastSeq + 1}`
+    `the last journal number is ${lastSeq}; a reader that is past it must continue from ${lastSeq + 1}` +
+    describeRules(state)
   );
+}
+
+function describeRules(state: ReplicatedState): string {
+  const { rules, ruleSizes } = getJournalState(state);
+  if (rules.size === 0) return '';
+  const lines = rules.values().map(({ prefix, maxAgeMs }) => {
+    const limits = describeLimits({ maxAgeMs, maxBytes: ruleSizes.get(prefix)?.maxBytes });
+    return `\n  ${JSON.stringify(prefix)} keeps its entries for ${limits}`;
+  });
+  return `\nwarning: these rules delete older entries within seconds of the start; to save them, run "gossip-raft export" first${lines.join('')}`;
 }

@@ -88,22 +88,23 @@ function addTrimCommands(program: Command): void {
   const retention = program.command('retention').description('keep streams for a limited time');
   retention
     .command('list')
-    .description('list the prefixes with the age at which their entries are deleted')
+    .description('list the rules, and the size and the oldest entry of each prefix')
     .addOption(configOption())
     .action(async options => (await import('./retention.ts')).listRules(options));
   retention
     .command('set')
-    .description('delete the entries of a prefix when they reach an age')
+    .description('delete the entries of a prefix when they reach an age or exceed a size')
     .argument('<prefix>', 'the start of the names, such as logs/')
     .argument('<age>', 'a duration, such as 7d', parseAgeMs)
-    .option('--yes', 'accept that existing entries of that age are deleted at once')
+    .option('--max-size <size>', 'also delete the oldest entries beyond this size, such as 10G')
+    .option('--yes', 'accept that existing entries are deleted at once')
     .addOption(configOption())
     .action(async (prefix: string, ageMs: number, options) =>
       (await import('./retention.ts')).setRule(prefix, ageMs, options),
     );
   retention
     .command('remove')
-    .description('stop deleting the entries of a prefix')
+    .description('remove a rule; one for a shorter prefix or a limit then applies')
     .argument('<prefix>', 'the prefix of the rule')
     .addOption(configOption())
     .action(async (prefix: string, options) =>
@@ -126,6 +127,14 @@ function addAdminCommands(program: Command): void {
     .description('list the consumers with their positions and lag')
     .addOption(configOption())
     .action(async options => (await import('./consumers.ts')).listConsumers(options));
+  consumer
+    .command('accept-loss')
+    .description('end the report that retention has removed unprocessed entries of a consumer')
+    .argument('<name>', 'the consumer')
+    .addOption(configOption())
+    .action(async (name: string, options) =>
+      (await import('./consumers.ts')).acceptLoss(name, options),
+    );
   consumer
     .command('move')
     .description('set the next entry of a consumer, to skip entries or process them again')

@@ -34,7 +34,13 @@ function toRow(consumer: ConsumerStatus): string[] {
   ];
 }
 
-function describeState({ holder, overtaken, stuck }: ConsumerStatus): string {
+function describeState(consumer: ConsumerStatus): string {
+  const { missed } = consumer;
+  const loss = missed ? `, missed entries from ${missed.first} to ${missed.last}` : '';
+  return describeActivity(consumer) + loss;
+}
+
+function describeActivity({ holder, overtaken, stuck }: ConsumerStatus): string {
   if (overtaken) return 'overtaken';
   if (holder === undefined) return 'stopped';
   return `${stuck ? 'stuck' : 'active'} on ${decodeHolder({ holder, token: 0 }).holder}`;
@@ -63,6 +69,17 @@ export function moveConsumer(
     );
   });
 }
+
+/** `gossip-raft consumer accept-loss NAME`. */
+export const acceptLoss = (name: string, options: ClientOptions): Promise<void> =>
+  withJournal(options, async api => {
+    const { existed } = await api.call('DELETE /v1/consumers/missed', {
+      query: { name },
+      expects: 'existed',
+    });
+    const text = existed ? `accepted the loss of ${name}` : `${name} has missed no entries`;
+    printResult(options, { name, existed }, text);
+  });
 
 /** `gossip-raft consumer remove NAME`. */
 export const removeConsumer = (name: string, options: ClientOptions): Promise<void> =>

@@ -1,54 +1,153 @@
+import type { ResponseBody } from '../../api/calls/route-request.ts';
+import { ruleMinBytes } from '../../api/journal/trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { formatBytes } from '../../common/format-bytes.ts';
+import { findLongest } from '../../machines/journal/groups.ts';
+import { parseBytes } from '../../orchestrator/compose/keys/scalars.ts';
 import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { withJournal } from './journal.ts';
+import { describeLimits, formatAge } from './retention-text.ts';
 import { describeTrim, warnOfPattern } from './trim.ts';
 
 /* `gossip-raft retention`: the rules by which the leader trims prefixes. */
 
-const units = [
-  ['day', 86_400_000],
-  ['hour', 3_600_000],
-  ['minute', 60_000],
-] as const;
+type RetentionList = ResponseBody<'GET /v1/retention'>;
+type SetOptions = ClientOptions & { readonly yes?: boolean; readonly maxSize?: string };
 
-/** Spells out the unit, because "m" could be taken for months. */
-function formatAge(ageMs: number): string {
-  const [unit, unitMs] = units.find(([, unitMs]) => ageMs % unitMs === 0) ?? ['second', 1000];
-  return `${ageMs / unitMs} ${unit}${ageMs === unitMs ? '' : 's'}`;
-}
+const readList = (api: Api): Promise<RetentionList> =>
+  api.call('GET /v1/retention', { expects: 'rules' });
 
 export const listRules = (options: ClientOptions): Promise<void> =>
   withJournal(options, async api => {
-    const { rules } = await api.call('GET /v1/retention', { expects: 'rules' });
-    for (const rule of rules)
-      printResult(options, rule, formatRow(rule.prefix, formatAge(rule.max_age_ms)));
-    if (rules.length === 0) printNotice('the journal has no retention rules');
+    const list = await readList(api);
+    for (const rule of list.rules) {
+      const limits = [
+        formatAge(rule.max_age_ms),
+        rule.max_bytes ? `at most ${formatBytes(rule.max_bytes)}` : 'any size',
+      ];
+      printResult(options, rule, formatRow(rule.prefix, ...limits, describeContent(rule)));
+    }
+    printNotes(list);
   });
 
-export const setRule = (
-  prefix: string,
-  maxAgeMs: number,
-  options: ClientOptions & { readonly yes?: boolean },
-): Promise<void> =>
-  withJournal(options, async api => {
-    const preview = { prefix, olderThanMs: maxAgeMs, dryRun: true };
-    const due = await api.call('POST /v1/entries/trim', { body: preview, expects: 'trimmed' });
-    const { rules } = await api.call('GET /v1/retention', { expects: 'rules' });
-    const isStricter = !rules.some(rule => rule.prefix === prefix && rule.max_age_ms <= maxAgeMs);
-    if (due.trimmed > 0 && isStricter && options.yes !== true) {
-      throw new StartupError(
-        `an age of ${formatAge(maxAgeMs)} ${describeTrim(preview, due)} at once; nothing was changed. To accept that, pass --yes`,
-      );
-    }
+function printNotes({
+  rules,
+  rest,
+  max_bytes: totalBytes,
+  largest = [],
+  measuring,
+}: RetentionList): void {
+  if (rules.length === 0) printNotice('the journal has no retention rules');
+  if (rest === undefined) return;
+  const age = rest.max_age_ms ? `kept for ${formatAge(rest.max_age_ms)}` : 'no age limit';
+  printNotice(`entries without a rule: ${describeContent(rest)}; ${age}`);
+  if (totalBytes) printNotice(`the whole journal is limited to ${formatBytes(totalBytes)}`);
+  const sizes = largest.map(({ prefix, size_bytes }) => `${prefix} ${formatBytes(size_bytes)}`);
+  if (sizes.length > 0) printNotice(`largest: ${sizes.join(', ')}`);
+  if (measuring) printNotice('the leader is still measuring, so the sizes are too low');
+}
+
+function describeContent({ size_bytes, oldest }: Partial<RetentionList['rules'][number]>): string {
+  if (size_bytes === undefined) return '';
+  if (oldest === undefined) return 'empty';
+  return `${formatBytes(size_bytes)} since entry ${oldest.seq} of ${oldest.time}`;
+}
+
+export function setRule(prefix: string, maxAgeMs: number, options: SetOptions): Promise<void> {
+  const maxBytes = options.maxSize === undefined ? undefined : parseSize(options.maxSize);
+  return withJournal(options, async api => {
+    const list = await readList(api);
+    const isStricter = !list.rules.some(
+      rule => rule.prefix === prefix && rule.max_age_ms <= maxAgeMs,
+    );
+    const loss =
+      (isStricter ? await previewAge(api, prefix, maxAgeMs) : undefined) ??
+      previewSize(list, prefix, maxBytes);
+    if (loss !== undefined && options.yes !== true)
+      throw new StartupError(`${loss} at once; nothing was changed. To accept that, pass --yes`);
     warnOfPattern({ prefix });
-    await api.call('PUT /v1/retention', { body: { prefix, maxAgeMs }, expects: 'existed' });
-    const text = `the streams that start with "${prefix}" now keep their entries for ${formatAge(maxAgeMs)}`;
-    printResult(options, { prefix, max_age_ms: maxAgeMs }, text);
+    await warnOfOtherNames(api, prefix);
+    await api.call('PUT /v1/retention', {
+      body: { prefix, maxAgeMs, maxBytes },
+      expects: 'existed',
+    });
+    const text = `the streams that start with "${prefix}" now keep their entries for ${describeLimits({ maxAgeMs, maxBytes })}`;
+    printResult(options, { prefix, max_age_ms: maxAgeMs, max_bytes: maxBytes }, text);
+    if (loss !== undefined) printNotice(loss.replace('would', 'will'));
+    if (list.max_bytes)
+      printNotice(
+        `the whole journal is still limited to ${formatBytes(list.max_bytes)}, which takes from the largest group first`,
+      );
   });
+}
+
+function parseSize(text: string): number {
+  const bytes = parseBytes(text);
+  if (bytes >= ruleMinBytes && Number.isSafeInteger(bytes)) return bytes;
+  throw new StartupError(
+    `--max-size is "${text}", expected at least ${formatBytes(ruleMinBytes)}, such as 500M or 10G`,
+  );
+}
+
+/** Describes what an age would delete now, if anything. */
+async function previewAge(
+  api: Api,
+  prefix: string,
+  olderThanMs: number,
+): Promise<string | undefined> {
+  const body = { prefix, olderThanMs, dryRun: true };
+  const due = await api.call('POST /v1/entries/trim', { body, expects: 'trimmed' });
+  if (due.trimmed === 0 && !due.more) return undefined;
+  const unread = due.consumers ? ` (not yet processed by ${due.consumers.join(', ')})` : '';
+  return `an age of ${formatAge(olderThanMs)} ${describeTrim(body, due)}${unread}`;
+}
+
+/** The size of a new prefix is unknown, but at most that of the group that holds it now. */
+function previewSize(
+  list: RetentionList,
+  prefix: string,
+  maxBytes: number | undefined,
+): string | undefined {
+  const { rules, rest, largest = [], measuring } = list;
+  if (maxBytes === undefined) return undefined;
+  const parts = [
+    findLongest(rules, prefix) ?? rest,
+    largest.find(part => part.prefix.endsWith('/') && prefix.startsWith(part.prefix)),
+  ];
+  const excessBytes =
+    Math.min(...parts.map(part => part?.size_bytes ?? Number.POSITIVE_INFINITY)) - maxBytes;
+  const subject = `a size of ${formatBytes(maxBytes)} would trim`;
+  if (measuring) return `${subject} the entries beyond it, which the leader has not measured yet,`;
+  return excessBytes > 0 && Number.isFinite(excessBytes)
+    ? `${subject} up to ${formatBytes(excessBytes)} of the oldest entries`
+    : undefined;
+}
+
+/** A prefix is plain text, so `log` also covers `logistics/7`. */
+async function warnOfOtherNames(api: Api, prefix: string): Promise<void> {
+  if (!/[\p{L}\p{N}]$/u.test(prefix)) return;
+  // The character "0" follows the slash. The token may not list streams.
+  const query = { prefix, start: `${prefix}0`, limit: 1 };
+  const page = await api
+    .call('GET /v1/streams', { query, expects: 'streams' })
+    .catch(() => undefined);
+  const example = page?.streams[0] && `, such as "${page.streams[0].name}"`;
+  printNotice(
+    `warning: the rule covers every name that starts with "${prefix}"${example ?? ''}; to end the prefix at a slash, write "${prefix}/"`,
+  );
+}
 
 export const removeRule = (prefix: string, options: ClientOptions): Promise<void> =>
   withJournal(options, async api => {
+    const { rules, rest, max_bytes: totalBytes } = await readList(api);
+    const outer = findLongest(
+      rules.filter(rule => rule.prefix !== prefix),
+      prefix,
+    );
+    const maxAgeMs = (outer ?? rest)?.max_age_ms;
+    const loss = maxAgeMs && (await previewAge(api, prefix, maxAgeMs).catch(() => undefined));
     const { existed } = await api.call('DELETE /v1/retention', {
       query: { prefix },
       expects: 'existed',
@@ -56,4 +155,11 @@ export const removeRule = (prefix: string, options: ClientOptions): Promise<void
     if (!existed)
       throw new StartupError(`"${prefix}" has no rule; see "gossip-raft retention list"`);
     printResult(options, { prefix }, `removed the rule for "${prefix}"`);
+    const maxBytes = outer ? outer.max_bytes : totalBytes;
+    if (maxAgeMs === undefined && maxBytes === undefined) return;
+    const cause = outer ? `the rule for "${outer.prefix}"` : 'the limit on the whole journal';
+    printNotice(
+      `warning: ${cause} now keeps these entries only for ${describeLimits({ maxAgeMs, maxBytes })}`,
+    );
+    if (loss) printNotice(`warning: ${loss.replace('would', 'will')} within a minute`);
   });

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import type { SecuritySettings } from '../../config/security-settings.ts';
 import { writeFiles } from '../../security/issuing/write-files.ts';
@@ -46,5 +47,5 @@ export function formatCurlFlags({ tls }: SecuritySettings): string {
 
 function quotePath(absolutePath: string): string {
   const path = relative('.', absolutePath);
-  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`;
+  return quoteForShell(path);
 }

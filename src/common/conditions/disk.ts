@@ -1,8 +1,8 @@
 import type { ConditionDefinitions } from './definition.ts';
 
 const freeSpace =
-  'Delete other files from the disk, enlarge it, limit the journal with "retention", or delete ' +
-  'keys and jobs.';
+  'Delete other files from the disk, enlarge it, or delete keys and jobs. "gossip-raft retention ' +
+  'list" names the large prefixes of the journal, and "gossip-raft trim --prefix" trims one.';
 
 /** Disk space, speed and integrity. */
 export const diskConditions = {

@@ -22,6 +22,7 @@ const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
     'cordoned',
     'overdue',
     'degraded',
+    'missed entries',
   ],
   bad: ['dead', 'lost', 'delete', 'stopped', 'crashing', 'unplaced', 'overtaken', 'stuck'],
   accent: ['claimed', 'busy', 'starting', 'running', 'moving', 'deleting', 'updating'],

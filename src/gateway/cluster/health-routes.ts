@@ -31,7 +31,7 @@ const scrape = shareReport(1, async ({ client, metrics, conditions }: GatewayCon
   );
   await scheduler.run('metrics', metrics.observeCluster(view));
   await scheduler.run('metrics', metrics.services.observe(await readServiceHealth(client, view)));
-  await metrics.consumers.refresh(client, view);
+  await Promise.all([metrics.consumers, metrics.retention].map(part => part.refresh(client, view)));
   return Buffer.from(await metrics.text());
 });
 

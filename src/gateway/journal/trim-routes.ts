@@ -1,9 +1,10 @@
 import { journalGroup } from '../../api/routes/journal.ts';
-import { listRetentionRules, runTrim } from '../../requests/journal-trim.ts';
+import { listRetention } from '../../requests/journal-retention.ts';
+import { runTrim } from '../../requests/journal-trim.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-/** The routes that delete journal entries, at once or by a rule. */
+/** The routes that delete journal entries, at once or by a rule, and accept what consumers lose. */
 export const trimRoutes: readonly Route[] = [
   route(journalGroup, 'POST /v1/entries/trim', async (ctx, context, { body, ...options }) => {
     ctx.body = await runTrim(
@@ -14,15 +15,15 @@ export const trimRoutes: readonly Route[] = [
     );
   }),
   route(journalGroup, 'GET /v1/retention', async (ctx, { client }, { deadlineMs }) => {
-    ctx.body = await listRetentionRules(client, deadlineMs);
+    ctx.body = await listRetention(client, deadlineMs);
   }),
   route(journalGroup, 'PUT /v1/retention', async (ctx, context, { body, ...options }) => {
-    const { answer, leader } = await runOperation(
-      ctx,
-      context,
-      { op: 'journal.setRule', ...body },
-      options,
-    );
+    const { maxBytes, ...rule } = body;
+    const change =
+      maxBytes === undefined
+        ? ({ op: 'journal.setRule', ...rule } as const)
+        : ({ op: 'journal.setSizedRule', ...rule, maxBytes } as const);
+    const { answer, leader } = await runOperation(ctx, context, change, options);
     ctx.body = { existed: answer.existed, leader };
   }),
   route(journalGroup, 'DELETE /v1/retention', async (ctx, context, { query, ...options }) => {
@@ -30,4 +31,13 @@ export const trimRoutes: readonly Route[] = [
     const { answer, leader } = await runOperation(ctx, context, removal, options);
     ctx.body = { existed: answer.existed, leader };
   }),
+  route(
+    journalGroup,
+    'DELETE /v1/consumers/missed',
+    async (ctx, context, { query, ...options }) => {
+      const acceptance = { op: 'journal.acceptLoss', ...query } as const;
+      const { answer, leader } = await runOperation(ctx, context, acceptance, options);
+      ctx.body = { existed: answer.existed, leader };
+    },
+  ),
 ];

@@ -105,7 +105,7 @@ export class ConsumerMonitor {
   }
 }
 
-function formatNames(names: readonly string[]): string {
+export function formatNames(names: readonly string[]): string {
   const moreCount = names.length - namedConsumersMax;
   return `${names.slice(0, namedConsumersMax).join(', ')}${moreCount > 0 ? ` and ${moreCount} more` : ''}`;
 }

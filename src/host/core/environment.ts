@@ -12,7 +12,7 @@ import type {
   WallMs,
 } from '../../consensus/state/types.ts';
 import type { BatchChunk } from '../../formats/batch-chunks.ts';
-import type { ArchivedBatch, BatchTransform } from '../../formats/journal-batch.ts';
+import type { ArchivedBatch, BatchExtent, BatchTransform } from '../../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
 
@@ -111,6 +111,8 @@ export type Archive = {
   read(from: number, limit?: number): AsyncIterable<ArchivedBatch>;
   /** Reads about the first `count` selected entries. The range must lie within the archive. */
   select(selection: BatchSelection, count: number): Promise<BatchChunk>;
+  /** Lists the batches of the file that holds entry `seq`, without holes and in no particular order. */
+  listExtents(seq: number): AsyncIterable<readonly BatchExtent[]>;
 };
 
 export type SavedSnapshot = { readonly sizeBytes: number };

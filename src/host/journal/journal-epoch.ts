@@ -1,3 +1,4 @@
+import { murmur3 } from '../../common/codec/murmur3.ts';
 import { currentHistory } from '../../machines/journal/histories.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import { firstRetainedSeq, getJournalState, type JournalSources } from './journal-reader.ts';
@@ -9,5 +10,6 @@ import { firstRetainedSeq, getJournalState, type JournalSources } from './journa
 export function getJournalEpoch(sources: Pick<JournalSources, 'state' | 'archive'>): string {
   const journal = getJournalState(sources.state);
   const firstSeq = Math.max(firstRetainedSeq(sources), journal.expiredBefore);
-  return `${currentHistory(journal)}.${firstSeq}.${countTrims(journal)}`;
+  const floors = journal.groupFloors.map(({ before }) => before).join();
+  return `${currentHistory(journal)}.${firstSeq}.${countTrims(journal)}.${murmur3(floors)[0]}`;
 }

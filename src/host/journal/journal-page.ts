@@ -82,7 +82,7 @@ function isTruncated(
   filter: JournalFilter,
   { entries, firstKept }: Pick<EntryPage, 'entries' | 'firstKept'>,
 ): boolean {
-  if (firstKept === 1 && journal.floors.size === 0) return false;
+  if (firstKept === 1 && journal.floors.size + journal.groupFloors.length === 0) return false;
   const streams = new Set(
     (filter.prefix === undefined ? [filter] : entries).map(({ stream }) => stream),
   );

@@ -6,6 +6,8 @@ import {
   sliceBatch,
   toHole,
 } from '../../formats/journal-batch.ts';
+import { findGroupFloor, findLowestGroupFloor } from '../../machines/journal/groups.ts';
+import { hasHoles } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { findStreamStart } from '../../machines/journal/trims.ts';
 
@@ -15,17 +17,29 @@ import { findStreamStart } from '../../machines/journal/trims.ts';
  */
 
 /** Returns the number before which the entries of a filter's streams are hidden. */
-export const firstVisibleSeq = (journal: JournalState, filter: StreamFilter): number =>
-  journal.trims.length === 0 || (filter.stream ?? filter.prefix) === undefined
-    ? 1
-    : findStreamStart(journal, filter);
+export function firstVisibleSeq(journal: JournalState, filter: StreamFilter): number {
+  const { stream, prefix } = filter;
+  if (stream !== undefined) return findEntryStart(journal, stream);
+  if (prefix === undefined || !hasHoles(journal)) return 1;
+  return Math.max(
+    findStreamStart(journal, filter),
+    findLowestGroupFloor(journal.groupFloors, prefix),
+  );
+}
+
+/** Returns the number before which the entries of a stream, or those without one, are hidden. */
+export function findEntryStart(journal: JournalState, stream: string | undefined): number {
+  if (!hasHoles(journal)) return 1;
+  const start = stream === undefined ? 1 : findStreamStart(journal, { stream });
+  return Math.max(start, findGroupFloor(journal.groupFloors, stream));
+}
 
 /** Returns what trims have left of a batch, if anything. */
 export function withoutTrimmed(
   journal: JournalState,
   batch: ArchivedBatch,
 ): ArchivedBatch | undefined {
-  const seq = firstVisibleSeq(journal, batch);
+  const seq = findEntryStart(journal, batch.stream);
   return isHole(batch) || seq >= batch.firstSeq + batch.count ? undefined : sliceBatch(batch, seq);
 }
 
@@ -33,15 +47,14 @@ export function withoutTrimmed(
 export const hideTrimmed = (
   journal: JournalState,
   batches: AsyncIterable<ArchivedBatch>,
-): AsyncIterable<ArchivedBatch> =>
-  journal.trims.length === 0 ? batches : replaceByHoles(journal, batches);
+): AsyncIterable<ArchivedBatch> => (hasHoles(journal) ? replaceByHoles(journal, batches) : batches);
 
 /** Like `hideTrimmed`, in the compact form that suits a file. */
 export const removeTrimmed = (
   journal: JournalState,
   batches: AsyncIterable<ArchivedBatch>,
 ): AsyncIterable<ArchivedBatch> =>
-  journal.trims.length === 0 ? batches : joinHoles(replaceByHoles(journal, batches));
+  hasHoles(journal) ? joinHoles(replaceByHoles(journal, batches)) : batches;
 
 async function* replaceByHoles(
   journal: JournalState,

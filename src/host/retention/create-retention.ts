@@ -7,7 +7,9 @@ import type { Compactor } from '../journal/compactor.ts';
 import { listConsumerConditions } from './dropped-entries.ts';
 import { EntryDates } from './entry-dates.ts';
 import { ExpiryProposer } from './expiry-proposer.ts';
+import { GroupProposer } from './group-proposer.ts';
 import { JournalRetention } from './journal-retention.ts';
+import { JournalUsage } from './journal-usage.ts';
 import { LogPurger } from './log-purger.ts';
 import { findMajorityLimits } from './majority.ts';
 
@@ -31,13 +33,20 @@ export function createRetention(
   context: HostContext,
   { log, archive, observer, retention: limits, isDiskFull }: RetentionOptions,
   compactor: Compactor,
-): { retention: JournalRetention; dates: EntryDates; proposer: ExpiryProposer } {
+): {
+  retention: JournalRetention;
+  dates: EntryDates;
+  groups: GroupProposer;
+  proposer: ExpiryProposer;
+} {
   const { applyLoop, clock, host, timers } = context;
   const dates = new EntryDates(context);
+  const sources = { state: applyLoop.state, log, archive, timers };
   const shared = {
     limits,
     dates,
-    sources: { state: applyLoop.state, log, archive, timers },
+    sources,
+    usage: new JournalUsage(sources),
     getMajorityLimits: () => findMajorityLimits(host, limits),
     onTrim: (before: number, prefix?: string) => observer.retentionTrimmed?.(before, prefix),
     onFailure: (error: Error) => observer.retentionFailed(error),
@@ -52,7 +61,11 @@ export function createRetention(
   context.requests.onAdvance(() => retention.onTrimmed());
   context.conditions.addSource(() => retention.listConditions(context.host.view().identity.id));
   context.conditions.addSource(() => listConsumerConditions(context, archive));
-  return { retention, dates, proposer: new ExpiryProposer(context, shared) };
+  const groups = new GroupProposer(shared);
+  context.conditions.addSource(() =>
+    host.view().role === 'leader' ? groups.listConditions() : [],
+  );
+  return { retention, dates, groups, proposer: new ExpiryProposer(context, { ...shared, groups }) };
 }
 
 /** A trim makes a purge, and so a snapshot, due on all servers at once. They take turns by rank. */

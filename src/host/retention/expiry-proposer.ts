@@ -13,12 +13,11 @@ import {
   type JournalSources,
 } from '../journal/journal-reader.ts';
 import type { EntryDates } from './entry-dates.ts';
+import { ageIntervalMs, type GroupProposer, isAgeCheckDue, usesGroups } from './group-proposer.ts';
 import { findAgeLimit } from './journal-limits.ts';
 import { retentionIntervalMs } from './journal-retention.ts';
 import { findQuietRanges } from './trim-plan.ts';
 
-/** A rule trims this often, or ten times per its age if that is shorter. */
-const ruleIntervalMs = 60_000;
 /** An age limit can trim every few seconds, which would flood the server log. */
 const reportIntervalMs = 50_000;
 
@@ -26,6 +25,7 @@ type ExpiryOptions = {
   readonly sources: JournalSources;
   readonly limits: JournalLimits;
   readonly dates: EntryDates;
+  readonly groups: GroupProposer;
   readonly getMajorityLimits: () => JournalLimits;
   readonly onTrim: (before: number, prefix?: string) => void;
   readonly onFailure: (error: Error) => void;
@@ -39,7 +39,7 @@ export class ExpiryProposer {
   readonly #context: HostContext;
   readonly #options: ExpiryOptions;
   readonly #checkedAtMs = new WeakMap<RetentionRule, number>();
-  readonly #reportedAtMs = new WeakMap<RetentionRule | JournalLimits, number>();
+  readonly #reportedAtMs = new Map<string | undefined, number>();
   #lastSweep = { before: 1, atMs: Number.NEGATIVE_INFINITY };
   #cancelTimer: (() => void) | undefined;
   #isRunning = false;
@@ -93,8 +93,16 @@ export class ExpiryProposer {
     if (state.level < featureLevels.streamTrims) return this.#forgetDroppedStreams(term);
     // Until then, the state may have a rule that was removed, or lack the dates of entries.
     if (host.view().positionAt(state.appliedIndex as LogIndex).term !== term) return;
+    if (usesGroups(state)) return this.#trimGroups(term);
     await this.#applyLimits(term);
     for (const rule of this.#journal.rules.values()) await this.#applyRule(rule, term);
+  }
+
+  async #trimGroups(term: Term): Promise<void> {
+    for await (const trim of this.#options.groups.plan()) {
+      if (!(await this.#propose(term, [trim]))) return;
+      this.#report(trim.before, trim.group);
+    }
   }
 
   async #applyLimits(term: Term): Promise<void> {
@@ -102,34 +110,35 @@ export class ExpiryProposer {
     const [{ maxAgeMs, maxBytes }, basis] = [getMajorityLimits(), dates.get()];
     const ageLimit = maxAgeMs && basis ? await findAgeLimit(sources, basis, maxAgeMs) : 1;
     const before = Math.max(ageLimit, findSizeLimit(sources.archive, maxBytes));
-    if (before <= this.#journal.expiredBefore) return;
+    if (before <= this.#journal.expiredBefore || usesGroups(sources.state)) return;
     const ranges = await findQuietRanges(sources, before);
     const marks = ranges.length === 0 ? [] : [{ op: 'journal.markQuiet', ranges } as const];
     if (await this.#propose(term, [...marks, { op: 'journal.expire', before }]))
       this.#report(before);
   }
 
+  /** Below feature level 17, a rule trims its prefix, and the limits ignore the rules. */
   async #applyRule(rule: RetentionRule, term: Term): Promise<void> {
     const { sources, dates } = this.#options;
     const [{ prefix, maxAgeMs }, basis] = [rule, dates.get()];
     if (basis === undefined) return;
-    const elapsedMs = Math.abs(basis.nowMs - (this.#checkedAtMs.get(rule) ?? 0));
-    if (elapsedMs < Math.min(ruleIntervalMs, maxAgeMs / 10)) return;
+    if (!isAgeCheckDue(basis.nowMs, this.#checkedAtMs.get(rule), maxAgeMs)) return;
     this.#checkedAtMs.set(rule, basis.nowMs);
     const before = await findAgeLimit(sources, basis, maxAgeMs, { prefix });
     if (before <= Math.max(this.#journal.firstSeq, findStreamStart(this.#journal, { prefix })))
       return;
     if (this.#journal.rules.get(prefix) !== rule) return;
     const trim = { op: 'journal.trimStreams', name: prefix, isPrefix: true, before } as const;
-    if (await this.#propose(term, [trim])) this.#report(before, rule);
+    if (await this.#propose(term, [trim])) this.#report(before, prefix);
   }
 
-  #report(before: number, rule?: RetentionRule): void {
-    const [cause, nowMs] = [rule ?? this.#options.limits, this.#context.host.now()];
-    const reportedAtMs = this.#reportedAtMs.get(cause) ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - reportedAtMs < reportIntervalMs) return;
-    this.#reportedAtMs.set(cause, nowMs);
-    this.#options.onTrim(before, rule?.prefix);
+  #report(before: number, prefix?: string): void {
+    const nowMs = this.#context.host.now();
+    for (const [other, atMs] of this.#reportedAtMs)
+      if (nowMs - atMs >= reportIntervalMs) this.#reportedAtMs.delete(other);
+    if (this.#reportedAtMs.has(prefix)) return;
+    this.#reportedAtMs.set(prefix, nowMs);
+    this.#options.onTrim(before, prefix);
   }
 
   /** Older servers visit every stream for this, so it happens rarely. */
@@ -137,7 +146,7 @@ export class ExpiryProposer {
     const { streams, firstSeq } = this.#journal;
     const [before, atMs] = [firstRetainedSeq(this.#options.sources), this.#context.host.now()];
     if (streams.size === 0 || before <= Math.max(firstSeq, this.#lastSweep.before)) return;
-    if (atMs - this.#lastSweep.atMs < ruleIntervalMs) return;
+    if (atMs - this.#lastSweep.atMs < ageIntervalMs) return;
     if (await this.#propose(term, [{ op: 'journal.forgetStreams', before }]))
       this.#lastSweep = { before, atMs };
   }

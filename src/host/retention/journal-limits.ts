@@ -28,7 +28,7 @@ export async function findAgeLimit(
   sources: JournalSources,
   { nowMs, throughSeq }: AgeBasis,
   maxAgeMs: number,
-  filter: StreamFilter = {},
+  filter: StreamFilter & { readonly firstSeq?: number } = {},
 ): Promise<number> {
   const young = { sinceMs: nowMs - maxAgeMs + 1, untilMs: nowMs + timeToleranceMs };
   const { redated } = getJournalState(sources.state);
@@ -37,11 +37,21 @@ export async function findAgeLimit(
   const oldRange = redated.findLast(
     ({ last, wallMs }) => last <= lastSeq && wallMs < young.sinceMs,
   );
-  const range = { ...filter, firstSeq: (oldRange?.last ?? 0) + 1, lastSeq };
+  const firstSeq = Math.max(filter.firstSeq ?? 1, (oldRange?.last ?? 0) + 1);
+  const range = { ...filter, firstSeq, lastSeq };
   const youngSeq = (await findReadableEntry(sources, { ...range, ...young })) ?? lastSeq + 1;
   const old = { ...range, lastSeq: youngSeq - 1, untilMs: young.sinceMs, isDescending: true };
   return ((await findReadableEntry(sources, old)) ?? range.firstSeq - 1) + 1;
 }
+
+/** Returns the first visible entry from `firstSeq` on, or else `endSeq`. */
+export const skipHidden = async (
+  sources: JournalSources,
+  firstSeq: number,
+  endSeq: number,
+): Promise<number> =>
+  (await findEntry(sources, { firstSeq, lastSeq: endSeq - 1 }).catch(ifUnreadable(firstSeq))) ??
+  endSeq;
 
 /** Like `findEntry`, but passes over lost files, which would otherwise stop retention for ever. */
 async function findReadableEntry(

@@ -2,23 +2,19 @@ import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { JournalLimits } from '../../common/journal-limits.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
-import { isAppend } from '../../machines/journal/appends.ts';
-import { decodeCommand } from '../../machines/runtime/command.ts';
-import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { Clock } from '../core/environment.ts';
 import {
   firstRetainedSeq,
   firstUntrimmedSeq,
   getJournalState,
   type JournalSources,
-  readBatches,
-  readLogEntries,
 } from '../journal/journal-reader.ts';
 import type { EntryDates } from './entry-dates.ts';
-import { findAgeLimit, findLogSizeLimit } from './journal-limits.ts';
+import { usesGroups } from './group-proposer.ts';
+import { findAgeLimit, findLogSizeLimit, skipHidden } from './journal-limits.ts';
+import { JournalPurger } from './journal-purger.ts';
+import type { JournalUsage } from './journal-usage.ts';
 import type { LogPurger } from './log-purger.ts';
-import { StreamPurger } from './stream-purger.ts';
 
 /** Interval at which dropped entries are recorded and whole archive files are deleted. */
 export const retentionIntervalMs = 2000;
@@ -28,6 +24,8 @@ export const retentionIntervalMs = 2000;
  */
 const purgeIntervalMs = 60_000;
 const fullDiskPurgeIntervalMs = 5000;
+/** Minimum interval between two purges that include the trims of groups, unless the disk is full. */
+const groupPurgeIntervalMs = 24 * 3_600_000;
 /** A failure becomes a condition after this time, because a short backup can cause one. */
 const failureGraceMs = 150_000;
 
@@ -36,6 +34,7 @@ export type JournalRetentionOptions = {
   readonly getMajorityLimits: () => JournalLimits;
   readonly dates: Pick<EntryDates, 'get' | 'onApplied'>;
   readonly sources: JournalSources;
+  readonly usage: JournalUsage;
   readonly clock: Clock;
   readonly purger: Pick<LogPurger, 'purge' | 'stop'>;
   readonly isDiskFull: () => boolean;
@@ -45,14 +44,13 @@ export type JournalRetentionOptions = {
 };
 
 /**
- * Deletes trimmed and expired journal entries from this server's archive and log. It needs no new
- * writes, and derives its work from the state and the files, so it continues after a restart.
+ * Schedules the deletion of hidden journal entries, and applies this server's own limits. It needs no
+ * new writes, and derives its work from the state and the files, so it continues after a restart.
  */
 export class JournalRetention {
   readonly #options: JournalRetentionOptions;
-  readonly #streams: StreamPurger;
-  /** No file holds an entry before this one. */
-  #purgedBefore = 1;
+  readonly #purger: JournalPurger;
+  #groupsPurgedAtMs = Number.NEGATIVE_INFINITY;
   #purgedAtMs = Number.NEGATIVE_INFINITY;
   /** When the purge that waits for its turn became due. */
   #dueAtMs: number | undefined;
@@ -63,7 +61,7 @@ export class JournalRetention {
 
   constructor(options: JournalRetentionOptions) {
     this.#options = options;
-    this.#streams = new StreamPurger(options.sources);
+    this.#purger = new JournalPurger(options.sources, options.usage);
   }
 
   start(): void {
@@ -80,13 +78,12 @@ export class JournalRetention {
 
   onApplied(entry: Entry): void {
     this.#options.dates.onApplied(entry);
-    this.#streams.collect();
   }
 
   /** Takes over the cluster's trims. Call it whenever the state has advanced. */
   onTrimmed(): void {
     const { state, archive } = this.#options.sources;
-    if (firstUntrimmedSeq(state) <= archive.expiredBefore && !this.#streams.hasWork) return;
+    if (firstUntrimmedSeq(state) <= archive.expiredBefore && !this.#hasWork) return;
     archive.expireBefore(firstUntrimmedSeq(state));
     this.#schedulePass(0);
   }
@@ -98,11 +95,11 @@ export class JournalRetention {
   purgeAll(): Promise<void> {
     return this.#enqueue(async () => {
       await this.#dropFiles();
-      const firstSeq = firstRetainedSeq(this.#options.sources);
-      await this.#options.purger.purge();
-      await this.#purgeArchive(firstSeq);
-      this.#purgedBefore = firstSeq;
-      await this.#purgeStreams();
+      const { sources, purger } = this.#options;
+      sources.archive.expireBefore(firstRetainedSeq(sources));
+      await purger.purge();
+      const purgeLog = (): Promise<void> => Promise.resolve();
+      await this.#purger.purge({ purgeLog, onStep: this.#onStep, includesGroups: true });
     });
   }
 
@@ -125,8 +122,7 @@ export class JournalRetention {
   #schedulePass(delayMs: number): void {
     const { limits, sources } = this.#options;
     const hasLimit = limits.maxAgeMs !== undefined || limits.maxBytes !== undefined;
-    const hasWork = hasLimit || this.#needsPurge;
-    if (!hasWork || this.#isStopped || this.#cancelTimer !== undefined) return;
+    if (!(hasLimit || this.#hasWork) || this.#isStopped || this.#cancelTimer !== undefined) return;
     this.#cancelTimer = sources.timers.after(delayMs, () => {
       this.#enqueue(() => this.#runPass())
         .catch((error: Error) => this.#reportFailure(error))
@@ -137,15 +133,18 @@ export class JournalRetention {
     });
   }
 
-  get #needsPurge(): boolean {
-    return this.#holdsDroppedEntries || this.#streams.hasWork;
+  get #hasWork(): boolean {
+    return this.#purger.hasWork || this.#purger.hasGroupWork;
   }
 
-  get #holdsDroppedEntries(): boolean {
-    const { archive } = this.#options.sources;
-    const { expiredBefore } = archive;
-    return expiredBefore > this.#purgedBefore || archive.holdsEntriesBefore(expiredBefore);
+  get #areGroupsDue(): boolean {
+    const { clock, isDiskFull } = this.#options;
+    const elapsedMs = clock.monotonicNow() - this.#groupsPurgedAtMs;
+    return this.#purger.hasGroupWork && (isDiskFull() || elapsedMs >= groupPurgeIntervalMs);
   }
+
+  readonly #onStep = (): Promise<void> =>
+    this.#isStopped ? Promise.reject(new Error('the server is shutting down')) : this.#dropFiles();
 
   #reportFailure(error: Error): void {
     const { message } = error;
@@ -156,51 +155,41 @@ export class JournalRetention {
   }
 
   async #runPass(): Promise<void> {
-    const { clock, isDiskFull, sources } = this.#options;
     await this.#dropFiles();
-    if (!this.#needsPurge) this.#failure = undefined;
+    try {
+      await this.#purgeIfDue();
+    } finally {
+      await this.#purger.compact(this.#onStep);
+    }
+    if (!this.#purger.hasWork && !this.#areGroupsDue) this.#failure = undefined;
+  }
+
+  async #purgeIfDue(): Promise<void> {
+    const { clock, isDiskFull, sources, purger } = this.#options;
     const intervalMs = isDiskFull() ? fullDiskPurgeIntervalMs : purgeIntervalMs;
     if (clock.monotonicNow() - this.#purgedAtMs < intervalMs) return;
-    const { maxBytes } = this.#getLimits();
-    if (isDiskFull() && maxBytes !== undefined) {
+    const { maxBytes, keptSeq } = this.#getLimits();
+    if (isDiskFull() && maxBytes !== undefined && keptSeq > firstRetainedSeq(sources)) {
       // A full disk cannot archive, so the size limit must apply to the entries in the log.
-      sources.archive.expireBefore(await findLogSizeLimit(sources, maxBytes));
+      sources.archive.expireBefore(Math.min(keptSeq, await findLogSizeLimit(sources, maxBytes)));
       await this.#dropFiles();
     }
-    if (!this.#takePurgeTurn()) return;
-    try {
-      if (this.#holdsDroppedEntries) await this.#purgeDroppedEntries();
-    } finally {
-      await this.#purgeStreams();
-    }
+    const includesGroups = this.#areGroupsDue;
+    if (!this.#takePurgeTurn(includesGroups || this.#purger.hasWork)) return;
+    await this.#purger.purge({
+      purgeLog: () => purger.purge(),
+      onStep: this.#onStep,
+      includesGroups,
+    });
+    if (includesGroups) this.#groupsPurgedAtMs = clock.monotonicNow();
     this.#failure = undefined;
   }
 
-  async #purgeDroppedEntries(): Promise<void> {
-    const { sources, purger } = this.#options;
-    const { expiredBefore } = sources.archive;
-    // If the check cannot read the files, assume the worst.
-    const isInLog = await logHoldsDroppedEntries(sources).catch(() => true);
-    if (isInLog) await purger.purge();
-    await this.#purgeArchive(expiredBefore);
-    this.#purgedBefore = expiredBefore;
-  }
-
-  #purgeStreams(): Promise<void> {
-    return this.#streams.purge({
-      purgeLog: () => this.#options.purger.purge(),
-      onStep: () =>
-        this.#isStopped
-          ? Promise.reject(new Error('the server is shutting down'))
-          : this.#dropFiles(),
-    });
-  }
-
   /** Returns whether a purge is due and may start now. */
-  #takePurgeTurn(): boolean {
+  #takePurgeTurn(isNeeded: boolean): boolean {
     const { clock, isDiskFull, getPurgeDelayMs } = this.#options;
     const nowMs = clock.monotonicNow();
-    this.#dueAtMs = this.#needsPurge ? (this.#dueAtMs ?? nowMs) : undefined;
+    this.#dueAtMs = isNeeded ? (this.#dueAtMs ?? nowMs) : undefined;
     if (this.#dueAtMs === undefined) return false;
     if (!isDiskFull() && nowMs < this.#dueAtMs + (getPurgeDelayMs?.() ?? 0)) return false;
     // Count the interval without the delay, or the servers' turns would drift into each other.
@@ -219,7 +208,9 @@ export class JournalRetention {
     } = this.#options;
     const keptSeq = Number.POSITIVE_INFINITY;
     if (state.level < featureLevels.streamTrims) return { ...limits, keptSeq };
-    if (!isDiskFull()) return { ...limits, keptSeq: getJournalState(state).expiredBefore };
+    // With rules, the oldest entries need not be those that go.
+    if (!isDiskFull() || usesGroups(state))
+      return { ...limits, keptSeq: getJournalState(state).expiredBefore };
     // The disk may have no room for the leader's decision.
     const majority = getMajorityLimits();
     const loosen = (name: keyof JournalLimits): number | undefined =>
@@ -235,49 +226,10 @@ export class JournalRetention {
     await archive.drop(maxBytes, keptSeq);
     const basis = maxAgeMs && keptSeq > firstRetainedSeq(sources) && dates.get();
     if (!basis) return;
-    archive.expireBefore(Math.min(keptSeq, await findAgeLimit(sources, basis, maxAgeMs)));
+    const ageLimit = await findAgeLimit(sources, basis, maxAgeMs);
+    // The leader's decision can hide the streams that it forgets, so that their age is unknown here.
+    const hiddenEnd = Number.isFinite(keptSeq) ? await skipHidden(sources, ageLimit, keptSeq) : 1;
+    archive.expireBefore(Math.min(keptSeq, Math.max(ageLimit, hiddenEnd)));
     await archive.drop();
   }
-
-  /** Deletes the entries before `seq` from the archive. */
-  async #purgeArchive(seq: number): Promise<void> {
-    const { archive } = this.#options.sources;
-    await archive.drop();
-    await archive.rewriteOldestFile();
-    if (!archive.holdsEntriesBefore(seq)) return;
-    throw new Error(
-      `journal entries before ${seq} are still in the archive, because a backup or a peer is ` +
-        'reading them or their file is corrupt',
-    );
-  }
-}
-
-/** Whether the Raft log may still hold a journal entry that is no longer retained. */
-async function logHoldsDroppedEntries(sources: JournalSources): Promise<boolean> {
-  const { log, state } = sources;
-  const { appliedIndex } = state;
-  const oldestBatch = await readOldestBatch(sources);
-  const throughIndex = oldestBatch?.index ?? appliedIndex;
-  for await (const entry of readLogEntries(sources, log.firstIndex, throughIndex)) {
-    const retainedCount =
-      entry.index === oldestBatch?.index && !isHole(oldestBatch) ? oldestBatch.count : 0;
-    if (countAppendedEntries(entry) > retainedCount) return true;
-  }
-  return false;
-}
-
-async function readOldestBatch(sources: JournalSources): Promise<ArchivedBatch | undefined> {
-  for await (const batch of readBatches(sources, firstRetainedSeq(sources))) return batch;
-  return undefined;
-}
-
-/** Returns an upper bound on the number of journal entries in a log entry. */
-function countAppendedEntries({ kind, payload }: Entry): number {
-  if (kind === 'noop') return 0;
-  if (isLegacyCommand(payload)) return Number.POSITIVE_INFINITY;
-  const command = decodeCommand(payload);
-  if (command.type !== 'transact') return 0;
-  return command.items
-    .flatMap(({ transaction }) => [...transaction.success, ...transaction.failure])
-    .reduce((sum, operation) => sum + (isAppend(operation) ? operation.count : 0), 0);
 }

@@ -1,9 +1,14 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { type BatchSelection, isFiltered, type StreamFilter } from '../../common/journal-filter.ts';
 import { mebibyte } from '../../common/types.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { toFloorKey } from '../../machines/journal/floors.ts';
+import { findGroup } from '../../machines/journal/groups.ts';
+import type { Unread } from '../../machines/journal/missed-entries.ts';
 import { findFirstKeptFor, type QuietRange } from '../../machines/journal/retention-state.ts';
+import type { Consumer } from '../../machines/journal/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
+import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import {
   firstRetainedSeq,
   getJournalState,
@@ -22,6 +27,7 @@ import { findAgeLimit } from './journal-limits.ts';
 /** The count of a trim's entries ends at these limits, so that a huge trim starts quickly too. */
 const countMaxBatches = 100_000;
 const countMaxBytes = 64 * mebibyte;
+const countMaxMs = 1000;
 
 /** Answers the query `journal.planTrim`. */
 export async function planTrim(
@@ -57,13 +63,13 @@ export async function planTrim(
 }
 
 async function countEntries(sources: JournalSources, selection: BatchSelection) {
-  let [entryCount, batchCount, sizeBytes] = [0, 0, 0];
+  let [entryCount, batchCount, sizeBytes, isLate] = [0, 0, 0, false];
   const streams = new Set<string | undefined>();
-  try {
+  /** Returns whether it has stopped early. */
+  async function count(): Promise<boolean> {
     for await (const batches of selectBatches(sources, selection))
       for (const { firstSeq, count, data, stream } of batches) {
-        if (batchCount >= countMaxBatches || sizeBytes >= countMaxBytes)
-          return { entryCount, streamCount: streams.size, hasMore: true };
+        if (isLate || batchCount >= countMaxBatches || sizeBytes >= countMaxBytes) return true;
         entryCount +=
           Math.min(firstSeq + count, selection.lastSeq + 1) -
           Math.max(firstSeq, selection.firstSeq);
@@ -71,10 +77,15 @@ async function countEntries(sources: JournalSources, selection: BatchSelection) 
         batchCount += 1;
         sizeBytes += data.length;
       }
-    return { entryCount, streamCount: streams.size, hasMore: false };
-  } catch (error) {
-    return ifUnreadable({ entryCount, streamCount: streams.size, hasMore: true })(error);
+    return false;
   }
+  // One read can outlast the caller's deadline, so the answer does not wait for it.
+  const hasMore = await new Promise<boolean>((resolve, reject) => {
+    const cancel = sources.timers.after(countMaxMs, () => resolve(true));
+    count().catch(ifUnreadable(true)).then(resolve, reject).then(cancel, cancel);
+  });
+  isLate = true;
+  return { entryCount, streamCount: streams.size, hasMore };
 }
 
 async function listNeedingConsumers(
@@ -83,14 +94,47 @@ async function listNeedingConsumers(
 ): Promise<string[]> {
   const names: string[] = [];
   for (const consumer of getJournalState(sources.state).consumers.values()) {
-    const [wider, narrower] = contains(trim, consumer) ? [trim, consumer] : [consumer, trim];
-    if (!contains(wider, narrower)) continue;
-    const { stream, prefix } = narrower;
-    const unread = { stream, prefix, firstSeq: consumer.next, lastSeq: trim.lastSeq };
-    if ((await findEntry(sources, unread).catch(ifUnreadable(0))) !== undefined)
+    const unread = selectUnread(consumer, trim);
+    if (unread && (await findEntry(sources, unread).catch(ifUnreadable(0))) !== undefined)
       names.push(consumer.name);
   }
   return names;
+}
+
+/** Finds each consumer's last unread entry within a range of a group. */
+export async function listUnread(
+  sources: JournalSources,
+  group: string,
+  range: SeqRange,
+): Promise<Unread[]> {
+  const { consumers, rules } = getJournalState(sources.state);
+  const isInGroup = ({ stream }: ArchivedBatch): boolean =>
+    findGroup(rules.values(), stream) === group;
+  async function findLast(selection: BatchSelection): Promise<number | undefined> {
+    const firstSeq = Math.max(selection.firstSeq, range.firstSeq, firstRetainedSeq(sources));
+    const unread = narrowToStream(sources, { ...selection, firstSeq, isDescending: true });
+    for await (const batches of selectBatches(sources, unread)) {
+      const batch = batches.find(isInGroup);
+      if (batch !== undefined) return Math.min(range.lastSeq, batch.firstSeq + batch.count - 1);
+    }
+    return undefined;
+  }
+  const found: Unread[] = [];
+  for (const consumer of consumers.values()) {
+    const selection =
+      consumer.next > 0 && selectUnread(consumer, { ...range, prefix: group || undefined });
+    const last = selection && (await findLast(selection).catch(ifUnreadable(range.lastSeq)));
+    if (last) found.push({ name: consumer.name, last });
+  }
+  return found;
+}
+
+/** Returns the part of a trim that a consumer has yet to read, unless their filters exclude each other. */
+function selectUnread(consumer: Consumer, trim: BatchSelection): BatchSelection | undefined {
+  const [wider, narrower] = contains(trim, consumer) ? [trim, consumer] : [consumer, trim];
+  if (!contains(wider, narrower)) return undefined;
+  const { stream, prefix } = narrower;
+  return { stream, prefix, firstSeq: consumer.next, lastSeq: trim.lastSeq };
 }
 
 const contains = (outer: StreamFilter, inner: StreamFilter): boolean =>

@@ -32,11 +32,12 @@ export const consumersMax = 1000;
 /** Allows for the longest name, with the longest filter or error. */
 export const consumerRowBytes = 1000;
 
-const name = refined(
+export const consumerNameCodec = refined(
   text({ max: consumerNameMaxLength }),
   isConsumerName,
   `expected ${consumerNameRule}`,
 );
+const name = consumerNameCodec;
 const consumerFields = { name, ...streamFilterFields, next: count() };
 export const consumerCodec = fields(consumerFields);
 const error = text({ max: 3 * consumerErrorMaxLength });
@@ -131,7 +132,8 @@ export const removeConsumer = operation({
     requireConsumer(draft, name);
     clearError(draft, name);
     const state = draft.get(journalSlot);
-    draft.set(journalSlot, { ...state, consumers: state.consumers.without(name) });
+    const [consumers, missed] = [state.consumers.without(name), state.missed.without(name)];
+    draft.set(journalSlot, { ...state, consumers, missed });
     return {};
   },
 });

@@ -28,10 +28,20 @@ import {
   removeConsumer,
 } from './consumers.ts';
 import { floorCodec, floorRowBytes } from './floors.ts';
+import { trimGroup, usageQuery } from './group-trims.ts';
 import { beginHistory, historiesSection } from './histories.ts';
+import { acceptLoss, missedQuery } from './missed-entries.ts';
 import { PositionTable } from './position-table.ts';
-import { expire, forgetOperation, markQuiet, redate, rulesQuery, setRule } from './retention.ts';
-import { retentionSections } from './retention-state.ts';
+import {
+  expire,
+  forgetOperation,
+  markQuiet,
+  redate,
+  rulesQuery,
+  setRule,
+  setSizedRule,
+} from './retention.ts';
+import { hasHoles, retentionSections } from './retention-state.ts';
 import {
   entriesFeed,
   entriesQuery,
@@ -99,7 +109,9 @@ export const journal = machine(journalSlot, {
     endGroup,
     forgetStreams: forgetOperation,
     trimStreams,
+    trimGroup,
     setRule,
+    setSizedRule,
     expire,
     redate,
     markQuiet,
@@ -107,6 +119,7 @@ export const journal = machine(journalSlot, {
     moveConsumer,
     failConsumer,
     removeConsumer,
+    acceptLoss,
   },
   conditions: {},
   queries: {
@@ -117,6 +130,8 @@ export const journal = machine(journalSlot, {
     selectStreams: selectStreamsQuery,
     planTrim: planTrimQuery,
     rules: rulesQuery,
+    usage: usageQuery,
+    missed: missedQuery,
     streams: streamsQuery,
     consumerProgress: consumerProgressQuery,
     awaitConsumers: awaitConsumersQuery,
@@ -157,6 +172,7 @@ export const journal = machine(journalSlot, {
     floors: persistedMap(floorCodec, ({ key }) => key),
     expiredBefore: persistedOnceChanged(count({ min: 1 }), 1),
     ...retentionSections,
+    ruleVersion: persistedOnceChanged(count(), 0),
   },
   changes: entriesFeed,
   feeds: { select: selectFeed },
@@ -165,12 +181,12 @@ export const journal = machine(journalSlot, {
   counters: {
     entry: { last: ({ lastSeq }: JournalState) => lastSeq, jump: beginHistory<JournalState> },
   },
-  countData: ({ firstSeq, lastSeq, streams, consumers, trims, rules }: JournalState) => ({
-    [trims.length > 0 ? 'journal entries including trimmed ones' : 'journal entries']:
-      lastSeq - firstSeq + 1,
-    streams: streams.size,
-    consumers: consumers.size,
-    ...(rules.size > 0 && { 'retention rules': rules.size }),
+  countData: (state: JournalState) => ({
+    [hasHoles(state) ? 'journal entries including trimmed ones' : 'journal entries']:
+      state.lastSeq - state.firstSeq + 1,
+    streams: state.streams.size,
+    consumers: state.consumers.size,
+    ...(state.rules.size > 0 && { 'retention rules': state.rules.size }),
   }),
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.

@@ -3,6 +3,7 @@ import { count, fields, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
 import { persisted, persistedMap } from '../contract/machine.ts';
+import { type GroupFloor, groupFloorCodec } from './groups.ts';
 import { streamFilterFields, streamNameCodec } from './streams.ts';
 
 /* What the cluster has agreed about trimmed and expired entries. All of it is empty below level 16. */
@@ -18,6 +19,16 @@ export type StreamTrim = ValueOf<typeof trimCodec>;
 
 export const ruleCodec = fields({ prefix: streamNameCodec, maxAgeMs: count({ min: 1 }) });
 export type RetentionRule = ValueOf<typeof ruleCodec>;
+
+const ruleSizeCodec = fields({ prefix: streamNameCodec, maxBytes: count({ min: 1 }) });
+
+/** Retention has hidden entries from `first` to `last` that the consumer had not processed. */
+export const missedCodec = fields({
+  name: text({ max: consumerNameMaxLength }),
+  first: count(),
+  last: count(),
+});
+export type MissedEntries = ValueOf<typeof missedCodec>;
 
 /** Entries whose times came from a wrong clock. They were appended no later than `wallMs`. */
 export const redatedFields = { first: count(), last: count(), wallMs: count() };
@@ -40,6 +51,13 @@ export type RetentionState = {
   readonly expiredBefore: number;
   readonly redated: readonly RedatedRange[];
   readonly quietRanges: PersistentMap<QuietRange>;
+  /** The sizes of those rules that have one. This and the following fields need level 17. */
+  readonly ruleSizes: PersistentMap<ValueOf<typeof ruleSizeCodec>>;
+  /** Counts the changes of the rules. */
+  readonly ruleVersion: number;
+  /** Sorted by prefix. Empty until the first trim of a group. */
+  readonly groupFloors: readonly GroupFloor[];
+  readonly missed: PersistentMap<MissedEntries>;
 };
 
 export const createRetentionState = (): RetentionState => ({
@@ -48,6 +66,10 @@ export const createRetentionState = (): RetentionState => ({
   expiredBefore: 1,
   redated: [],
   quietRanges: PersistentMap.empty(),
+  ruleSizes: PersistentMap.empty(),
+  ruleVersion: 0,
+  groupFloors: [],
+  missed: PersistentMap.empty(),
 });
 
 const persistedList = <Row>(row: Codec<Row>) =>
@@ -58,7 +80,14 @@ export const retentionSections = {
   rules: persistedMap(ruleCodec, ({ prefix }) => prefix),
   redated: persistedList(fields(redatedFields)),
   quietRanges: persistedMap(quietRangeCodec, ({ consumer }) => consumer),
+  ruleSizes: persistedMap(ruleSizeCodec, ({ prefix }) => prefix),
+  groupFloors: persistedList(groupFloorCodec),
+  missed: persistedMap(missedCodec, ({ name }) => name),
 };
+
+/** Whether any entry may be hidden although older ones are retained. */
+export const hasHoles = ({ trims, groupFloors }: RetentionState): boolean =>
+  trims.length > 0 || groupFloors.length > 0;
 
 export const countTrims = ({ trims }: RetentionState): number => trims.at(-1)?.number ?? 0;
 

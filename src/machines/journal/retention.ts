@@ -1,6 +1,7 @@
 import { count, flag, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
 import { operation, query, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import {
@@ -19,7 +20,7 @@ import { adminRules, estimateTrim } from './trims.ts';
 export const retentionRulesMax = 100;
 const redatedRangesMax = 256;
 
-const leaderRules = {
+export const leaderRules = {
   ...adminRules,
   since: featureLevels.streamTrims,
   output: {},
@@ -36,21 +37,47 @@ export const setRule = operation({
   input: { prefix: streamNameCodec, maxAgeMs: optional(count({ min: 1 })) },
   output: { existed: flag },
   cost: unitCost,
-  apply: (draft, { prefix, maxAgeMs }) => {
-    const state = draft.get(journalSlot);
-    let rules = state.rules.without(prefix);
-    if (maxAgeMs !== undefined) {
-      const rule = { prefix, maxAgeMs };
-      draft.require(rules.size < retentionRulesMax, `tooManyRules ${retentionRulesMax}`);
-      const rival = rules.values().find(other => overrules(other, rule) || overrules(rule, other));
-      draft.require(rival === undefined, `ruleConflict ${rival?.prefix}`);
-      rules = rules.with(prefix, rule);
-    }
-    draft.set(journalSlot, { ...state, rules });
-    return { existed: state.rules.has(prefix) };
-  },
+  apply: replaceRule,
   text: ({ prefix, maxAgeMs = 0 }) => `RETENTION ${quoteToken(prefix)} ${maxAgeMs}`,
 });
+
+/** Like `setRule`, with the size beyond which the leader trims the oldest entries of the prefix. */
+export const setSizedRule = operation({
+  ...adminRules,
+  code: 41,
+  since: featureLevels.retentionGroups,
+  input: { prefix: streamNameCodec, maxAgeMs: count({ min: 1 }), maxBytes: count({ min: 1 }) },
+  output: { existed: flag },
+  cost: unitCost,
+  apply: replaceRule,
+  text: ({ prefix, maxAgeMs, maxBytes }) =>
+    `RETENTION ${quoteToken(prefix)} ${maxAgeMs} ${maxBytes}`,
+});
+
+type RuleChange = {
+  readonly prefix: string;
+  readonly maxAgeMs: number | undefined;
+  readonly maxBytes?: number;
+};
+
+function replaceRule(draft: Draft, { prefix, maxAgeMs, maxBytes }: RuleChange) {
+  const state = draft.get(journalSlot);
+  let rules = state.rules.without(prefix);
+  if (maxAgeMs !== undefined) {
+    const rule = { prefix, maxAgeMs };
+    draft.require(rules.size < retentionRulesMax, `tooManyRules ${retentionRulesMax}`);
+    const rival = rules.values().find(other => overrules(other, rule) || overrules(rule, other));
+    draft.require(rival === undefined, `ruleConflict ${rival?.prefix}`);
+    rules = rules.with(prefix, rule);
+  }
+  const ruleSizes =
+    maxBytes === undefined
+      ? state.ruleSizes.without(prefix)
+      : state.ruleSizes.with(prefix, { prefix, maxBytes });
+  const ruleVersion = state.ruleVersion + Number(draft.level >= featureLevels.retentionGroups);
+  draft.set(journalSlot, { ...state, rules, ruleSizes, ruleVersion });
+  return { existed: state.rules.has(prefix) };
+}
 
 /** Whether `outer` would trim entries that `inner` promises to keep. */
 const overrules = (outer: RetentionRule, inner: RetentionRule): boolean =>

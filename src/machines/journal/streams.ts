@@ -56,15 +56,16 @@ export function toNameRange({ stream, prefix = '' }: StreamFilter): TreeRange {
 export const hasStreams = ({ streams }: StreamTable, filter: StreamFilter): boolean =>
   streams.hasAny(toNameRange(filter));
 
-/** Removes the streams that pass a filter and have no entry from `before` on. */
+/** Removes the streams that pass a filter, or a part of its range, and end before `before`. */
 export function* forgetStreams(
   table: StreamTable,
   before: number,
   filter: StreamFilter = {},
+  range: TreeRange = toNameRange(filter),
 ): Steps<StreamTable> {
   let { streams, forgottenBefore, floors } = table;
   let pageCount = 0;
-  for (const { rest, removed } of table.streams.withoutEnded(toNameRange(filter), before)) {
+  for (const { rest, removed } of table.streams.withoutEnded(range, before)) {
     streams = rest;
     floors = floors.withoutAll(removed.map(({ name }) => toFloorKey({ stream: name })));
     if (!isFiltered(filter))

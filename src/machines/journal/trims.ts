@@ -10,6 +10,7 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { findFloor, toFloorKey } from './floors.ts';
+import { findGroupFloor } from './groups.ts';
 import { countTrims, quietRangeCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
@@ -107,7 +108,7 @@ export const trimStreams = stepwiseOperation({
     `${isPrefix ? 'TRIM_PREFIX' : 'TRIM_STREAM'} ${quoteToken(name)} ${before}`,
 });
 
-/** Returns the number before which the streams of a filter have only trimmed entries. */
+/** Returns the number before which the streams of a filter have only entries that were trimmed by name. */
 export function findStreamStart(journal: JournalState, filter: StreamFilter): number {
   const { streams, floors, lastSeq } = journal;
   if (filter.stream === undefined)
@@ -118,12 +119,13 @@ export function findStreamStart(journal: JournalState, filter: StreamFilter): nu
 
 /** Whether a stream's first entry was trimmed, or precedes `firstKept`. */
 export function hasLostStart(
-  { streams, floors }: JournalState,
+  { streams, floors, groupFloors }: JournalState,
   stream: string,
   firstKept: number,
 ): boolean {
   const record = streams.get(stream);
-  return record !== undefined && record.first < Math.max(firstKept, findFloor(floors, { stream }));
+  const floor = Math.max(findFloor(floors, { stream }), findGroupFloor(groupFloors, stream));
+  return record !== undefined && record.first < Math.max(firstKept, floor);
 }
 
 /** Removes the names in the list of trims, and the errors of consumers, which may quote an entry. */

@@ -64,7 +64,7 @@ export type ConsumeOptions = StreamFilter & {
    * standby then takes over, or else this process retries. Defaults to no limit.
    */
   readonly handlerTimeoutMs?: number | undefined;
-  /** Receives each error that is followed by a retry. Defaults to a process warning. */
+  /** Receives each error after which the consumer continues. Defaults to a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
   /** Stops the consumer. The call rejects with the signal's reason once the handler has returned. */
   readonly signal?: AbortSignal | undefined;

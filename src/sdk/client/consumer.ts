@@ -26,6 +26,7 @@ import { runToCompletion } from './handler-stop.ts';
 import { type LogPage, readPage } from './journal-entries.ts';
 import { defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
+import { LossReporter } from './loss-reporter.ts';
 import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
 import { ReadAhead } from './read-ahead.ts';
 import {
@@ -36,7 +37,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from './transaction.ts';
-import type { ClientSession } from './transport.ts';
+import type { ClientSession, ConsumerStatus } from './transport.ts';
 
 const noEffects: PreparedTransaction = { compare: [], success: [], failure: [] };
 const changed = { ready: false, changed: true, from: 0 };
@@ -81,6 +82,10 @@ export class Consumer<Data> {
   readonly #size: BatchSize;
   readonly #reader: ReadAhead<Data>;
   readonly #application: ApplicationPosition | undefined;
+  readonly #losses = new LossReporter(
+    () => this.#readStatus(this.#scope.signal),
+    error => this.#report(error, 'has missed entries'),
+  );
   /** The end of the journal at the first read. */
   #initialLast: number | undefined;
   #failures = 0;
@@ -225,20 +230,24 @@ export class Consumer<Data> {
     );
   }
 
-  async #readPosition(lock: HeldLock): Promise<Position> {
-    const { signal } = lock;
-    const { stream, prefix, timeoutMs } = this.#options;
-    const name = this.#name;
-    const {
-      consumers: [stored],
-    } = await this.#session.read({ signal, timeoutMs }, (transport, attempt) =>
-      transport.listConsumers({ name }, attempt),
+  async #readStatus(signal: AbortSignal): Promise<ConsumerStatus | undefined> {
+    const { timeoutMs } = this.#options;
+    const { consumers } = await this.#session.read({ signal, timeoutMs }, (transport, attempt) =>
+      transport.listConsumers({ name: this.#name }, attempt),
     );
+    return consumers[0];
+  }
+
+  async #readPosition(lock: HeldLock): Promise<Position> {
+    const { stream, prefix } = this.#options;
+    const name = this.#name;
+    const stored = await this.#readStatus(lock.signal);
     if (stored === undefined || stored.stream !== stream || stored.prefix !== prefix) {
       const detail = `the consumer "${name}" was removed, or is not in the restored backup`;
       throw new RequestProblem('consumerNotFound', detail, 'Call consume again to create it.');
     }
     this.#storedError = stored.error;
+    this.#losses.observe(stored);
     if (this.#application)
       return await this.#followApplication(this.#application, stored.next, lock);
     if (stored.overtaken) throw this.#createOvertakenError(stored.next);
@@ -408,6 +417,7 @@ export class Consumer<Data> {
     const transaction = { ...request, success, failure: write ? [] : request.failure };
     const response = await sendPrepared(this.#session, transaction, { fence, timeoutMs });
     this.#reader.confirm(response.journal_epoch);
+    this.#losses.checkAfter(response.journal_epoch).catch(error => this.#scope.abort(error));
     const result = decodeTransaction<Operations, Operations>(transaction, response);
     if (result.succeeded) return { ...result, results: result.results.slice(0, -1) };
     if (write === undefined) return result;
@@ -416,11 +426,10 @@ export class Consumer<Data> {
     );
   }
 
-  #report(error: unknown): void {
+  #report(error: unknown, outcome = 'failed and will retry'): void {
     const { onError } = this.#options;
     if (onError !== undefined) onError(error);
-    else
-      process.emitWarning(`the consumer "${this.#name}" failed and will retry: ${String(error)}`);
+    else process.emitWarning(`the consumer "${this.#name}" ${outcome}: ${String(error)}`);
   }
 }
 

@@ -132,6 +132,8 @@ export type ConsumerStatus = StreamFilter & {
   readonly holder?: string | undefined;
   /** Whether entry `next` has been dropped. The consumer then fails until it is moved. */
   readonly overtaken: boolean;
+  /** The range in which retention has removed entries that it had not processed. */
+  readonly missed?: { readonly first: number; readonly last: number } | undefined;
 };
 export type ConsumerWaitBody = {
   readonly consumers: readonly {

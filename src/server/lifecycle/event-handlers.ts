@@ -51,7 +51,7 @@ export const createObserver = (
   snapshotFailed: ({ message }) =>
     eventLog.log('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
   retentionTrimmed: (before, prefix) => {
-    const cause = prefix === undefined ? 'limits' : `rule for ${JSON.stringify(prefix)}`;
+    const cause = !prefix ? 'limits' : `rule for ${JSON.stringify(prefix)}`;
     eventLog.log('info', `the retention ${cause} trimmed journal entries before ${before}`);
   },
   retentionFailed: ({ message }) =>

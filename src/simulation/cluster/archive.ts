@@ -3,7 +3,10 @@ import type { BatchSelection } from '../../common/journal-filter.ts';
 import { type BatchChunk, takeChunk } from '../../formats/batch-chunks.ts';
 import {
   type ArchivedBatch,
+  type BatchExtent,
   type BatchTransform,
+  estimateFrameBytes,
+  isHole,
   isSelected,
   sliceBatch,
 } from '../../formats/journal-batch.ts';
@@ -24,7 +27,14 @@ export class SimulatedArchive implements Archive {
   /** All batches count as one file. */
   get files(): Archive['files'] {
     const { lastSeq } = this;
-    return this.#batches.slice(0, 1).map(({ firstSeq }) => ({ firstSeq, lastSeq, sizeBytes: 0 }));
+    const sizeBytes = this.#batches.reduce((sum, { data }) => sum + data.length, 0);
+    return this.#batches.slice(0, 1).map(({ firstSeq }) => ({ firstSeq, lastSeq, sizeBytes }));
+  }
+
+  async *listExtents(): AsyncGenerator<readonly BatchExtent[]> {
+    yield this.#batches
+      .filter(batch => !isHole(batch))
+      .map(batch => ({ ...batch, sizeBytes: estimateFrameBytes(batch.data.length, batch.stream) }));
   }
 
   get sizeBytes(): number {

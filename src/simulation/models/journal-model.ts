@@ -28,14 +28,23 @@ export type ModelJournalEntry = {
   readonly text: string;
 };
 type StreamData = { readonly name: string; readonly first: number; readonly last: number };
-type ModelTrim = { readonly name: string; readonly isPrefix: boolean; readonly before: number };
+type ModelTrim = {
+  readonly name: string;
+  readonly isPrefix: boolean;
+  readonly before: number;
+  /** For the trim of a group, the prefixes of the rules within it. */
+  readonly except?: readonly string[];
+};
 
 type JournalData = {
   readonly streams: readonly StreamData[];
   /** Every trim of streams so far. */
   readonly trims: readonly ModelTrim[];
   readonly rules: readonly RetentionRule[];
+  readonly ruleVersion: number;
   readonly consumers: readonly Consumer[];
+  /** The consumers that have missed entries. */
+  readonly missed: readonly string[];
   /** The entries before this one have been trimmed. */
   readonly firstSeq: number;
   readonly lastSeq: number;
@@ -92,6 +101,8 @@ export const journalModel: MachineModel<'journal'> = {
     streams: [],
     trims: [],
     rules: [],
+    ruleVersion: 0,
+    missed: [],
     consumers: [],
   }),
   operations: {
@@ -113,23 +124,29 @@ export const journalModel: MachineModel<'journal'> = {
     'journal.redate': () => ({}),
     'journal.markQuiet': () => ({}),
     'journal.trimStreams': (draft, trim) => {
-      const { streams, trims, lastSeq } = getJournalData(draft);
+      const { lastSeq } = getJournalData(draft);
       draft.require(trim.before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
-      draft.change<JournalData>('journal', {
-        trims: [...trims, trim],
-        streams: streams.filter(
-          ({ name, last }) => !isTrimmed([trim], { stream: name, seq: last }),
-        ),
-      });
-      return {};
+      return addTrim(draft, trim);
     },
-    'journal.setRule': (draft, { prefix, maxAgeMs }) => {
-      const { rules } = getJournalData(draft);
-      const others = rules.filter(rule => rule.prefix !== prefix);
-      const added = maxAgeMs === undefined ? [] : [{ prefix, maxAgeMs }];
-      // The generated prefixes do not overlap, so they never conflict.
-      draft.change<JournalData>('journal', { rules: [...others, ...added] });
-      return { existed: others.length < rules.length };
+    'journal.trimGroup': (draft, { group, before, ruleVersion, unread }) => {
+      const data = getJournalData(draft);
+      if (ruleVersion !== data.ruleVersion || before > data.lastSeq + 1) return {};
+      const missed = data.consumers
+        .filter(({ name, next }) =>
+          unread.some(item => item.name === name && next > 0 && next <= item.last),
+        )
+        .map(({ name }) => name);
+      draft.change<JournalData>('journal', { missed: [...new Set([...data.missed, ...missed])] });
+      const except = data.rules
+        .map(({ prefix }) => prefix)
+        .filter(prefix => prefix !== group && prefix.startsWith(group));
+      return addTrim(draft, { name: group, isPrefix: true, before, except });
+    },
+    'journal.setRule': replaceRule,
+    'journal.setSizedRule': replaceRule,
+    'journal.acceptLoss': (draft, { name }) => {
+      addConsumer(draft, takeConsumer(draft, name));
+      return { existed: clearMissed(draft, name) };
     },
     'journal.openConsumer': (draft, { op: _, ...consumer }) => {
       const known =
@@ -154,6 +171,7 @@ export const journalModel: MachineModel<'journal'> = {
     },
     'journal.removeConsumer': (draft, { name }) => {
       takeConsumer(draft, name);
+      clearMissed(draft, name);
       return {};
     },
     'journal.trim': (draft, { before }) => {
@@ -204,7 +222,7 @@ export const journalModel: MachineModel<'journal'> = {
         error: `${nonce}`,
       };
     if (level >= featureLevels.streamTrims && nonce % appendsPerTrim <= 3)
-      return randomTrim(new Random(nonce), getJournalData(draft));
+      return randomTrim(new Random(nonce), getJournalData(draft), level);
     const batchId = `${value}.${nonce}`;
     if (level >= featureLevels.appendGroups && nonce % 11 === 0) {
       const stored = [...getJournalData(draft).batches.keys()].at(-1);
@@ -274,6 +292,36 @@ function append(draft: ModelDraft, { batchId, data, trace }: Batch, stream: stri
   return range;
 }
 
+function addTrim(draft: ModelDraft, trim: ModelTrim): object {
+  const { streams, trims } = getJournalData(draft);
+  draft.change<JournalData>('journal', {
+    trims: [...trims, trim],
+    streams: streams.filter(({ name, last }) => !isTrimmed([trim], { stream: name, seq: last })),
+  });
+  return {};
+}
+
+function replaceRule(
+  draft: ModelDraft,
+  { prefix, maxAgeMs }: { readonly prefix: string; readonly maxAgeMs: number | undefined },
+) {
+  const { rules, ruleVersion } = getJournalData(draft);
+  const others = rules.filter(rule => rule.prefix !== prefix);
+  const added = maxAgeMs === undefined ? [] : [{ prefix, maxAgeMs }];
+  // The generated prefixes do not overlap, so they never conflict.
+  draft.change<JournalData>('journal', {
+    rules: [...others, ...added],
+    ruleVersion: ruleVersion + Number((draft.at.level ?? 0) >= featureLevels.retentionGroups),
+  });
+  return { existed: others.length < rules.length };
+}
+
+function clearMissed(draft: ModelDraft, name: string): boolean {
+  const { missed } = getJournalData(draft);
+  draft.change<JournalData>('journal', { missed: missed.filter(other => other !== name) });
+  return missed.includes(name);
+}
+
 function forgetStreams(draft: ModelDraft, before: number): object {
   const streams = getJournalData(draft).streams.filter(({ last }) => last >= before);
   draft.change<JournalData>('journal', { streams });
@@ -330,13 +378,15 @@ function randomStreamOperation(
   };
 }
 
-function randomTrim(random: Random, { lastSeq }: JournalData): Operation {
-  if (random.chance(0.25))
-    return {
-      op: 'journal.setRule',
-      prefix: random.pick(['a/', 'b']),
-      maxAgeMs: random.pick([undefined, 1000, 3000]),
-    };
+function randomTrim(random: Random, { lastSeq, missed }: JournalData, level: number): Operation {
+  if (random.chance(0.25)) {
+    const [prefix, maxAgeMs] = [random.pick(['a/', 'b']), random.pick([undefined, 1000, 3000])];
+    return maxAgeMs === 3000 && level >= featureLevels.retentionGroups
+      ? { op: 'journal.setSizedRule', prefix, maxAgeMs, maxBytes: 200 }
+      : { op: 'journal.setRule', prefix, maxAgeMs };
+  }
+  if (missed[0] !== undefined && random.chance(0.3))
+    return { op: 'journal.acceptLoss', name: missed[0] };
   const before = Math.max(1, lastSeq + 2 - random.below(8));
   return {
     op: 'journal.trimStreams',
@@ -351,8 +401,10 @@ export const isTrimmed = (
   { stream, seq }: Pick<ModelJournalEntry, 'stream' | 'seq'>,
 ): boolean =>
   trims.some(
-    ({ name, isPrefix, before }) =>
-      seq < before && (isPrefix ? stream?.indexOf(name) === 0 : stream === name),
+    ({ name, isPrefix, before, except = [] }) =>
+      seq < before &&
+      (isPrefix ? (stream ?? '').indexOf(name) === 0 : stream === name) &&
+      except.every(prefix => stream?.indexOf(prefix) !== 0),
   );
 
 export const randomJournalFilter = (random: Random, wallMs: number): JournalFilter => ({

@@ -6,6 +6,7 @@ import { mebibyte } from '../../common/types.ts';
 import { type BatchChunk, readChunks } from '../../formats/batch-chunks.ts';
 import {
   type ArchivedBatch,
+  type BatchExtent,
   type BatchTransform,
   skipEntriesBefore,
 } from '../../formats/journal-batch.ts';
@@ -378,6 +379,10 @@ export class JournalArchive {
   /** Reads about the first `count` selected entries. Throws a CorruptFileError at a gap. */
   readonly select = (selection: BatchSelection, count: number): Promise<BatchChunk> =>
     this.#index.select(selection, count);
+
+  listExtents(seq: number): AsyncGenerator<readonly BatchExtent[]> {
+    return this.#index.listExtents(seq);
+  }
 
   /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
   async *readFile(

@@ -24,12 +24,15 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
     body: { consumers: [{ name: 'c', prefix: 'a', next: 2, from: 2 }], waitMs: 0 },
   });
   await api.call('GET /v1/consumers');
+  await api.call('DELETE /v1/consumers/missed', { query: 'name=c' });
   await run('remove_consumer');
   await api.call('GET /v1/entries', { query: 'limit=1' });
   await api.call('GET /v1/entries', { query: 'server=n1' });
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
-  await api.call('PUT /v1/retention', { body: { prefix: 'logs/', maxAgeMs: 60_000 } });
+  await api.call('PUT /v1/retention', {
+    body: { prefix: 'logs/', maxAgeMs: 60_000, maxBytes: 2 ** 30 },
+  });
   await api.call('GET /v1/retention');
   await api.call('DELETE /v1/retention', { query: 'prefix=logs/' });
   await api.call('POST /v1/snapshots', { body: { erase: false } });

@@ -117,6 +117,10 @@ export class JournalFixture {
     return result?.type === 'aborted' ? result.reason : undefined;
   }
 
+  runAsLeader(...operations: readonly Operation[]): void {
+    this.#append({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+  }
+
   trim(before: number): void {
     this.#sequence += 1;
     this.#append(this.#transact([{ op: 'journal.trim', before }]));

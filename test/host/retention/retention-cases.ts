@@ -5,6 +5,7 @@ import {
   JournalRetention,
   type JournalRetentionOptions,
 } from '../../../src/host/retention/journal-retention.ts';
+import { JournalUsage } from '../../../src/host/retention/journal-usage.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { JournalFixture } from '../journal/journal-fixture.ts';
@@ -34,6 +35,7 @@ async function createRetention(
       onApplied: () => undefined,
     },
     sources: { ...server.sources, timers: { ...server.sources.timers, after } },
+    usage: new JournalUsage(server.sources),
     clock: { wallNow: () => time.wallMs, monotonicNow: () => time.monotonicMs } as Clock,
     purger: {
       purge() {
@@ -109,6 +111,48 @@ export const retentionCases: readonly Case[] = [
       server.run({ op: 'journal.expire', before: 2 });
       await passAfter(0);
       assert.equal(firstRetainedSeq(server.sources), 2);
+    },
+  },
+  {
+    title: 'with a rule, a full disk drops no entry by the limits of the whole journal',
+    async run() {
+      const limits = { maxAgeMs: hourMs, maxBytes: 1 };
+      const { server, passAfter } = await createRetention(
+        server => {
+          server.raiseLevel();
+          server.run({ op: 'journal.setRule', prefix: 'orders/', maxAgeMs: 9 * hourMs });
+        },
+        { limits, getMajorityLimits: () => limits, isDiskFull: () => true },
+      );
+      await passAfter(2 * hourMs);
+      assert.equal(firstRetainedSeq(server.sources), 1);
+    },
+  },
+  {
+    title: 'the trims of groups purge the log once a day, and at once on a full disk',
+    async run() {
+      let isFull = false;
+      const { server, retention, purges, passAfter } = await createRetention(
+        server => {
+          server.raiseLevel();
+          server.post(9);
+        },
+        { isDiskFull: () => isFull },
+      );
+      const trimAfter = async (before: number, elapsedMs: number) => {
+        const trim = { group: '', before, ruleVersion: 0, isWholePrefix: false, unread: [] };
+        server.runAsLeader({ op: 'journal.trimGroup', ...trim });
+        retention.onTrimmed();
+        await passAfter(elapsedMs);
+        return purges.count;
+      };
+      const counts = [
+        await trimAfter(2, 0),
+        await trimAfter(3, 23 * hourMs),
+        await trimAfter(4, hourMs),
+      ];
+      isFull = true;
+      assert.deepEqual([...counts, await trimAfter(5, 5000)], [1, 1, 2, 3]);
     },
   },
   {

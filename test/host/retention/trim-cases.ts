@@ -8,7 +8,6 @@ import { isHole } from '../../../src/formats/journal-batch.ts';
 import { toConsecutivePage } from '../../../src/host/journal/journal-queries.ts';
 import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
 import { findAgeLimit } from '../../../src/host/retention/journal-limits.ts';
-import { StreamPurger } from '../../../src/host/retention/stream-purger.ts';
 import { planTrim } from '../../../src/host/retention/trim-plan.ts';
 import { toNameRange } from '../../../src/machines/journal/streams.ts';
 import { listedTrimsMax } from '../../../src/machines/journal/trims.ts';
@@ -22,31 +21,14 @@ import {
 import type { Case } from '../../fixtures/cases.ts';
 import { createServer, open, put, read, readSeqs } from '../core/stream-cases.ts';
 import type { JournalFixture } from '../journal/journal-fixture.ts';
+import { createPurger, purge, readDisk } from './purging.ts';
 
 const getJournalOf = (server: JournalFixture) => getJournalState(server.state);
 const trimOf = (name: string, before: number, isPrefix = false) =>
   ({ op: 'journal.trimStreams', name, isPrefix, before }) as const;
-const readDisk = ({ disk }: JournalFixture) =>
-  disk
-    .paths()
-    .map(path => disk.content(path).toString('latin1'))
-    .join();
 const dates = { require: () => assert.fail() };
 const plan = (server: JournalFixture, request: object) =>
   planTrim(server.sources, dates, request as never);
-
-function purge(server: JournalFixture) {
-  const after = (_: number, run: () => void) => {
-    run();
-    return () => undefined;
-  };
-  return new StreamPurger({ ...server.sources, timers: { ...server.sources.timers, after } }).purge(
-    {
-      purgeLog: () => server.save(),
-      onStep: () => Promise.resolve(),
-    },
-  );
-}
 
 /** Random appends, trims, purges and restarts, compared with a list of entries. */
 class TrimScenario {
@@ -187,7 +169,7 @@ export const trimCases: readonly Case[] = [
       assert.equal(server.archive.files[1], untouched);
       assert.ok(!readDisk(server).includes('secret'));
       await server.restart();
-      assert.ok(!new StreamPurger(server.sources).hasWork);
+      assert.ok(!createPurger(server).hasWork);
     },
   },
   {
@@ -205,7 +187,7 @@ export const trimCases: readonly Case[] = [
       await purge(server);
 
       server.run(trimOf('secret', 2));
-      const purger = new StreamPurger(server.sources);
+      const purger = createPurger(server);
       const onStep = () => Promise.resolve();
       for (const purgeLog of [() => server.save(), () => assert.fail()])
         await assert.rejects(purger.purge({ purgeLog, onStep }), /corrupt archive file/);

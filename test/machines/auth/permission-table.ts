@@ -93,14 +93,14 @@ export const permissionTable = {
     }),
     row('journal.endGroup', writers),
     row(
-      'journal.moveConsumer journal.failConsumer journal.removeConsumer',
+      'journal.moveConsumer journal.failConsumer journal.removeConsumer journal.acceptLoss',
       writers,
       ['locks:write:consumers:c'],
       {
         name: 'c',
       },
     ),
-    row('journal.forgetStreams journal.expire journal.redate', servers),
+    row('journal.forgetStreams journal.expire journal.redate journal.trimGroup', servers),
     row('jobs.add', writers, ['queues:submit:app/']),
     row('jobs.claim jobs.settle jobs.finish jobs.log', writers, ['queues:work:app/']),
     row('jobs.addDeduplicated jobs.addTraced', writers, ['queues:submit:app/']),
@@ -177,7 +177,9 @@ export const permissionTable = {
     ),
     row('services.exec', admins, ['services:exec']),
     row('services.publishAllowList', servers),
-    row('journal.trimStreams journal.setRule journal.markQuiet', admins, ['cluster:admin']),
+    row('journal.trimStreams journal.setRule journal.setSizedRule journal.markQuiet', admins, [
+      'cluster:admin',
+    ]),
     row('keys.compact journal.trim services.configure', admins, ['cluster:admin']),
     row('services.mark', `${admins} server`, ['cluster:admin']),
     row('keys.limit jobs.limit leases.expire leases.checkpoint schedules.fire', servers),
@@ -219,11 +221,16 @@ export const permissionTable = {
     row('journal.awaitConsumers', writers, ['locks:write:consumers:c'], {
       consumers: [{ name: 'c' }],
     }),
-    row('journal.consumers journal.consumerProgress', monitors, ['locks:read:consumers:c'], {
-      name: 'c',
-    }),
+    row(
+      'journal.consumers journal.consumerProgress journal.missed',
+      monitors,
+      ['locks:read:consumers:c'],
+      {
+        name: 'c',
+      },
+    ),
     row('journal.batch', readers),
-    row('journal.rules', `${admins} monitor server`),
+    row('journal.rules journal.usage', `${admins} monitor server`),
     row('journal.firstWithin journal.planTrim', admins, ['cluster:admin']),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
     row('schedules.get', readers, ['queues:read:app/']),

@@ -1,3 +1,4 @@
+import { groupCases } from '../../host/retention/group-cases.ts';
 import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { trimCases } from '../../host/retention/trim-cases.ts';
 import { expiryCases } from '../../simulation/retention/expiry-cases.ts';
@@ -8,7 +9,7 @@ export const checkers: readonly Checker[] = [
   {
     name: 'trims and expiry',
     focus: 'retention',
-    cases: () => [...expiryCases, ...trimCases, ...retentionCases],
+    cases: () => [...expiryCases, ...trimCases, ...retentionCases, ...groupCases],
   },
   { name: 'small disks', focus: 'retention', cases: () => smallDiskCases },
 ];

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
-import { firstRetainedSeq } from '../../../src/host/journal/journal-reader.ts';
+import { firstRetainedSeq, getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { put } from '../../host/core/stream-cases.ts';
 import { SimulatedCluster } from '../scale/simulated-cluster.ts';
 
 const dayMs = 86_400_000;
@@ -33,19 +34,20 @@ async function start(...limits: (number | undefined)[]) {
     await settle();
     return index;
   }
+  async function run(...success: Operation[]) {
+    const session = await propose({ type: 'openSession', nonce: `${cluster.nowMs}` });
+    const transaction = { compare: [], success, failure: [] };
+    const items = [{ sequence: 1, idempotency: undefined, transaction }];
+    await propose({ type: 'transact', session, ackedBelow: 1, items });
+  }
   return {
     leader,
-    async append() {
-      const batch = { batchId: `${cluster.nowMs}`, count: 1, data: Buffer.from('[{}]') };
-      const transaction = singleOperation({ op: 'journal.append', ...batch });
-      const session = await propose({ type: 'openSession', nonce: batch.batchId });
-      await propose({
-        type: 'transact',
-        session,
-        ackedBelow: 1,
-        items: [{ sequence: 1, idempotency: undefined, transaction }],
-      });
-    },
+    run,
+    append: () => run(put(undefined, { batchId: `${cluster.nowMs}` })),
+    listStreams: () =>
+      cluster.servers
+        .map(server => getJournalState(getProcess(server).host.applyLoop.state))
+        .map(({ streams }) => [...streams.values()].map(({ name }) => name).join()),
     async advance(days: number, servers = cluster.servers) {
       for (const server of servers) server.setWallClock(days * dayMs);
       await settle();
@@ -58,6 +60,18 @@ async function start(...limits: (number | undefined)[]) {
 }
 
 export const expiryCases: readonly Case[] = [
+  {
+    title: "every server keeps a rule's entries beyond the age limit, until the rule is removed",
+    async run() {
+      const { run, advance, listStreams, listFirstKept } = await start(7, 7, 7, 7);
+      const rule = { op: 'journal.setRule', prefix: 'orders/' } as const;
+      await run({ ...rule, maxAgeMs: 3650 * dayMs }, put('orders/1'), put('logs'));
+      await advance(8);
+      assert.deepEqual([listStreams(), listFirstKept()], [Array(4).fill('orders/1'), [1, 1, 1, 1]]);
+      await run({ ...rule, maxAgeMs: undefined });
+      assert.deepEqual([listStreams(), listFirstKept()], [Array(4).fill(''), [2, 2, 2, 2]]);
+    },
+  },
   ...[365, 20, -365].map(days => ({
     title: `entries expire on time although the leader's clock was off by ${days} days`,
     async run() {

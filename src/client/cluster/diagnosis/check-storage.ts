@@ -1,25 +1,22 @@
 import { formatQuotaSetters } from '../../../common/conditions/quota-report.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
-import { mebibyte } from '../../../common/types.ts';
 import type { DiskProbe__Output as DiskProbe } from '../../../transport/generated/gossipraft/DiskProbe.ts';
 import type { MemberView } from '../member-view.ts';
 import { findHighestUsage, listBudgets } from '../memory-status.ts';
+import { isLowOnSpace } from './disk-space.ts';
 import { type Check, error, type Finding, noDataResult, warning } from './finding.ts';
 
 const syncMaxMs = 100;
-/** Space is low when it is below both of these. */
-const freeMinFraction = 0.1;
-const freeMinBytes = 10 * 1024 * mebibyte;
 
 /** Checks the sync time, free space and file integrity of each server's disk. */
-export const checkDisk: Check = ({ members }, { servers }) => {
+export const checkDisk: Check = ({ members }, { servers, trimAdvice }) => {
   const findDisk = (id: string) =>
     servers.find(server => server.id === id)?.diagnostics?.disk ?? undefined;
   const findings = members
     .filter(({ reachable }) => reachable)
     .flatMap(member => [
       ...checkSync(member, findDisk(member.id)),
-      ...checkSpace(member, findDisk(member.id)),
+      ...checkSpace(member, findDisk(member.id), trimAdvice),
       ...checkFiles(member),
     ]);
   const disks = members.flatMap(({ id }) => findDisk(id) ?? []);
@@ -48,15 +45,18 @@ function checkSync({ id, fact, isDiskFull }: MemberView, disk: DiskProbe | undef
   return [warning('diskSlow', [id], cause, remedy)];
 }
 
-function checkSpace({ id, isDiskFull }: MemberView, disk: DiskProbe | undefined): Finding[] {
-  const remedy = `Free space on ${id}, enlarge its disk, or limit the journal with "retention".`;
+function checkSpace(
+  { id, isDiskFull }: MemberView,
+  disk: DiskProbe | undefined,
+  trimAdvice = 'To trim the journal, start with "gossip-raft retention list".',
+): Finding[] {
+  const remedy = `Free space on ${id}, or enlarge its disk. ${trimAdvice}`;
   if (isDiskFull) {
     const cause = `the disk of ${id} is full, so it rejects writes while it is the leader`;
     return [error('diskFull', [id], cause, remedy)];
   }
-  if (disk === undefined) return [];
+  if (disk === undefined || !isLowOnSpace(disk)) return [];
   const { freeBytes, totalBytes } = disk;
-  if (freeBytes >= Math.min(freeMinBytes, freeMinFraction * totalBytes)) return [];
   const cause = `the disk of ${id} has only ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free`;
   return [warning('diskLow', [id], cause, remedy)];
 }

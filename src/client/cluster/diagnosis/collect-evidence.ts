@@ -13,6 +13,7 @@ import {
   mergeViews,
 } from '../cluster-view.ts';
 import { findSilentLeader } from '../link-conditions.ts';
+import { findTrimAdvice } from './disk-space.ts';
 
 /** Leaves time for a server's own probes, which take up to 1.2 s. */
 const describeTimeoutMs = 2500;
@@ -39,6 +40,8 @@ export type Evidence = {
   /** Names the process that made the measurements, such as `the gateway`. */
   readonly observer: string;
   readonly servers: readonly ServerEvidence[];
+  /** Where the journal is large, and how to trim it. Set only if a disk is short of space. */
+  readonly trimAdvice?: string | undefined;
 };
 
 /** Probes all servers in parallel. Needs no leader. Rejects only if the caller is denied access. */
@@ -66,9 +69,14 @@ export async function collectEvidence(
   const descriptions = servers.flatMap(({ description }) => description ?? []);
   const denial = servers.find(({ failure }) => isAccessError(failure))?.failure;
   if (denial !== undefined && descriptions.length === 0) throw denial;
+  const disks = servers.flatMap(({ id, description, diagnostics }) =>
+    diagnostics?.disk
+      ? { id, isFull: description?.isDiskFull === true, disk: diagnostics.disk }
+      : [],
+  );
   return {
     view: addRelayedServers(client, mergeViews(client.servers, descriptions)),
-    evidence: { observer, servers },
+    evidence: { observer, servers, trimAdvice: await findTrimAdvice(client, disks) },
   };
 }
 

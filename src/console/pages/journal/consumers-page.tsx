@@ -10,8 +10,9 @@ import { Count, Name, StateBadge } from '../../ui/values.tsx';
 
 type Consumer = ResponseBody<'GET /v1/consumers'>['consumers'][number];
 
-function describeState({ holder, overtaken, stuck, error }: Consumer): string {
+function describeState({ holder, overtaken, stuck, error, missed }: Consumer): string {
   if (overtaken) return 'overtaken';
+  if (missed !== undefined) return 'missed entries';
   if (holder === undefined) return 'stopped';
   if (stuck) return 'stuck';
   return error === undefined ? 'running' : 'failing';

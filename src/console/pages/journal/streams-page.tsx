@@ -7,6 +7,7 @@ import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { StreamLink } from './journal-filter.tsx';
+import { RetentionPanel } from './retention-panel.tsx';
 
 type Stream = ResponseBody<'GET /v1/streams'>['streams'][number];
 
@@ -19,8 +20,16 @@ export function StreamsPage() {
   const access = useAccess();
   const prefixes = access.prefixes('journal:read');
   const prefix = useLocation().param('prefix') ?? prefixes[0];
-  if (prefixes.length === 0) return <Forbidden permission="journal:read" />;
-  return <Streams key={prefix} prefix={prefix} readablePrefixes={prefixes} />;
+  return (
+    <>
+      {access.can('cluster:monitor') && <RetentionPanel />}
+      {prefixes.length === 0 ? (
+        <Forbidden permission="journal:read" />
+      ) : (
+        <Streams key={prefix} prefix={prefix} readablePrefixes={prefixes} />
+      )}
+    </>
+  );
 }
 
 function Streams(props: {

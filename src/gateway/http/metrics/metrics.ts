@@ -21,6 +21,7 @@ import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
 import { RequestMetrics } from './request-metrics.ts';
+import { RetentionMetrics } from './retention-metrics.ts';
 import { ServiceMetrics } from './service-metrics.ts';
 
 const healthValues: Readonly<Record<Health, number>> = { GREEN: 2, YELLOW: 1, RED: 0 };
@@ -58,6 +59,7 @@ export class GatewayMetrics {
   readonly services: ServiceMetrics;
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
   readonly #backupMetrics = new BackupMetrics(this.#registry);
+  readonly retention = new RetentionMetrics(this.#registry);
   readonly consumers = new ConsumerMetrics(this.#registry);
   readonly #diskMetrics = new DiskMetrics(this.#registry);
   readonly certificates = new CertificateMetrics(this.#registry);

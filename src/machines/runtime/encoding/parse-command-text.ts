@@ -201,11 +201,7 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return { op: 'journal.trimStreams', ...target, before: Number(secondArgument) };
     }
     case 'RETENTION':
-      return {
-        op: 'journal.setRule',
-        prefix: firstArgument,
-        maxAgeMs: Number(secondArgument) || undefined,
-      };
+      return parseRule(firstArgument, Number(secondArgument), Number(rest[0]));
     case 'INCR':
       return { op: 'keys.add', key: fromUtf8(firstArgument), by: Number(secondArgument) };
     case 'INCR_RAW':
@@ -267,3 +263,8 @@ function parseTxnArgument(text: string | undefined): Transaction {
     throw new UnreadableLine('TXN must be followed by a transaction in JSON');
   }
 }
+
+const parseRule = (prefix: string, maxAgeMs: number, maxBytes: number): Operation =>
+  maxBytes > 0
+    ? { op: 'journal.setSizedRule', prefix, maxAgeMs, maxBytes }
+    : { op: 'journal.setRule', prefix, maxAgeMs: maxAgeMs || undefined };

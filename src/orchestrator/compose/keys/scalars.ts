@@ -97,7 +97,8 @@ export const durationSchema = quantitySchema(
 
 const sizePattern = new RegExp(`^${decimalPattern} ?(?:([kmgtp])i?)?b?$`, 'i');
 
-function parseBytes(text: string): number {
+/** Returns NaN for a text that is not a size. */
+export function parseBytes(text: string): number {
   const [, count, prefix] = sizePattern.exec(text) ?? [];
   const exponent = prefix === undefined ? 0 : 'kmgtp'.indexOf(prefix.toLowerCase()) + 1;
   return Math.floor(Number(count) * 1024 ** exponent);

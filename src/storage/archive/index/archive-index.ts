@@ -6,7 +6,12 @@ import {
   narrowToRange,
 } from '../../../common/journal-filter.ts';
 import { type BatchChunk, takeChunk } from '../../../formats/batch-chunks.ts';
-import { type ArchivedBatch, decodeBatch, isSelected } from '../../../formats/journal-batch.ts';
+import {
+  type ArchivedBatch,
+  type BatchExtent,
+  decodeBatch,
+  isSelected,
+} from '../../../formats/journal-batch.ts';
 import type { FileSystem } from '../../fs/file-system.ts';
 import { openFrame } from '../../fs/frames.ts';
 import { RangeReader } from '../../fs/range-reader.ts';
@@ -17,6 +22,7 @@ import {
   requireFile,
   toIndexPath,
 } from '../archive-file.ts';
+import { readExtents } from './extents.ts';
 import type { Place } from './format.ts';
 import { IndexMaintenance } from './maintenance.ts';
 import { OldIndexReader } from './old-index-reader.ts';
@@ -112,6 +118,17 @@ export class ArchiveIndex {
       rest = chunk.rest;
     }
     return { batches: [], rest };
+  }
+
+  /** Lists the batches of the file that holds entry `seq`. A damaged run is rebuilt for the next call. */
+  async *listExtents(seq: number): AsyncGenerator<readonly BatchExtent[]> {
+    const run = await this.#store.get(this.#getNode(requireFile(this.#files.list(), seq)));
+    try {
+      yield* readExtents(run as IndexRun);
+    } catch (error) {
+      if (error instanceof DamagedRunError) await this.#store.discard(error);
+      throw error;
+    }
   }
 
   async #selectByRuns(selection: BatchSelection, count: number): Promise<BatchChunk> {

@@ -1,0 +1,83 @@
+import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
+import type { TreeRange } from '../../common/collections/btree-minimum.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { query, stepwiseOperation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
+import { groupCodec, raiseGroupFloor } from './groups.ts';
+import { recordMissed, unreadCodec } from './missed-entries.ts';
+import { leaderRules } from './retention.ts';
+import { fileReadRows } from './select.ts';
+import { type JournalState, journalSlot } from './state.ts';
+import { forgetStreams, hasStreams, toNameRange } from './streams.ts';
+import { estimateTrim } from './trims.ts';
+
+/** Hides the entries of a group before a sequence number, and records who had not read them. */
+export const trimGroup = stepwiseOperation({
+  ...leaderRules,
+  code: 40,
+  since: featureLevels.retentionGroups,
+  input: {
+    group: groupCodec,
+    before: count({ min: 1 }),
+    ruleVersion: count(),
+    /** Whether the group is a rule with no other within it. */
+    isWholePrefix: flag,
+    unread: list(unreadCodec),
+  },
+  cost: ({ group: prefix, before }, states) => estimateTrim({ prefix, before }, states),
+  *apply(draft, { group, before, ruleVersion, unread }) {
+    let state = draft.get(journalSlot);
+    // The decision may have passed a change of the rules on its way into the log.
+    if (ruleVersion !== state.ruleVersion || before > state.lastSeq + 1) return {};
+    for (const range of listNameRanges(state, group))
+      state = { ...state, ...(yield* forgetStreams(state, before, { prefix: group }, range)) };
+    // A stream that has left the table stays hidden without a floor.
+    const isNeeded = ({ prefix }: { readonly prefix: string }): boolean =>
+      prefix === '' || state.rules.has(prefix) || hasStreams(state, { prefix });
+    const groupFloors = raiseGroupFloor(state.groupFloors, state.rules.values(), { group, before });
+    const missed = recordMissed(state, unread);
+    draft.set(journalSlot, { ...state, groupFloors: groupFloors.filter(isNeeded), missed });
+    return {};
+  },
+  // The text has no form for a prefix with exceptions, so a replay of it keeps those entries.
+  text: ({ group, before, isWholePrefix }) =>
+    isWholePrefix ? `TRIM_PREFIX ${quoteToken(group)} ${before}` : `FORGET_STREAMS ${before}`,
+});
+
+/** Returns the names with a group's prefix, without those of the rules within it. */
+function listNameRanges({ rules }: JournalState, group: string): TreeRange[] {
+  const ranges: TreeRange[] = [];
+  const { end } = toNameRange({ prefix: group });
+  let start: string | undefined = group;
+  for (const { prefix } of rules.values()) {
+    if (prefix === group || !prefix.startsWith(group)) continue;
+    if (start === undefined || prefix < start) continue;
+    ranges.push({ start, end: prefix });
+    start = toNameRange({ prefix }).end;
+  }
+  return start === undefined ? ranges : [...ranges, { start, end }];
+}
+
+/** Describes the groups. The server measures its files, so there is no `execute`. */
+export const usageQuery = query({
+  input: {},
+  output: {
+    /** The first group is ''. Its limits are those of the majority on the whole journal. */
+    groups: list(
+      fields({
+        prefix: groupCodec,
+        maxAgeMs: optional(count()),
+        maxBytes: optional(count()),
+        sizeBytes: count(),
+        oldest: optional(fields({ seq: count(), wallMs: count() })),
+      }),
+    ),
+    /** The largest first parts of the names of streams. One without a slash is a whole name. */
+    largest: list(fields({ prefix: groupCodec, sizeBytes: count() })),
+    /** False while the server is still measuring. The sizes are then too low. */
+    isComplete: flag,
+  },
+  permission: () => needs.monitor(),
+  cost: () => fileReadRows,
+});
