@@ -2,7 +2,6 @@ import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
 const erase = 'machines/runtime/apply/erase.ts';
 const table = 'machines/runtime/retries/idempotency-table.ts';
-const retention = 'host/retention/journal-retention.ts';
 
 /** Mutants of journal retention and of the erasure of deleted data. */
 export const eraseMutants: readonly Mutant[] = [
