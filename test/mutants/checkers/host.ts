@@ -8,6 +8,7 @@ import { midEntryCases } from '../../host/core/mid-entry-cases.ts';
 import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
 import { snapshotterCases } from '../../host/core/snapshotter-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
+import { watchCases } from '../../host/core/watch-cases.ts';
 import { executorCases } from '../../host/custom/executor-cases.ts';
 import { managerCases } from '../../host/custom/manager-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
@@ -38,6 +39,7 @@ export const checkers: readonly Checker[] = [
   { name: 'snapshot capture', modules: ['host'], cases: () => snapshotterCases },
   { name: 'half-applied entries', modules: ['host', 'machines'], cases: () => midEntryCases },
   { name: 'long entries', modules: ['host'], cases: () => longEntryCases },
+  { name: 'slow watchers', modules: ['host'], cases: () => watchCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',
