@@ -9,14 +9,14 @@ import { type Check, error, type Finding, noDataResult, warning } from './findin
 const syncMaxMs = 100;
 
 /** Checks the sync time, free space and file integrity of each server's disk. */
-export const checkDisk: Check = ({ members }, { servers, trimAdvice }) => {
+export const checkDisk: Check = ({ members }, { servers }) => {
   const findDisk = (id: string) =>
     servers.find(server => server.id === id)?.diagnostics?.disk ?? undefined;
   const findings = members
     .filter(({ reachable }) => reachable)
     .flatMap(member => [
       ...checkSync(member, findDisk(member.id)),
-      ...checkSpace(member, findDisk(member.id), trimAdvice),
+      ...checkSpace(member, findDisk(member.id)),
       ...checkFiles(member),
     ]);
   const disks = members.flatMap(({ id }) => findDisk(id) ?? []);
@@ -45,12 +45,8 @@ function checkSync({ id, fact, isDiskFull }: MemberView, disk: DiskProbe | undef
   return [warning('diskSlow', [id], cause, remedy)];
 }
 
-function checkSpace(
-  { id, isDiskFull }: MemberView,
-  disk: DiskProbe | undefined,
-  trimAdvice = 'To trim the journal, start with "gossip-raft retention list".',
-): Finding[] {
-  const remedy = `Free space on ${id}, or enlarge its disk. ${trimAdvice}`;
+function checkSpace({ id, isDiskFull }: MemberView, disk: DiskProbe | undefined): Finding[] {
+  const remedy = `Free space on ${id}, enlarge its disk, or trim the journal.`;
   if (isDiskFull) {
     const cause = `the disk of ${id} is full, so it rejects writes while it is the leader`;
     return [error('diskFull', [id], cause, remedy)];

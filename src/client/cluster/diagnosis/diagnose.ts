@@ -42,7 +42,7 @@ export type Diagnosis = {
 export function diagnose(view: ClusterView, evidence: Evidence): Diagnosis {
   const results = checkNames.map(check => ({ check, ...runCheck(check, view, evidence) }));
   const findings = results.flatMap(({ check, findings }) =>
-    findings.map(finding => ({ check, ...finding })),
+    findings.map(finding => ({ check, ...withTrimAdvice(finding, evidence) })),
   );
   return {
     checks: results.map(result => ({
@@ -79,6 +79,13 @@ function runCheck(check: CheckName, view: ClusterView, evidence: Evidence): Chec
   const summary = checks[check] === reportedOnly ? 'see the problems below' : result.summary;
   return { findings, summary };
 }
+
+const spaceCodes: readonly string[] = ['diskLow', 'diskFull', 'diskTooSmall'];
+
+const withTrimAdvice = (finding: Finding, { trimAdvice }: Evidence): Finding =>
+  trimAdvice !== undefined && spaceCodes.includes(finding.code)
+    ? { ...finding, remedy: `${finding.remedy} ${trimAdvice}` }
+    : finding;
 
 const isError = ({ severity }: Finding): boolean => severity === 'error';
 
