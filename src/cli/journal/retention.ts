@@ -1,6 +1,7 @@
 import type { ResponseBody } from '../../api/calls/route-request.ts';
 import { ruleMinBytes } from '../../api/journal/trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
 import { findLongest } from '../../machines/journal/groups.ts';
 import { parseBytes } from '../../orchestrator/compose/keys/scalars.ts';
@@ -76,11 +77,26 @@ export function setRule(prefix: string, maxAgeMs: number, options: SetOptions): 
     const text = `the streams that start with "${prefix}" now keep their entries for ${describeLimits({ maxAgeMs, maxBytes })}`;
     printResult(options, { prefix, max_age_ms: maxAgeMs, max_bytes: maxBytes }, text);
     if (loss !== undefined) printNotice(loss.replace('would', 'will'));
-    if (list.max_bytes)
-      printNotice(
-        `the whole journal is still limited to ${formatBytes(list.max_bytes)}, which takes from the largest group first`,
-      );
+    await warnOfLimits(api, list);
   });
+}
+
+async function warnOfLimits(
+  api: Api,
+  { rest, max_bytes: totalBytes }: RetentionList,
+): Promise<void> {
+  // An older leader does not report its limits.
+  if (rest !== undefined && (rest.max_age_ms ?? totalBytes) === undefined) return;
+  const status = await api.call('GET /v1/cluster', { expects: 'members' }).catch(() => undefined);
+  const level = status && Math.max(...status.members.map(member => member.command_level ?? 0));
+  if (level !== undefined && level < featureLevels.retentionGroups)
+    printNotice(
+      `warning: until the cluster has feature level ${featureLevels.retentionGroups}, retention.entriesMaxHours and entriesMaxBytes delete these entries too, if they are set`,
+    );
+  else if (totalBytes)
+    printNotice(
+      `the whole journal is still limited to ${formatBytes(totalBytes)}, which takes from the largest group first`,
+    );
 }
 
 function parseSize(text: string): number {

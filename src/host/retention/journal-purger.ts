@@ -70,11 +70,7 @@ export class JournalPurger {
       this.#loggedTrim = countTrims(journal);
     } finally {
       // On a full disk, this frees the space for the next attempt's snapshot.
-      await archive.drop();
-      await archive.rewriteOldestFile();
-      if (trims.length + groups.length > 0) await this.#waitFor(haveReadersEnded, onStep);
-      for await (const { lastSeq } of this.#findFiles([...trims, ...groups], holdsHidden, onStep))
-        await this.#rewrite(journal, lastSeq);
+      await this.#purgeArchive(journal, [...trims, ...groups], { haveReadersEnded, onStep });
     }
     if (includesGroups) this.#purgedFloors = journal.groupFloors;
     if (!archive.holdsEntriesBefore(expiredBefore)) this.#purgedBefore = expiredBefore;
@@ -114,6 +110,23 @@ export class JournalPurger {
     const { archive } = this.#sources;
     const { expiredBefore } = archive;
     return expiredBefore > this.#purgedBefore || archive.holdsEntriesBefore(expiredBefore);
+  }
+
+  async #purgeArchive(
+    journal: JournalState,
+    ranges: readonly SeqRange[],
+    { haveReadersEnded, onStep }: { haveReadersEnded: () => boolean; onStep: StepHook },
+  ): Promise<void> {
+    const { archive } = this.#sources;
+    try {
+      await archive.drop();
+      await archive.rewriteOldestFile();
+    } finally {
+      // The copy of the oldest file may need the space that the others free.
+      if (ranges.length > 0) await this.#waitFor(haveReadersEnded, onStep);
+      for await (const { lastSeq } of this.#findFiles(ranges, holdsHidden, onStep))
+        await this.#rewrite(journal, lastSeq);
+    }
   }
 
   /** If a check cannot read the files, it assumes the worst. */
