@@ -17,7 +17,11 @@ import { haltAfterRollback } from './recovery/rollback-detection.ts';
 import { onPersisted } from './replication/append.ts';
 import { adoptCommit, advanceApply, advanceCommit } from './replication/commit.ts';
 import { onCommitWaiters } from './replication/commit-waiters.ts';
-import { onCompacted, onSnapshotFetched } from './replication/install-snapshot.ts';
+import {
+  onCompacted,
+  onSnapshotFetched,
+  startSnapshotFetch,
+} from './replication/install-snapshot.ts';
 import { onPropose } from './replication/proposals.ts';
 import {
   onPullBatch,
@@ -127,6 +131,7 @@ type StorageEvent = Extract<
       | 'entriesRead'
       | 'compacted'
       | 'commitLearned'
+      | 'skipToSnapshot'
       | 'snapshotFetched'
       | 'diverged'
       | 'repair'
@@ -157,6 +162,10 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
       break;
     case 'commitLearned':
       if (replica.role !== 'leader') adoptCommit(replica, context, event.position);
+      break;
+    case 'skipToSnapshot':
+      if (mayPull(replica) && replica.disk.isOutOfRoom)
+        startSnapshotFetch(replica, context, event.source);
       break;
     case 'snapshotFetched':
       onSnapshotFetched(replica, context, event);

@@ -5,6 +5,12 @@ const retentionMutant = (name: string, file: string, from: string, to: string): 
 
 const smallDiskMutants: readonly Mutant[] = [
   retentionMutant(
+    'a full member never asks for a new snapshot',
+    'host/journal/space-reclaimer.ts',
+    'host.now() < this.#nextSnapshotAtMs',
+    'true',
+  ),
+  retentionMutant(
     'a follower pulls beyond its room',
     'consensus/replication/pull-room.ts',
     'if (ownFact.diskRoom === undefined) return true;',

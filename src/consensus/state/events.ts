@@ -100,6 +100,8 @@ export type Event =
       readonly room: DiskRoom | undefined;
       readonly reserveBytes?: number;
     }
+  /** Fetches the snapshot of `source` in place of log entries for which the disk has no room. */
+  | { readonly type: 'skipToSnapshot'; readonly source: NodeId }
   /** A peer has named a committed position outside its gossip. */
   | { readonly type: 'commitLearned'; readonly position: Position }
   /** Sets opaque application data to include in this server's gossip. */

@@ -144,8 +144,11 @@ export type SnapshotStore = {
   fetch(source: NodeId, replacesThrough?: LogIndex): Promise<FetchedSnapshot | undefined>;
   /** Whether the last `fetch` failed for lack of disk space. */
   wasOutOfSpace(): boolean;
-  /** Asks a peer for its trims, without using the disk. This server's log ends at `lastIndex`. */
-  fetchTrims(source: NodeId, lastIndex: LogIndex): Promise<PeerTrims>;
+  /**
+   * Asks a peer for its trims, without using the disk. This server's log ends at `lastIndex`. Unless
+   * `minIndex` is 0, the peer first makes sure that its newest snapshot covers that index.
+   */
+  fetchTrims(source: NodeId, lastIndex: LogIndex, minIndex: LogIndex): Promise<PeerTrims>;
   /**
    * Keeps the files and the captured state of a server that diverged at `index`. Never rejects: the
    * repair matters more than the evidence.

@@ -1,6 +1,6 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { JournalLimits } from '../../common/journal-limits.ts';
-import type { NodeId } from '../../consensus/state/types.ts';
+import type { LogIndex, NodeId } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
@@ -11,11 +11,14 @@ import { getJournal } from './journal-reader.ts';
 import { restoreTrims } from './peer-trims.ts';
 import { hideTrimmed, removeTrimmed } from './trimmed-entries.ts';
 
-/** The pause after an attempt to catch up is this multiple of its duration, within these bounds. */
-const pauseFactor = 4;
-const [pauseMinMs, pauseMaxMs] = [1000, 60_000];
+/** The pause after an attempt to catch up is this multiple of its duration, up to a maximum. */
+const [pauseFactor, pauseMaxMs] = [4, 60_000];
+/** The shortest pause doubles between these bounds while the member makes no progress. */
+const [backoffMinMs, backoffMaxMs] = [1000, 8000];
 /** A pass waits this long for the log to be applied, and then compacts what has been. */
 const applyWaitMs = 2000;
+/** A member that stays blocked has its source take a snapshot after this time, and then at intervals. */
+const [snapshotDelayMs, snapshotIntervalMs] = [10_000, 60_000];
 const batchesPerTurn = 100;
 
 type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'requests' | 'snapshotter'>;
@@ -39,9 +42,11 @@ export class SpaceReclaimer {
   readonly #compactor: Compactor;
   #activePass: Promise<void> | undefined;
   #nextPassAtMs = Number.NEGATIVE_INFINITY;
+  #backoffMs = backoffMinMs;
   #endPause: (() => void) | undefined;
   /** Where the log ended when the disk last had no room. */
   #blockedAtIndex: number | undefined;
+  #nextSnapshotAtMs = 0;
   #compactedIndex = 0;
   /** Up to `lastSeq`, the archive holds no entry that this many trims hide. */
   #swept = { trimCount: 0, lastSeq: 0 };
@@ -56,7 +61,13 @@ export class SpaceReclaimer {
 
   /** Runs a pass or joins the current one. `wastedMs` is the length of a failed download. Never rejects. */
   reclaim(source: NodeId, wastedMs = 0): Promise<void> {
-    this.#blockedAtIndex = this.#context.host.view().lastIndex;
+    const { host } = this.#context;
+    const { lastIndex } = host.view();
+    if (lastIndex !== this.#blockedAtIndex) {
+      this.#nextSnapshotAtMs = host.now() + snapshotDelayMs;
+      this.#backoffMs = backoffMinMs;
+    }
+    this.#blockedAtIndex = lastIndex;
     this.#activePass ??= this.#runPass(source, wastedMs).finally(() => {
       this.#activePass = undefined;
     });
@@ -80,15 +91,30 @@ export class SpaceReclaimer {
     const { host } = this.#context;
     await this.#pause(this.#nextPassAtMs - host.now());
     const startedAtMs = host.now();
+    const minIndex = this.#takeSnapshotTurn();
     // Any step may free the space that another one lacks, so a failure does not end the pass.
-    const journal = await this.#attempt(() => this.#learnTrims(source));
+    const journal = await this.#attempt(() => this.#learnTrims(source, minIndex));
     if (journal !== undefined) {
       await this.#attempt(() => this.#dropExpired(journal));
       await this.#attempt(() => this.#sweepArchive(journal));
     }
     await this.#attempt(() => this.#compactLog());
+    if (minIndex > 0 && journal !== undefined) host.dispatch({ type: 'skipToSnapshot', source });
     const pauseMs = pauseFactor * (host.now() - startedAtMs + wastedMs);
-    this.#nextPassAtMs = host.now() + Math.min(pauseMaxMs, Math.max(pauseMinMs, pauseMs));
+    this.#nextPassAtMs = host.now() + Math.min(pauseMaxMs, Math.max(this.#backoffMs, pauseMs));
+    this.#backoffMs = Math.min(backoffMaxMs, 2 * this.#backoffMs);
+  }
+
+  /**
+   * Returns the index that the source's snapshot should cover, or 0. The cluster may have deleted keys
+   * or jobs, and only a new snapshot lets this member skip them.
+   */
+  #takeSnapshotTurn(): LogIndex {
+    const { host } = this.#context;
+    const { knownCommitIndex } = host.view();
+    if (host.now() < this.#nextSnapshotAtMs) return 0 as LogIndex;
+    this.#nextSnapshotAtMs = host.now() + snapshotIntervalMs;
+    return knownCommitIndex;
   }
 
   async #pause(durationMs: number): Promise<void> {
@@ -115,9 +141,13 @@ export class SpaceReclaimer {
     }
   }
 
-  async #learnTrims(source: NodeId): Promise<JournalState> {
+  async #learnTrims(source: NodeId, minIndex: LogIndex): Promise<JournalState> {
     const { host } = this.#context;
-    const trims = await this.#options.snapshotStore.fetchTrims(source, host.view().lastIndex);
+    const trims = await this.#options.snapshotStore.fetchTrims(
+      source,
+      host.view().lastIndex,
+      minIndex,
+    );
     const journal = restoreTrims(trims);
     this.#compactor.adoptTrims(journal);
     // A log that ends in an earlier term would otherwise stay unapplied, and could not be compacted.

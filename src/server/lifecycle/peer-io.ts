@@ -104,7 +104,7 @@ export function createSnapshotStore(
     },
     fetch: (source, replacesThrough) => fetcher.fetch(source, replacesThrough),
     wasOutOfSpace: () => fetcher.wasOutOfSpace,
-    fetchTrims: (source, lastIndex) => fetcher.fetchTrims(source, lastIndex),
+    fetchTrims: (source, lastIndex, minIndex) => fetcher.fetchTrims(source, lastIndex, minIndex),
     keepEvidence: async (index, { position, records }, isStopped) => {
       const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
       const evidence = { index, header, records, isStopped };

@@ -98,11 +98,11 @@ export class SnapshotFetcher {
     return this.#wasOutOfSpace;
   }
 
-  /** Downloads a peer's trims into memory. This server's log ends at `lastIndex`. */
-  async fetchTrims(source: NodeId, lastIndex: number): Promise<PeerTrims> {
+  /** Downloads a peer's trims into memory. See `SnapshotStore.fetchTrims`. */
+  async fetchTrims(source: NodeId, lastIndex: number, minIndex: number): Promise<PeerTrims> {
     const trims = await this.#withClient(source, client => {
       const envelope = writeEnvelope(this.#options.envelope(source));
-      this.#trimsCall = client.fetchSnapshot({ envelope, trimsForIndex: lastIndex });
+      this.#trimsCall = client.fetchSnapshot({ envelope, trimsForIndex: lastIndex, minIndex });
       return withReplies(this.#trimsCall, replies => receiveTrims(source, replies));
     });
     if (trims === undefined) throw new Error(`the address of ${source} is unknown`);

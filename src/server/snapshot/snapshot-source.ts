@@ -75,6 +75,7 @@ export class SnapshotSource {
     const { afterSeq, throughSeq, minIndex } = request;
     const assertAgrees = this.#getRepair().createGuard();
     assertAgrees();
+    if (minIndex > 0) await this.#prepareSnapshot(call, minIndex);
     if (request.trimsForIndex !== undefined)
       return this.#sendTrims(call, request.trimsForIndex, assertAgrees);
     if (throughSeq > 0) {
@@ -84,7 +85,6 @@ export class SnapshotSource {
       await writeWithBackpressure(call, { isComplete: true });
       return;
     }
-    if (minIndex > 0) await this.#prepareSnapshot(call, minIndex);
     const [path] = listSnapshotPaths(nodeFileSystem, this.#directory);
     if (path === undefined) throw new Error('this server has no snapshot to send yet');
     const position = await this.#sendFile(call, path, request);

@@ -95,12 +95,13 @@ export class SimulatedSnapshots implements SnapshotStore {
     return this.#wasOutOfSpace;
   }
 
-  async fetchTrims(source: NodeId, lastIndex: LogIndex): Promise<PeerTrims> {
+  async fetchTrims(source: NodeId, lastIndex: LogIndex, minIndex: LogIndex): Promise<PeerTrims> {
     const { id, random, env } = this.#options;
     await this.#lifetime.resolveAfter(random.between(0, 20), () => undefined);
     const peer = env.network.canDial(id, source) ? env.getPeerData(source) : undefined;
     if (peer === undefined) throw new Error(`${source} cannot be reached`);
     peer.repair.createGuard()();
+    if (minIndex > 0) await peer.repair.prepareSnapshot(minIndex);
     const trims = await peer.captureTrims(lastIndex);
     return this.#lifetime.resolveAfter(random.between(0, 20), () => trims);
   }

@@ -8,6 +8,7 @@ import { SimulatedDiskSpace } from '../../../src/simulation/cluster/disk-space.t
 import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { deleteKey, putKey } from '../../fixtures/commands.ts';
 import { SimulatedCluster } from '../scale/simulated-cluster.ts';
 
 const dayMs = 86_400_000;
@@ -200,6 +201,23 @@ export const smallDiskCases: readonly Case[] = [
       const firstIndex = getProcess(small).replica.log.lastIndex;
       await fixture.assertCatchesUp();
       assert(log.base.index <= firstIndex, 'the member needed no snapshot');
+    },
+  },
+  {
+    title: 'a follower whose disk has filled up with keys catches up after their deletion',
+    async run() {
+      const fixture = await start();
+      const keys = Array.from({ length: capacityEntries }, (_, at) => `key ${at}`);
+      for (const key of keys) {
+        assert(await fixture.write(putKey(key, 'x'.repeat(largeData.length))));
+        await fixture.run(200);
+      }
+      await fixture.assertBlocked();
+      for (const key of keys) assert(await fixture.write(deleteKey(key)));
+      // The history of the keys still holds their values.
+      for (let count = 0; count < 300; count += 1) await fixture.write(putKey('small', `${count}`));
+      await fixture.run(60_000);
+      await fixture.assertCatchesUp();
     },
   },
   {
