@@ -55,7 +55,7 @@ test('a follower that fills up keeps its reserve, starts without a free byte, an
     const view = await cluster.view();
     return view.reason.includes('n2 has no disk space to catch up') ? view.reason : undefined;
   });
-  t.notRegex(reason, /stalled|nearly used up/);
+  t.notRegex(reason, /stalled|replaying|nearly used up/);
   t.true(statfsSync(disk).bavail > 0);
 
   await cluster.kill('n2');

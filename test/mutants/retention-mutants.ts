@@ -5,6 +5,12 @@ const retentionMutant = (name: string, file: string, from: string, to: string): 
 
 const smallDiskMutants: readonly Mutant[] = [
   retentionMutant(
+    'a full member ignores the trims of groups',
+    'host/journal/space-reclaimer.ts',
+    ', ...groupRanges]',
+    ']',
+  ),
+  retentionMutant(
     'a full member never asks for a new snapshot',
     'host/journal/space-reclaimer.ts',
     'host.now() < this.#nextSnapshotAtMs',

@@ -123,8 +123,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
   const problems = [
     ...describeConnectivity(member, leader),
     ...(isRecovering ? ['is recovering lost log entries'] : []),
-    ...(fact?.isDiskStalled === true && !member.isDiskFull ? ['has a stalled disk'] : []),
-    ...(isReplaying(member) ? ['is replaying the log'] : []),
+    ...describeDelay(member),
     ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...describeCorruption(member),
     ...(member.machineProblems ?? []),
@@ -134,6 +133,12 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
   if (standing !== 'awaited') return ['is catching up'];
   return [fact?.role === 'fresh' ? 'has not joined yet' : `has not started yet at ${address}`];
 }
+
+/** A lack of disk space also delays writes and the replay, but is reported by itself. */
+const describeDelay = (member: MemberView): string[] => [
+  ...(member.fact?.isDiskStalled === true && !member.isDiskFull ? ['has a stalled disk'] : []),
+  ...(isReplaying(member) && !member.isDiskTooSmall ? ['is replaying the log'] : []),
+];
 
 /** Maximum number of corrupt files that are listed by name. */
 const listedFilesMax = 3;

@@ -38,6 +38,8 @@ export type MemberView = {
   readonly isRecovering: boolean;
   readonly damagedFiles: readonly string[];
   readonly isDiskFull: boolean;
+  /** The server has no disk space to catch up. */
+  readonly isDiskTooSmall?: boolean;
   readonly diskSpace?: ServerDescription['diskSpace'];
   readonly security?: ServerDescription['security'];
   /** A server has refused this one because its certificate is revoked. */
@@ -98,6 +100,7 @@ export function buildMemberView(
     isRecovering: description?.isRecovering ?? false,
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
+    isDiskTooSmall: description?.conditions?.some(({ code }) => code === 'diskTooSmall') ?? false,
     diskSpace: description?.diskSpace,
     security: description?.security,
     hasRevokedCertificate: descriptions.some(({ conditions = [] }) =>

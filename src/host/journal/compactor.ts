@@ -1,6 +1,6 @@
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
-import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { CompactableLog } from '../core/environment.ts';
 import {
   findJournalGap,
@@ -31,8 +31,8 @@ export class Compactor {
   #snapshotIndex: number;
   /** The next compaction goes up to this index. */
   #retainedIndex: number;
-  /** The journal's state on a peer, until this server has applied as many trims. */
-  #peerJournal: JournalState | undefined;
+  /** The trims of a peer, until this server has applied as much. */
+  #peerState: ReplicatedState | undefined;
   /** Serializes compactions. */
   #compactionQueue: Promise<unknown> = Promise.resolve();
 
@@ -43,8 +43,8 @@ export class Compactor {
   }
 
   /** Keeps the entries that a peer's committed state hides out of the archive. */
-  adoptTrims(journal: JournalState): void {
-    this.#peerJournal = journal;
+  adoptTrims(peerState: ReplicatedState): void {
+    this.#peerState = peerState;
   }
 
   /** With `keepsLog`, it only archives, and the snapshot does not count as the previous one. */
@@ -88,10 +88,9 @@ export class Compactor {
   }
 
   #findNewestTrims(): JournalState {
-    const journal = getJournalState(this.#options.sources.state);
-    if (this.#peerJournal !== undefined && countTrims(this.#peerJournal) <= countTrims(journal))
-      this.#peerJournal = undefined;
-    return this.#peerJournal ?? journal;
+    const { state } = this.#options.sources;
+    if ((this.#peerState?.appliedIndex ?? 0) <= state.appliedIndex) this.#peerState = undefined;
+    return getJournalState(this.#peerState ?? state);
   }
 
   get #coveredIndex(): LogIndex {

@@ -1,12 +1,13 @@
 import type { View } from '../../consensus/index.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
-import { type JournalState, journalSlot } from '../../machines/journal/state.ts';
+import { journalSlot } from '../../machines/journal/state.ts';
 import {
   captureOneMachine,
   StateBuilder,
 } from '../../machines/runtime/encoding/snapshot-records.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { PeerTrims } from '../core/environment.ts';
-import { getJournalState, type JournalSources } from './journal-reader.ts';
+import type { JournalSources } from './journal-reader.ts';
 
 /** These large tables hide nothing. */
 const omittedSections = ['places', 'byBatchId'];
@@ -25,8 +26,9 @@ export async function captureTrims(
   };
 }
 
-export function restoreTrims({ records }: PeerTrims): JournalState {
+/** Returns a state in which all other machines are empty. */
+export function restoreTrims({ records }: PeerTrims): ReplicatedState {
   const builder = new StateBuilder();
   for (const record of records) builder.add(record);
-  return getJournalState(builder.finish());
+  return builder.finish();
 }

@@ -2,12 +2,15 @@ import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { JournalLimits } from '../../common/journal-limits.ts';
 import type { LogIndex, NodeId } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
+import { findGroupFloor, listPrefixes } from '../../machines/journal/groups.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
+import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { Archive, CompactableLog, Observer, SnapshotStore } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { listTrimmedRanges, overlapsAny } from '../retention/trimmed-ranges.ts';
 import type { Compactor } from './compactor.ts';
-import { getJournal } from './journal-reader.ts';
+import { getJournal, getJournalState } from './journal-reader.ts';
 import { restoreTrims } from './peer-trims.ts';
 import { hideTrimmed, removeTrimmed } from './trimmed-entries.ts';
 
@@ -22,6 +25,12 @@ const [snapshotDelayMs, snapshotIntervalMs] = [10_000, 60_000];
 const batchesPerTurn = 100;
 
 type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'requests' | 'snapshotter'>;
+
+/** Up to `lastSeq`, the archive holds no entry that this many trims or these floors hide. */
+type Sweep = Pick<JournalState, 'groupFloors'> & {
+  readonly trimCount: number;
+  readonly lastSeq: number;
+};
 
 export type SpaceReclaimerOptions = {
   readonly log: CompactableLog;
@@ -48,8 +57,7 @@ export class SpaceReclaimer {
   #blockedAtIndex: number | undefined;
   #nextSnapshotAtMs = 0;
   #compactedIndex = 0;
-  /** Up to `lastSeq`, the archive holds no entry that this many trims hide. */
-  #swept = { trimCount: 0, lastSeq: 0 };
+  #swept: Sweep | undefined;
   #lastFailure: string | undefined;
   #isStopped = false;
 
@@ -148,11 +156,11 @@ export class SpaceReclaimer {
       host.view().lastIndex,
       minIndex,
     );
-    const journal = restoreTrims(trims);
-    this.#compactor.adoptTrims(journal);
+    const peerState = restoreTrims(trims);
+    this.#compactor.adoptTrims(peerState);
     // A log that ends in an earlier term would otherwise stay unapplied, and could not be compacted.
     host.dispatch({ type: 'commitLearned', position: trims.committed });
-    return journal;
+    return getJournalState(peerState);
   }
 
   async #dropExpired(journal: JournalState): Promise<void> {
@@ -167,10 +175,17 @@ export class SpaceReclaimer {
 
   async #sweepArchive(journal: JournalState): Promise<void> {
     const { archive } = this.#options;
-    const trimCount = countTrims(journal);
-    const sweptSeq = trimCount > this.#swept.trimCount ? 0 : this.#swept.lastSeq;
-    const files = archive.files.filter(({ lastSeq }) => lastSeq > sweptSeq);
-    if (trimCount === 0 || trimCount < this.#swept.trimCount || files.length === 0) return;
+    const unswept = { trimCount: archive.purgedTrim, groupFloors: [], lastSeq: 0 };
+    const swept = this.#swept ?? unswept;
+    const [newRanges, allRanges] = [
+      listHiddenSince(swept, journal),
+      listHiddenSince(unswept, journal),
+    ];
+    const { lastSeq } = archive;
+    const files = archive.files.filter(file =>
+      overlapsAny(file.lastSeq > swept.lastSeq ? allRanges : newRanges, file),
+    );
+    if (files.length === 0) return;
     // A backup that began before a trim still needs its entries.
     if (!archive.watchHolds()()) throw new Error('a backup or a peer is reading the archive');
     let isComplete = true;
@@ -184,7 +199,8 @@ export class SpaceReclaimer {
       });
       isComplete &&= isClean === true;
     }
-    if (isComplete) this.#swept = { trimCount, lastSeq: files.at(-1)?.lastSeq ?? 0 };
+    if (isComplete)
+      this.#swept = { trimCount: countTrims(journal), groupFloors: journal.groupFloors, lastSeq };
   }
 
   async #holdsTrimmed(journal: JournalState, file: Archive['files'][number]): Promise<boolean> {
@@ -224,4 +240,14 @@ export class SpaceReclaimer {
     }
     await this.#compactor.dropCoveredLog();
   }
+}
+
+function listHiddenSince({ trimCount, groupFloors }: Sweep, journal: JournalState): SeqRange[] {
+  const groupRanges = listPrefixes(groupFloors, journal.groupFloors).map(prefix => ({
+    firstSeq: findGroupFloor(groupFloors, prefix),
+    lastSeq: findGroupFloor(journal.groupFloors, prefix) - 1,
+  }));
+  return [...listTrimmedRanges(journal, trimCount), ...groupRanges].filter(
+    ({ firstSeq, lastSeq }) => firstSeq <= lastSeq,
+  );
 }

@@ -141,6 +141,12 @@ async function postponePurges({ fill, trimStream, run }: Fixture): Promise<void>
 
 const removals = {
   'a trim of streams': (fixture: Fixture) => fixture.trimStream('logs'),
+  'a rule with a size': async ({ write, run }: Fixture) => {
+    assert(
+      await write({ op: 'journal.setSizedRule', prefix: 'logs', maxAgeMs: dayMs, maxBytes: 1 }),
+    );
+    await run(8000);
+  },
   'a trim of the journal': (fixture: Fixture) => fixture.trimAll(),
   'an age limit': (fixture: Fixture) => fixture.expireAll(),
 };
@@ -196,11 +202,9 @@ export const smallDiskCases: readonly Case[] = [
       cluster.env.network.unblock(id, other.id);
       cluster.env.network.unblock(other.id, id);
       assert(await fixture.run(10_000, () => (cluster.leader?.commit.term ?? 0) > term));
-      const { log } = cluster.leader;
       small.start();
-      const firstIndex = getProcess(small).replica.log.lastIndex;
       await fixture.assertCatchesUp();
-      assert(log.base.index <= firstIndex, 'the member needed no snapshot');
+      assert.equal(cluster.env.coverage.count('snapshotInstalled'), 0);
     },
   },
   {
@@ -272,6 +276,7 @@ export const smallDiskCases: readonly Case[] = [
       other.crash(true);
       await run(8000);
       assert(await trimAll());
+      assert.equal(cluster.env.coverage.count('snapshotInstalled'), 0);
     },
   },
   {

@@ -69,7 +69,7 @@ function findMemberProblems(member: MemberView, leader: string | undefined): Fin
     const cause = `${id} lost log entries and does not vote until it has caught up`;
     return [error('recovering', [id], cause, `Check the disk of ${id}. It recovers by itself.`)];
   }
-  if (isReplaying(member)) {
+  if (isReplaying(member) && !member.isDiskTooSmall) {
     const cause = `${id} is replaying the log, at entry ${fact?.applied}`;
     return [warning('replaying', [id], cause, conditionRegistry.replaying.remedy)];
   }
