@@ -6,13 +6,13 @@ const retentionMutant = (name: string, file: string, from: string, to: string): 
 const smallDiskMutants: readonly Mutant[] = [
   retentionMutant(
     'a full member ignores the trims of groups',
-    'host/journal/space-reclaimer.ts',
+    'host/space-reclaimer.ts',
     ', ...groupRanges]',
     ']',
   ),
   retentionMutant(
     'a full member never asks for a new snapshot',
-    'host/journal/space-reclaimer.ts',
+    'host/space-reclaimer.ts',
     'host.now() < this.#nextSnapshotAtMs',
     'true',
   ),
@@ -48,25 +48,25 @@ const smallDiskMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'a full member does not learn that its log is committed',
-    'host/journal/space-reclaimer.ts',
+    'host/space-reclaimer.ts',
     "host.dispatch({ type: 'commitLearned', position: trims.committed });",
     '',
   ),
   retentionMutant(
     'a full member deletes what a backup is reading',
-    'host/journal/space-reclaimer.ts',
+    'host/space-reclaimer.ts',
     '!archive.watchHolds()()',
     'false',
   ),
   retentionMutant(
     'a full member without limits drops expired entries',
-    'host/journal/space-reclaimer.ts',
+    'host/space-reclaimer.ts',
     'hasLimit ? journal.expiredBefore : 1',
     'journal.expiredBefore',
   ),
   retentionMutant(
     'a full member drops retained entries',
-    'host/journal/space-reclaimer.ts',
+    'host/space-reclaimer.ts',
     'Math.min(firstSeq, lastSeq + 1)',
     'lastSeq + 1',
   ),

@@ -1,18 +1,18 @@
-import type { ConditionReport } from '../../common/conditions/condition.ts';
-import type { JournalLimits } from '../../common/journal-limits.ts';
-import type { LogIndex, NodeId } from '../../consensus/state/types.ts';
-import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
-import { findGroupFloor, listPrefixes } from '../../machines/journal/groups.ts';
-import { countTrims } from '../../machines/journal/retention-state.ts';
-import type { JournalState } from '../../machines/journal/state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
-import type { Archive, CompactableLog, Observer, SnapshotStore } from '../core/environment.ts';
-import type { HostContext } from '../core/host-context.ts';
-import { listTrimmedRanges, overlapsAny } from '../retention/trimmed-ranges.ts';
-import type { Compactor } from './compactor.ts';
-import { getJournal, getJournalState } from './journal-reader.ts';
-import { restoreTrims } from './peer-trims.ts';
-import { hideTrimmed, removeTrimmed } from './trimmed-entries.ts';
+import type { ConditionReport } from '../common/conditions/condition.ts';
+import type { JournalLimits } from '../common/journal-limits.ts';
+import type { LogIndex, NodeId } from '../consensus/state/types.ts';
+import { type ArchivedBatch, isHole } from '../formats/journal-batch.ts';
+import { findGroupFloor, listPrefixes } from '../machines/journal/groups.ts';
+import { countTrims } from '../machines/journal/retention-state.ts';
+import type { JournalState } from '../machines/journal/state.ts';
+import type { SeqRange } from '../storage/archive/archive-manifest.ts';
+import type { Archive, CompactableLog, Observer, SnapshotStore } from './core/environment.ts';
+import type { HostContext } from './core/host-context.ts';
+import type { Compactor } from './journal/compactor.ts';
+import { getJournal, getJournalState } from './journal/journal-reader.ts';
+import { restoreTrims } from './journal/peer-trims.ts';
+import { hideTrimmed, removeTrimmed } from './journal/trimmed-entries.ts';
+import { listTrimmedRanges, overlapsAny } from './retention/trimmed-ranges.ts';
 
 /** The pause after an attempt to catch up is this multiple of its duration, up to a maximum. */
 const [pauseFactor, pauseMaxMs] = [4, 60_000];
