@@ -6,9 +6,8 @@ import { formatBytes } from '../../common/format-bytes.ts';
 import { findLongest } from '../../machines/journal/groups.ts';
 import { parseBytes } from '../../orchestrator/compose/keys/scalars.ts';
 import type { ClientOptions } from '../support/access.ts';
-import type { Api } from '../support/api.ts';
+import { type Api, createApiRunner } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
-import { withJournal } from './journal.ts';
 import { describeLimits, formatAge } from './retention-text.ts';
 import { describeTrim, warnOfPattern } from './trim.ts';
 
@@ -17,11 +16,16 @@ import { describeTrim, warnOfPattern } from './trim.ts';
 type RetentionList = ResponseBody<'GET /v1/retention'>;
 type SetOptions = ClientOptions & { readonly yes?: boolean; readonly maxSize?: string };
 
+const withRetention = createApiRunner(async () => ({
+  ...(await import('../../gateway/journal/routes.ts')),
+  ...(await import('../../gateway/cluster/routes.ts')),
+}));
+
 const readList = (api: Api): Promise<RetentionList> =>
   api.call('GET /v1/retention', { expects: 'rules' });
 
 export const listRules = (options: ClientOptions): Promise<void> =>
-  withJournal(options, async api => {
+  withRetention(options, async api => {
     const list = await readList(api);
     for (const rule of list.rules) {
       const limits = [
@@ -58,7 +62,7 @@ function describeContent({ size_bytes, oldest }: Partial<RetentionList['rules'][
 
 export function setRule(prefix: string, maxAgeMs: number, options: SetOptions): Promise<void> {
   const maxBytes = options.maxSize === undefined ? undefined : parseSize(options.maxSize);
-  return withJournal(options, async api => {
+  return withRetention(options, async api => {
     const list = await readList(api);
     const isStricter = !list.rules.some(
       rule => rule.prefix === prefix && rule.max_age_ms <= maxAgeMs,
@@ -156,7 +160,7 @@ async function warnOfOtherNames(api: Api, prefix: string): Promise<void> {
 }
 
 export const removeRule = (prefix: string, options: ClientOptions): Promise<void> =>
-  withJournal(options, async api => {
+  withRetention(options, async api => {
     const { rules, rest, max_bytes: totalBytes } = await readList(api);
     const outer = findLongest(
       rules.filter(rule => rule.prefix !== prefix),
