@@ -1,18 +1,14 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
 import type { JournalLimits } from '../common/journal-limits.ts';
 import type { LogIndex, NodeId } from '../consensus/state/types.ts';
-import { type ArchivedBatch, isHole } from '../formats/journal-batch.ts';
-import { findGroupFloor, listPrefixes } from '../machines/journal/groups.ts';
-import { countTrims } from '../machines/journal/retention-state.ts';
-import type { JournalState } from '../machines/journal/state.ts';
-import type { SeqRange } from '../storage/archive/archive-manifest.ts';
+import type { ReplicatedState } from '../machines/runtime/replicated-state.ts';
 import type { Archive, CompactableLog, Observer, SnapshotStore } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
 import type { Compactor } from './journal/compactor.ts';
 import { getJournal, getJournalState } from './journal/journal-reader.ts';
 import { restoreTrims } from './journal/peer-trims.ts';
-import { hideTrimmed, removeTrimmed } from './journal/trimmed-entries.ts';
-import { listTrimmedRanges, overlapsAny } from './retention/trimmed-ranges.ts';
+import { JournalPurger } from './retention/journal-purger.ts';
+import { JournalUsage } from './retention/journal-usage.ts';
 
 /** The pause after an attempt to catch up is this multiple of its duration, up to a maximum. */
 const [pauseFactor, pauseMaxMs] = [4, 60_000];
@@ -22,15 +18,8 @@ const [backoffMinMs, backoffMaxMs] = [1000, 8000];
 const applyWaitMs = 2000;
 /** A member that stays blocked has its source take a snapshot after this time, and then at intervals. */
 const [snapshotDelayMs, snapshotIntervalMs] = [10_000, 60_000];
-const batchesPerTurn = 100;
 
 type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'requests' | 'snapshotter'>;
-
-/** Up to `lastSeq`, the archive holds no entry that this many trims or these floors hide. */
-type Sweep = Pick<JournalState, 'groupFloors'> & {
-  readonly trimCount: number;
-  readonly lastSeq: number;
-};
 
 export type SpaceReclaimerOptions = {
   readonly log: CompactableLog;
@@ -57,7 +46,6 @@ export class SpaceReclaimer {
   #blockedAtIndex: number | undefined;
   #nextSnapshotAtMs = 0;
   #compactedIndex = 0;
-  #swept: Sweep | undefined;
   #lastFailure: string | undefined;
   #isStopped = false;
 
@@ -101,13 +89,10 @@ export class SpaceReclaimer {
     const startedAtMs = host.now();
     const minIndex = this.#takeSnapshotTurn();
     // Any step may free the space that another one lacks, so a failure does not end the pass.
-    const journal = await this.#attempt(() => this.#learnTrims(source, minIndex));
-    if (journal !== undefined) {
-      await this.#attempt(() => this.#dropExpired(journal));
-      await this.#attempt(() => this.#sweepArchive(journal));
-    }
+    const peerState = await this.#attempt(() => this.#learnTrims(source, minIndex));
+    if (peerState !== undefined) await this.#attempt(() => this.#sweepArchive(peerState));
     await this.#attempt(() => this.#compactLog());
-    if (minIndex > 0 && journal !== undefined) host.dispatch({ type: 'skipToSnapshot', source });
+    if (minIndex > 0 && peerState !== undefined) host.dispatch({ type: 'skipToSnapshot', source });
     const pauseMs = pauseFactor * (host.now() - startedAtMs + wastedMs);
     this.#nextPassAtMs = host.now() + Math.min(pauseMaxMs, Math.max(this.#backoffMs, pauseMs));
     this.#backoffMs = Math.min(backoffMaxMs, 2 * this.#backoffMs);
@@ -149,7 +134,7 @@ export class SpaceReclaimer {
     }
   }
 
-  async #learnTrims(source: NodeId, minIndex: LogIndex): Promise<JournalState> {
+  async #learnTrims(source: NodeId, minIndex: LogIndex): Promise<ReplicatedState> {
     const { host } = this.#context;
     const trims = await this.#options.snapshotStore.fetchTrims(
       source,
@@ -160,67 +145,23 @@ export class SpaceReclaimer {
     this.#compactor.adoptTrims(peerState);
     // A log that ends in an earlier term would otherwise stay unapplied, and could not be compacted.
     host.dispatch({ type: 'commitLearned', position: trims.committed });
-    return getJournalState(peerState);
+    return peerState;
   }
 
-  async #dropExpired(journal: JournalState): Promise<void> {
-    const { archive, retention } = this.#options;
+  #sweepArchive(peerState: ReplicatedState): Promise<void> {
+    const { archive, log, retention } = this.#options;
+    const { applyLoop, timers } = this.#context;
+    const journal = getJournalState(peerState);
     const hasLimit = retention.maxAgeMs !== undefined || retention.maxBytes !== undefined;
     const firstSeq = Math.max(journal.firstSeq, hasLimit ? journal.expiredBefore : 1);
-    const lastSeq = Math.max(archive.lastSeq, getJournal(this.#context.applyLoop.state).lastSeq);
+    const lastSeq = Math.max(archive.lastSeq, getJournal(applyLoop.state).lastSeq);
     archive.expireBefore(Math.min(firstSeq, lastSeq + 1));
-    await archive.drop();
-    await archive.rewriteOldestFile();
-  }
-
-  async #sweepArchive(journal: JournalState): Promise<void> {
-    const { archive } = this.#options;
-    const unswept = { trimCount: archive.purgedTrim, groupFloors: [], lastSeq: 0 };
-    const swept = this.#swept ?? unswept;
-    const [newRanges, allRanges] = [
-      listHiddenSince(swept, journal),
-      listHiddenSince(unswept, journal),
-    ];
-    const { lastSeq } = archive;
-    const files = archive.files.filter(file =>
-      overlapsAny(file.lastSeq > swept.lastSeq ? allRanges : newRanges, file),
+    const sources = { state: peerState, log, archive, timers };
+    return new JournalPurger(sources, new JournalUsage(sources)).sweepArchive(() =>
+      this.#isStopped
+        ? Promise.reject(new Error('the server is shutting down'))
+        : Promise.resolve(),
     );
-    if (files.length === 0) return;
-    // A backup that began before a trim still needs its entries.
-    if (!archive.watchHolds()()) throw new Error('a backup or a peer is reading the archive');
-    let isComplete = true;
-    for (const file of files) {
-      const isClean = await this.#attempt(async () => {
-        if (await this.#holdsTrimmed(journal, file))
-          await archive.rewrite(file.lastSeq, batches =>
-            removeTrimmed(journal, this.#pace(batches)),
-          );
-        return true;
-      });
-      isComplete &&= isClean === true;
-    }
-    if (isComplete)
-      this.#swept = { trimCount: countTrims(journal), groupFloors: journal.groupFloors, lastSeq };
-  }
-
-  async #holdsTrimmed(journal: JournalState, file: Archive['files'][number]): Promise<boolean> {
-    const stored = this.#pace(this.#options.archive.read(file.firstSeq));
-    async function* readFile(): AsyncGenerator<ArchivedBatch> {
-      for await (const batch of stored) {
-        if (!isHole(batch)) yield batch;
-        if (batch.firstSeq + batch.count > file.lastSeq) return;
-      }
-    }
-    for await (const batch of hideTrimmed(journal, readFile())) if (isHole(batch)) return true;
-    return false;
-  }
-
-  async *#pace(batches: AsyncIterable<ArchivedBatch>): AsyncGenerator<ArchivedBatch> {
-    let count = 0;
-    for await (const batch of batches) {
-      yield batch;
-      if (++count % batchesPerTurn === 0) await this.#context.timers.yieldToEventLoop();
-    }
   }
 
   /** Moves the applied part of the log into a snapshot and the archive, without trimmed entries. */
@@ -240,14 +181,4 @@ export class SpaceReclaimer {
     }
     await this.#compactor.dropCoveredLog();
   }
-}
-
-function listHiddenSince({ trimCount, groupFloors }: Sweep, journal: JournalState): SeqRange[] {
-  const groupRanges = listPrefixes(groupFloors, journal.groupFloors).map(prefix => ({
-    firstSeq: findGroupFloor(groupFloors, prefix),
-    lastSeq: findGroupFloor(journal.groupFloors, prefix) - 1,
-  }));
-  return [...listTrimmedRanges(journal, trimCount), ...groupRanges].filter(
-    ({ firstSeq, lastSeq }) => firstSeq <= lastSeq,
-  );
 }

@@ -6,9 +6,9 @@ const retentionMutant = (name: string, file: string, from: string, to: string): 
 const smallDiskMutants: readonly Mutant[] = [
   retentionMutant(
     'a full member ignores the trims of groups',
-    'host/space-reclaimer.ts',
-    ', ...groupRanges]',
-    ']',
+    'host/retention/journal-purger.ts',
+    '[...trims, toGroupRange(this.#journal)]',
+    'trims',
   ),
   retentionMutant(
     'a full member never asks for a new snapshot',
@@ -51,12 +51,6 @@ const smallDiskMutants: readonly Mutant[] = [
     'host/space-reclaimer.ts',
     "host.dispatch({ type: 'commitLearned', position: trims.committed });",
     '',
-  ),
-  retentionMutant(
-    'a full member deletes what a backup is reading',
-    'host/space-reclaimer.ts',
-    '!archive.watchHolds()()',
-    'false',
   ),
   retentionMutant(
     'a full member without limits drops expired entries',

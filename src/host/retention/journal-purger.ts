@@ -14,11 +14,19 @@ import { listTrimmedRanges, overlapsAny } from './trimmed-ranges.ts';
 const readerWaitMs = 100;
 const readerWaitsMax = 20;
 const batchesPerTurn = 100;
+const filesPerStep = 100;
 /** Between purges, a rewrite must free this share of its file. */
 const freedMinShare = 1 / 16;
 
 /** Runs before each file and each wait. It can throw to end the purge. */
 type StepHook = () => Promise<void>;
+
+type Sweep = {
+  readonly journal: JournalState;
+  /** A reader that began before `journal` may need entries that it hides. */
+  readonly haveReadersEnded: () => boolean;
+  readonly onStep: StepHook;
+};
 
 type PurgeOptions = {
   readonly purgeLog: () => Promise<void>;
@@ -60,7 +68,7 @@ export class JournalPurger {
   async purge({ purgeLog, onStep, includesGroups = false }: PurgeOptions): Promise<void> {
     const { archive } = this.#sources;
     const [journal, { expiredBefore }] = [this.#journal, archive];
-    const haveReadersEnded = archive.watchHolds();
+    const sweep = this.#startSweep(onStep);
     const trims = listTrimmedRanges(journal, archive.purgedTrim);
     const groups = includesGroups && this.hasGroupWork ? [toGroupRange(journal)] : [];
     // A repair may never come, and each attempt could cost a snapshot.
@@ -70,7 +78,7 @@ export class JournalPurger {
       this.#loggedTrim = countTrims(journal);
     } finally {
       // On a full disk, this frees the space for the next attempt's snapshot.
-      await this.#purgeArchive(journal, [...trims, ...groups], { haveReadersEnded, onStep });
+      await this.#purgeArchive(sweep, [...trims, ...groups]);
     }
     if (includesGroups) this.#purgedFloors = journal.groupFloors;
     if (!archive.holdsEntriesBefore(expiredBefore)) this.#purgedBefore = expiredBefore;
@@ -90,16 +98,14 @@ export class JournalPurger {
   async compact(onStep: StepHook): Promise<void> {
     const journal = this.#journal;
     if (!this.hasGroupWork || journal.groupFloors === this.#compactedFloors) return;
-    const haveReadersEnded = this.#sources.archive.watchHolds();
-    for await (const { lastSeq } of this.#findFiles(
-      [toGroupRange(journal)],
-      isWorthRewriting,
-      onStep,
-    )) {
-      await this.#waitFor(haveReadersEnded, onStep);
-      await this.#rewrite(journal, lastSeq);
-    }
+    await this.#rewriteFiles(this.#startSweep(onStep), [toGroupRange(journal)], isWorthRewriting);
     this.#compactedFloors = journal.groupFloors;
+  }
+
+  /** Deletes every hidden entry from the archive. It neither touches the log nor records progress. */
+  sweepArchive(onStep: StepHook): Promise<void> {
+    const trims = listTrimmedRanges(this.#journal, this.#sources.archive.purgedTrim);
+    return this.#purgeArchive(this.#startSweep(onStep), [...trims, toGroupRange(this.#journal)]);
   }
 
   get #journal(): JournalState {
@@ -112,20 +118,19 @@ export class JournalPurger {
     return expiredBefore > this.#purgedBefore || archive.holdsEntriesBefore(expiredBefore);
   }
 
-  async #purgeArchive(
-    journal: JournalState,
-    ranges: readonly SeqRange[],
-    { haveReadersEnded, onStep }: { haveReadersEnded: () => boolean; onStep: StepHook },
-  ): Promise<void> {
+  #startSweep(onStep: StepHook): Sweep {
+    return { journal: this.#journal, haveReadersEnded: this.#sources.archive.watchHolds(), onStep };
+  }
+
+  async #purgeArchive(sweep: Sweep, ranges: readonly SeqRange[]): Promise<void> {
     const { archive } = this.#sources;
     try {
       await archive.drop();
       await archive.rewriteOldestFile();
     } finally {
       // The copy of the oldest file may need the space that the others free.
-      if (ranges.length > 0) await this.#waitFor(haveReadersEnded, onStep);
-      for await (const { lastSeq } of this.#findFiles(ranges, holdsHidden, onStep))
-        await this.#rewrite(journal, lastSeq);
+      if (ranges.length > 0) await this.#waitForReaders(sweep);
+      await this.#rewriteFiles(sweep, ranges, holdsHidden);
     }
   }
 
@@ -137,27 +142,28 @@ export class JournalPurger {
     return this.#holdsDroppedEntries && (await logHoldsDroppedEntries(sources).catch(() => true));
   }
 
-  async *#findFiles(
+  /** A failure is thrown at the end, because a later file may free the space that an earlier one lacks. */
+  async #rewriteFiles(
+    sweep: Sweep,
     ranges: readonly SeqRange[],
     isDue: (tally: Tally) => boolean,
-    onStep: StepHook,
-  ): AsyncGenerator<SeqRange> {
+  ): Promise<void> {
     const { archive } = this.#sources;
-    let checkedCount = 0;
-    for (const file of archive.files.filter(file => overlapsAny(ranges, file))) {
-      if (++checkedCount % batchesPerTurn === 0) await onStep();
-      if (file.lastSeq < (archive.firstSeq ?? 1) || !isDue(await this.#usage.measurePart(file)))
-        continue;
-      await onStep();
-      yield file;
+    const failures: unknown[] = [];
+    const record = (error: unknown): undefined => void failures.push(error);
+    for (const [at, file] of archive.files.filter(file => overlapsAny(ranges, file)).entries()) {
+      if ((at + 1) % filesPerStep === 0) await sweep.onStep();
+      if (file.lastSeq < (archive.firstSeq ?? 1)) continue;
+      const tally = await this.#usage.measurePart(file).catch(record);
+      if (tally === undefined || !isDue(tally)) continue;
+      await sweep.onStep();
+      await this.#waitForReaders(sweep);
+      await archive
+        .rewrite(file.lastSeq, batches => removeTrimmed(sweep.journal, this.#pace(batches)))
+        .catch(record);
     }
     this.#usage.forgetRemoved();
-  }
-
-  #rewrite(journal: JournalState, seq: number): Promise<void> {
-    return this.#sources.archive.rewrite(seq, batches =>
-      removeTrimmed(journal, this.#pace(batches)),
-    );
+    if (failures.length > 0) throw failures[0];
   }
 
   /** One read of a file can hold 10,000 batches, and a write needs several turns of the event loop. */
@@ -169,7 +175,7 @@ export class JournalPurger {
     }
   }
 
-  async #waitFor(haveReadersEnded: () => boolean, onStep: StepHook): Promise<void> {
+  async #waitForReaders({ haveReadersEnded, onStep }: Sweep): Promise<void> {
     for (let waitCount = 0; !haveReadersEnded(); waitCount += 1) {
       if (waitCount === readerWaitsMax)
         throw new Error(
@@ -185,7 +191,7 @@ export class JournalPurger {
 
 const toGroupRange = ({ groupFloors }: JournalState): SeqRange => ({
   firstSeq: 1,
-  lastSeq: Math.max(...groupFloors.map(({ before }) => before)) - 1,
+  lastSeq: Math.max(1, ...groupFloors.map(({ before }) => before)) - 1,
 });
 
 const holdsHidden = ({ groups }: Tally): boolean => sumOf(groups.values(), 'hiddenBytes') > 0;
