@@ -192,4 +192,84 @@ export const backupMutants: readonly Mutant[] = [
     'continuous backup: a listing may end early',
     inFile('cli/backup/continuous/s3-response.ts', 'XMLValidator.validate(text) === true', 'true'),
   ),
+  mutant(
+    'continuous backup: a purge uses the newest base',
+    inFile(
+      'cli/backup/continuous/purge.ts',
+      'const [base] = catalog.listedBases;',
+      'const base = catalog.listedBases.at(-1);',
+    ),
+  ),
+  mutant(
+    'continuous backup: a purge uses a base within the kept period',
+    inFile('cli/backup/continuous/prune.ts', ' && logMs <= presentMs - task.keepMs', ''),
+  ),
+  mutant(
+    'continuous backup: a base from before a purge is restored',
+    inFile('cli/backup/continuous/catalog.ts', 'index >= purgedIndex', 'index >= 0'),
+  ),
+  mutant(
+    'continuous backup: a restore outlasts the purge of its point',
+    inFile('cli/backup/continuous/replay.ts', '    await readObject(store, base);', ''),
+  ),
+  mutant(
+    'continuous backup: a purge trusts a base that a rollback has discarded',
+    inFile(
+      'cli/backup/continuous/purge.ts',
+      '!(await this.#isStillHidden(hidden, batches))',
+      'false',
+    ),
+  ),
+  mutant(
+    'continuous backup: a purge trusts a state that lacks a part',
+    inFile('cli/backup/continuous/purge.ts', 'parts.length === state.parts', 'true'),
+  ),
+  mutant(
+    'continuous backup: a purge trusts an object that has changed',
+    inFile(
+      'cli/backup/continuous/purge.ts',
+      '[first, last, sizeBytes].join()',
+      '[first, last].join()',
+    ),
+  ),
+  mutant(
+    'continuous backup: a purge misses newly hidden entries without a stream',
+    inFile(
+      'cli/backup/continuous/hidden-entries.ts',
+      'compare(undefined, { first: 1, last: lastSeq });',
+      '',
+    ),
+  ),
+  mutant(
+    'continuous backup: a purge misses newly hidden streams',
+    inFile('cli/backup/continuous/hidden-entries.ts', 'compare(stream.name, stream);', ''),
+  ),
+  mutant(
+    'continuous backup: merged objects are deleted by the purge that merges them',
+    inFile(
+      'cli/backup/continuous/purge.ts',
+      'const clean = ',
+      'objects = await this.#removeCovered(objects, new Set(objects)); const clean = ',
+    ),
+  ),
+  mutant(
+    'continuous backup: merged objects are deleted although their replacement is damaged',
+    inFile(
+      'cli/backup/continuous/purge.ts',
+      '(await readItems(this.#task.inspector, cover)) === undefined',
+      'false',
+    ),
+  ),
+  mutant(
+    'continuous backup: objects are merged across a gap',
+    inFile('cli/backup/continuous/journal-merger.ts', 'left.last + 1 !== right.first || ', ''),
+  ),
+  mutant(
+    'continuous backup: a base replaces a merged object by the holes of the cluster',
+    inFile('cli/backup/continuous/target-writer.ts', 'damagedKeys.size > 0', 'false'),
+  ),
+  mutant(
+    'continuous backup: a purge leaves temporary files',
+    inFile('cli/backup/continuous/purge.ts', 'await this.#removeTemporaryFiles();', ''),
+  ),
 ];

@@ -20,10 +20,13 @@ export class Catalog {
   readonly folder: string;
   readonly objects: readonly BackupObject[];
   readonly log: readonly BackupObject<'log'>[];
+  /** Of the objects that start together, the shortest comes first. */
   readonly journal: readonly BackupObject<'journal'>[];
   readonly summaries: readonly BackupObject<'summary'>[];
   readonly fork: BackupObject<'fork'> | undefined;
-  /** All bases, including those that have lost objects. */
+  /** The newest purge. The journal objects no longer serve the bases before it. */
+  readonly purge: BackupObject<'purge'> | undefined;
+  /** All bases from that purge on, including those that have lost objects. */
   readonly listedBases: readonly Base[];
   /** The bases that have all their objects, oldest first. */
   readonly bases: readonly Base[];
@@ -37,11 +40,14 @@ export class Catalog {
     this.folder = folder;
     this.objects = objects.toSorted((a, b) => (a.key < b.key ? -1 : 1));
     this.log = this.#select('log');
-    this.journal = this.#select('journal');
+    this.journal = this.#select('journal').sort((a, b) => a.first - b.first || a.last - b.last);
     this.#stateParts = this.#select('state').sort((a, b) => a.part - b.part);
     this.summaries = this.#select('summary');
     this.fork = this.#select('fork').at(-1);
-    this.listedBases = this.#select('base');
+    this.purge = this.#select('purge').at(-1);
+    const purgedIndex = this.purge?.index ?? 0;
+    // A slow writer can complete such a base after the pruning.
+    this.listedBases = this.#select('base').filter(({ index }) => index >= purgedIndex);
     this.bases = this.listedBases
       .filter(base => this.#hasState(base) && (allowsJournalLoss || this.#hasJournal(base)))
       .sort((a, b) => a.index - b.index || a.toMs - b.toMs);
@@ -103,7 +109,7 @@ export class Catalog {
     return lost;
   }
 
-  listStateParts({ index, id }: Base): BackupObject<'state'>[] {
+  listStateParts({ index, id }: Pick<Base, 'index' | 'id'>): BackupObject<'state'>[] {
     return this.#stateParts.filter(part => part.index === index && part.id === id);
   }
 
@@ -149,6 +155,8 @@ export class Catalog {
     const firstKeptSeq = keptBases.reduce((seq, base) => Math.min(seq, base.firstSeq), Infinity);
     return this.objects.filter(object => {
       if (object.kind === 'journal') return object.last < firstKeptSeq;
+      // The next purge compares its base with that of the last one, and then deletes these.
+      if (isPurgeInput(object) && object.index === this.purge?.index) return false;
       return object.kind === 'log' ? object.last <= oldest.index : object.index < oldest.index;
     });
   }
@@ -181,6 +189,9 @@ export class Catalog {
     return ranges;
   }
 }
+
+export const isPurgeInput = (object: BackupObject): object is BackupObject<'purge' | 'state'> =>
+  object.kind === 'purge' || object.kind === 'state';
 
 /** Selects from sorted intervals, which may overlap, those that cover `from` to `through` or to a gap. */
 export function findChain<Link extends Interval>(

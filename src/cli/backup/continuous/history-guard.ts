@@ -111,10 +111,10 @@ export class HistoryGuard {
   async #refuse({ folder, fork, lastIndex }: Catalog, subject: string): Promise<never> {
     const { store } = this.#writer;
     const record = await (fork
-      ? Promise.resolve(fork.key)
+      ? Promise.resolve(fork)
       : this.#writer.write('fork', { index: lastIndex }, {})
     ).then(
-      key => `${key} records this`,
+      ({ key }) => `${key} records this`,
       (error: Error) => `this could not be recorded: ${error.message}`,
     );
     throw new ForkedLogError(

@@ -46,7 +46,7 @@ export class Inspector {
       if (!(error instanceof StoreError) || error.isTransient) throw error;
       if (!this.#hasWarned)
         this.#report(
-          `warning: the backup cannot check stored objects for damage: ${error.message}`,
+          `warning: the backup cannot check stored objects for damage, or remove trimmed entries from them: ${error.message}`,
         );
       this.#hasWarned = true;
       return undefined;

@@ -1,7 +1,7 @@
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { type Codec, decode, encode, type ValueOf } from '../../../common/codec/codec.ts';
-import { bytes, fields, list, text } from '../../../common/codec/codecs.ts';
+import { bytes, count, fields, list, text } from '../../../common/codec/codecs.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { logSegmentCodec } from '../../../formats/log-page.ts';
@@ -10,7 +10,7 @@ import type { ListedObject, ObjectStore } from './store.ts';
 /*
  * The stored format of a continuous backup; docs/internals/storage.md describes it. A key is
  * `CLUSTER_ID/KIND-NUMBER-...-NUMBER.v1.gz`, so one listing shows what can be restored. Two objects
- * with the same key are interchangeable, which is why writers need no lock.
+ * with the same key are interchangeable for every stored point, which is why writers need no lock.
  */
 
 const formatVersion = 1;
@@ -39,6 +39,16 @@ const kinds = {
   summary: {
     numbers: ['index', 'id', 'logMs', 'seq', 'digest', 'checkedSeq'],
     codec: fields({}),
+  },
+  /**
+   * Records that journal objects may lack the entries that a base hides, so no earlier base can be
+   * restored. It lists the objects that are known to have none of those entries.
+   */
+  purge: {
+    numbers: ['index', 'id', 'parts'],
+    codec: list(fields({ first: count(), last: count(), sizeBytes: count() }), {
+      max: Number.MAX_SAFE_INTEGER,
+    }),
   },
   /** Records that a cluster with this ID contradicted the target, which ended at `index`. */
   fork: { numbers: ['index'], codec: fields({}) },
@@ -103,12 +113,11 @@ export class ObjectWriter {
     this.clusterId = clusterId;
   }
 
-  /** Returns the object's key. */
   async write<Kind extends ObjectKind>(
     kind: Kind,
     numbers: Numbers<Kind>,
     content: Content<Kind>,
-  ): Promise<string> {
+  ): Promise<ListedObject> {
     const values = kinds[kind].numbers.map(name => Math.ceil(numbers[name as keyof Numbers<Kind>]));
     const [first, ...others] = values;
     const name = [kind, String(first).padStart(16, '0'), ...others].join('-');
@@ -116,7 +125,7 @@ export class ObjectWriter {
     const compressed = await promisify(gzip)(encode(withKey(kind), { key, content }), zlibOptions);
     await this.store.put(key, compressed);
     this.uploadedBytes += compressed.length;
-    return key;
+    return { key, sizeBytes: compressed.length };
   }
 }
 

@@ -7,7 +7,7 @@ import type { Source } from './source.ts';
 import type { ListedObject, ObjectStore } from './store.ts';
 import { summarizeCluster } from './summary.ts';
 
-type PruneTask = {
+export type PruneTask = {
   readonly source: Source;
   readonly store: ObjectStore;
   readonly inspector: Inspector;
@@ -24,20 +24,36 @@ export const getBaseIntervalMs = (keepMs = Number.POSITIVE_INFINITY): number =>
 export async function prune(task: PruneTask, catalog: Catalog): Promise<Set<string>> {
   const oldest = await findOldestNeededBase(task, catalog);
   const expired = oldest === undefined ? [] : catalog.listExpired(oldest);
+  // Bases go first, so that an interruption leaves none that looks damaged.
+  for (const object of expired) if (object.kind === 'base') await removeObjects(task, [object]);
+  await removeObjects(
+    task,
+    expired.filter(({ kind }) => kind !== 'base'),
+  );
+  return new Set(expired.map(({ key }) => key));
+}
+
+export async function removeObjects(
+  task: PruneTask,
+  objects: readonly ListedObject[],
+): Promise<void> {
   const limit = pLimit(concurrentRequestsMax);
   const remove = ({ key }: ListedObject): Promise<void> => {
     task.signal.throwIfAborted();
     return task.store.remove(key);
   };
-  // Bases go first, so that an interruption leaves none that looks damaged.
-  for (const object of expired) if (object.kind === 'base') await remove(object);
-  await limit
-    .map(
-      expired.filter(({ kind }) => kind !== 'base'),
-      remove,
-    )
-    .finally(() => limit.clearQueue());
-  return new Set(expired.map(({ key }) => key));
+  await limit.map(objects, remove).finally(() => limit.clearQueue());
+}
+
+/** Whether a base is older than `keepMs`. The points of that period may still need it. */
+export async function isBeforeCutoff(
+  task: PruneTask,
+  catalog: Catalog,
+  base: Base,
+): Promise<boolean> {
+  const presentMs = await readPresentMs(task, catalog, catalog.bases.at(-1) ?? base);
+  const logMs = await task.inspector.readLogTimeMs(catalog, base);
+  return logMs !== undefined && logMs <= presentMs - task.keepMs;
 }
 
 /** Measures ages in log time, which no wall clock can move, and which is never ahead of real time. */

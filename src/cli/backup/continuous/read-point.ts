@@ -27,6 +27,7 @@ export async function readPoint<Result>(
   const { report } = options;
   const { index, catalog: listed } = await locate(options, requested);
   for (const warning of listed.listWarnings()) report(`warning: ${warning}`);
+  const damagedKeys = new Set<string>();
   for (let catalog = listed; ; ) {
     const base = findBase(catalog, index) ?? findIncompleteBase(options, catalog, index);
     try {
@@ -48,7 +49,9 @@ export async function readPoint<Result>(
     } catch (error) {
       if (!(error instanceof DamagedObjectError)) throw error;
       report(error.message);
-      catalog = catalog.without(new Set([error.key]));
+      damagedKeys.add(error.key);
+      // A running backup may have replaced the object by one that the last listing lacks.
+      catalog = (await Catalog.read(options.store, catalog.folder)).without(damagedKeys);
     }
   }
 }

@@ -169,6 +169,8 @@ export class Replay {
         .filter(({ firstSeq }) => firstSeq <= base.lastSeq)
         .map(batch => clipHole(batch, base.lastSeq));
     }
+    // A purge deletes the older bases first. If ours is gone, the objects may have lacked entries.
+    await readObject(store, base);
     const positions = appends[Symbol.iterator]();
     let position: AppendPosition | undefined = positions.next().value;
     if (position === undefined) return;

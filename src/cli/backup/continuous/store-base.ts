@@ -8,6 +8,7 @@ import type { Catalog } from './catalog.ts';
 import type { LogStart } from './log-buffer.ts';
 import { type ObjectWriter, objectTargetBytes } from './objects.ts';
 import type { Source } from './source.ts';
+import type { ListedObject } from './store.ts';
 import { digestEntry, readClock, requireCluster } from './summary.ts';
 
 type BaseTask = {
@@ -139,7 +140,7 @@ class JournalUpload {
   }
 }
 
-type WriteItems = (items: readonly Uint8Array[], objectNumber: number) => Promise<string>;
+type WriteItems = (items: readonly Uint8Array[], objectNumber: number) => Promise<ListedObject>;
 
 /** Collects items until they fill an object. */
 class ItemPacker {
@@ -164,7 +165,8 @@ class ItemPacker {
 
   async flush(): Promise<void> {
     if (this.isEmpty) return;
-    this.keys.push(await this.#write(this.#items.splice(0), this.keys.length));
+    const { key } = await this.#write(this.#items.splice(0), this.keys.length);
+    this.keys.push(key);
     this.#sizeBytes = 0;
   }
 }

@@ -5,7 +5,8 @@ import { HistoryGuard } from './history-guard.ts';
 import { Inspector } from './inspector.ts';
 import { LogBuffer, type LogStart } from './log-buffer.ts';
 import { ObjectWriter } from './objects.ts';
-import { getBaseIntervalMs, prune } from './prune.ts';
+import { getBaseIntervalMs, type PruneTask, prune } from './prune.ts';
+import { purge } from './purge.ts';
 import type { Source } from './source.ts';
 import { type ObjectStore, StoreError } from './store.ts';
 import { storeBase } from './store-base.ts';
@@ -76,21 +77,22 @@ export class TargetWriter {
       this.#options.report(
         `log entry ${storedIndex} cannot be restored without a new base: objects are missing`,
       );
-    else if (!this.#isBaseDue(catalog)) return this.#prune(catalog);
+    else if (!this.#isBaseDue(catalog)) return this.#applyKeep(catalog);
     await this.#guard.check(catalog);
-    await this.#storeBase(catalog);
-    return this.#prune(await this.#readCatalog());
+    await this.#storeBase(catalog).catch(async error => {
+      // The target may be full.
+      if (error instanceof StoreError && !error.isTransient) await this.makeRoom();
+      throw error;
+    });
+    return this.#applyKeep(await this.#readCatalog());
   }
 
-  /** Prunes before an upload, which a full target would refuse. A failure does not prevent the upload. */
-  async makeRoom(catalog?: Catalog): Promise<void> {
+  /** Frees space before an upload, which a full target would refuse. A failure does not prevent the upload. */
+  async makeRoom(): Promise<void> {
     if (this.#options.keepMs === undefined) return;
-    try {
-      await this.#prune(catalog ?? (await this.#readCatalog()));
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      this.#options.report(`cannot delete old objects: ${error.message}`);
-    }
+    await this.#readCatalog()
+      .then(catalog => this.#applyKeep(catalog))
+      .catch(this.#reportStoreError);
   }
 
   /** Whether the target has lost all its bases. This costs one request, unlike a full listing. */
@@ -99,16 +101,30 @@ export class TargetWriter {
     return (await store.list(`${clusterId}/base-`)).length === 0;
   }
 
-  async #prune(catalog: Catalog): Promise<Catalog> {
+  /** Prunes and purges. The newest base must belong to the cluster's present history. */
+  async #applyKeep(listed: Catalog): Promise<Catalog> {
     const { keepMs, report } = this.#options;
-    if (keepMs === undefined) return catalog;
-    const { clusterId } = this.objects;
-    const keys = await prune(
-      { ...this.#options, keepMs, clusterId, inspector: this.#inspector },
-      catalog,
-    );
-    if (keys.size > 0) report(`deleted ${keys.size} objects that are older than --keep`);
+    if (keepMs === undefined) return listed;
+    const catalog = await this.#prune(listed, keepMs);
+    await purge({ ...this.#toPruneTask(keepMs), writer: this.objects, report }, catalog);
+    return catalog;
+  }
+
+  async #prune(catalog: Catalog, keepMs: number): Promise<Catalog> {
+    const keys = await prune(this.#toPruneTask(keepMs), catalog);
+    if (keys.size > 0)
+      this.#options.report(`deleted ${keys.size} objects that are older than --keep`);
     return catalog.without(keys);
+  }
+
+  readonly #reportStoreError = (error: unknown): void => {
+    if (!(error instanceof StoreError)) throw error;
+    this.#options.report(`cannot delete old objects: ${error.message}`);
+  };
+
+  #toPruneTask(keepMs: number): PruneTask {
+    const { clusterId } = this.objects;
+    return { ...this.#options, keepMs, clusterId, inspector: this.#inspector };
   }
 
   #readCatalog(): Promise<Catalog> {
@@ -152,11 +168,13 @@ export class TargetWriter {
 
   async #storeBase(listed: Catalog, onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {
     const { source, signal, report, keepMs } = this.#options;
-    await this.makeRoom(listed);
-    const catalog = keepMs === undefined ? listed : await this.#readCatalog();
+    if (keepMs !== undefined) await this.#prune(listed, keepMs).catch(this.#reportStoreError);
+    let catalog = keepMs === undefined ? listed : await this.#readCatalog();
     // A caller that waits for the buffer has a gap that grows meanwhile.
     const checkedSeq = await this.#inspector.checkJournal(catalog, onBuffer !== undefined);
     const { damagedKeys } = this.#inspector;
+    // Another writer may have merged a missing object. The cluster's copy could have more holes.
+    if (damagedKeys.size > 0) catalog = await this.#readCatalog();
     let buffer: LogBuffer | undefined;
     const onStart = (position: LogStart): void => {
       report(`storing a base at log entry ${position.index}`);
@@ -182,7 +200,7 @@ export class TargetWriter {
   #isBaseDue(catalog: Catalog): boolean {
     const base = catalog.bases.at(-1);
     if (base === undefined || base.index !== catalog.listedBases.at(-1)?.index) return true;
-    if (catalog.journal.some(({ key }) => this.#inspector.damagedKeys.has(key))) return true;
+    if (catalog.without(this.#inspector.damagedKeys).listLostEntries(base).length > 0) return true;
     const segments = findChain(catalog.log, base.index + 1);
     const logBytes = sumSizes(segments);
     // A step back does not count, and a step forward only brings the next base early.

@@ -15,7 +15,9 @@ export async function verifyCatalog(options: ReaderOptions, listed: Catalog) {
     if (result.problems.length === 0 || attempt === attemptsMax) return result;
     // Objects that a running backup has pruned meanwhile are not lost.
     const current = await Catalog.read(options.store, catalog.folder);
-    if (listBaseKeys(current) === listBaseKeys(catalog)) return result;
+    const keys = new Set(current.objects.map(({ key }) => key));
+    const hasAll = catalog.objects.every(({ key, isPartial }) => isPartial || keys.has(key));
+    if (hasAll && listBaseKeys(current) === listBaseKeys(catalog)) return result;
     catalog = current;
   }
 }

@@ -18,6 +18,7 @@ import { clockCases } from './clock-cases.ts';
 import { damageCases } from './damage-cases.ts';
 import { forkCases } from './fork-cases.ts';
 import { BackedUpLog, createHistory, listIntervals, whileFollowing } from './harness.ts';
+import { purgeCases } from './purge-cases.ts';
 import { s3Cases } from './s3-cases.ts';
 
 function waitForMore(log: BackedUpLog, counter: 'recordCount' | 'pullCount', count: number) {
@@ -56,6 +57,7 @@ export const continuousBackupCases: readonly Case[] = [
   ...clockCases,
   ...forkCases,
   ...damageCases,
+  ...purgeCases,
   ...s3Cases,
   {
     title: 'every stored index and time restores the state and the journal of that point',

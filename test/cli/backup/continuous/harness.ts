@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { gunzipSync } from 'node:zlib';
 import { Catalog } from '../../../../src/cli/backup/continuous/catalog.ts';
 import { followCluster } from '../../../../src/cli/backup/continuous/follow.ts';
 import {
@@ -19,9 +20,10 @@ import { runToEnd } from '../../../../src/common/steps.ts';
 import type { Position } from '../../../../src/common/types.ts';
 import { dayMs } from '../../../../src/common/units.ts';
 import type { BackupItem } from '../../../../src/formats/backup-items.ts';
-import { type ArchivedBatch, sliceBatch } from '../../../../src/formats/journal-batch.ts';
+import { type ArchivedBatch, isHole, sliceBatch } from '../../../../src/formats/journal-batch.ts';
 import type { LogPage } from '../../../../src/formats/log-page.ts';
 import { hashScheme, hashState } from '../../../../src/host/integrity/hash-state.ts';
+import { hideTrimmed } from '../../../../src/host/journal/trimmed-entries.ts';
 import {
   captureState,
   StateBuilder,
@@ -45,7 +47,8 @@ export async function loadItems({ items }: Pick<DecodedBackup, 'items'>) {
   const journal: unknown[] = [];
   for await (const item of items) {
     if (item.type === 'record') builder.add(item.bytes);
-    else journal.push(...JSON.parse(Buffer.from(item.batch.data).toString()));
+    else if (!isHole(item.batch))
+      journal.push(...JSON.parse(Buffer.from(item.batch.data).toString()));
   }
   return { state: builder.finish(), journal };
 }
@@ -102,12 +105,24 @@ export class MemoryStore implements ObjectStore {
   }
 }
 
+export type JournalObject = {
+  readonly seq: number;
+  readonly history: number;
+  readonly stream?: string;
+};
+/** A model of a trim, which does not share the servers' code. */
+type Trim = {
+  readonly index: number;
+  readonly before: number;
+  readonly matches: (stream: string) => boolean;
+};
+
 /** The state machines as the source of a backup. It remembers the data at every log index. */
 export class BackedUpLog extends LogHarness implements Source {
   readonly store: MemoryStore;
   readonly clusterId: string;
   readonly entries: LogPage['entries'][number][] = [];
-  readonly points = new Map<number, { hash: string; journal: unknown[] }>();
+  readonly points = new Map<number, { hash: string; journal: JournalObject[] }>();
   readonly reports: string[] = [];
   compactedIndex = 0;
   recordCount = 0;
@@ -115,7 +130,8 @@ export class BackedUpLog extends LogHarness implements Source {
   /** Whether a base has the whole journal, as from a server of 0.6.0. */
   isOld = false;
   #batches: ArchivedBatch[] = [];
-  readonly #objects: unknown[] = [];
+  readonly #objects: JournalObject[] = [];
+  #trims: Trim[] = [];
   #rollbackCount = 0;
 
   constructor(store = new MemoryStore(), clusterId = 'a') {
@@ -148,22 +164,90 @@ export class BackedUpLog extends LogHarness implements Source {
     this.entries.push({ index, term, ...content });
     this.points.set(index, {
       hash: computeHash(this.state),
-      journal: this.#objects.slice(journal.firstSeq - 1, journal.lastSeq),
+      journal: this.#objects
+        .slice(journal.firstSeq - 1, journal.lastSeq)
+        .filter(({ seq, stream = '' }) =>
+          this.#trims.every(({ before, matches }) => seq >= before || !matches(stream)),
+        ),
     });
   }
 
   /** Each write sets a key and appends two journal entries that hold their number and history. */
-  write(count = 1): this {
+  write(count = 1, stream?: string): this {
     for (let done = 0; done < count; done += 1) {
       const firstSeq = this.journal.lastSeq + 1;
-      const objects = [firstSeq, firstSeq + 1].map(seq => ({ seq, history: this.#rollbackCount }));
+      const objects = [firstSeq, firstSeq + 1].map(seq => ({
+        seq,
+        history: this.#rollbackCount,
+        ...(stream && { stream }),
+      }));
       const json = JSON.stringify(objects);
-      this.#objects.push(objects[0], objects[1]);
-      this.do(putKey(`k${firstSeq % 5}`, `${firstSeq}`), append(`${firstSeq}`, 2, json));
+      this.#objects.push(...objects);
+      const [batchId, data] = [`${firstSeq}`, Buffer.from(json)];
+      this.do(
+        putKey(`k${firstSeq % 5}`, `${firstSeq}`),
+        stream === undefined
+          ? append(batchId, 2, json)
+          : {
+              op: 'journal.appendToStream',
+              batchId,
+              count: 2,
+              data,
+              stream,
+              after: undefined,
+              history: undefined,
+            },
+      );
       const { index, term, wallMs } = this;
-      this.#batches.push({ index, term, wallMs, firstSeq, count: 2, data: Buffer.from(json) });
+      this.#batches.push({ index, term, wallMs, firstSeq, count: 2, data, stream });
     }
     return this;
+  }
+
+  /** Trims a stream, or a prefix if the name ends with a slash. */
+  trim(name: string, before = this.journal.lastSeq + 1): this {
+    const isPrefix = name.endsWith('/');
+    const matches = (stream: string) => (isPrefix ? stream.startsWith(name) : stream === name);
+    this.#trims.push({ index: this.index + 1, before, matches });
+    this.do({ op: 'journal.trimStreams', name, isPrefix, before });
+    return this;
+  }
+
+  /** Hides the entries of a rule's group, or with '' those of no rule, as the leader would. */
+  expireGroup(group: string, before = this.journal.lastSeq + 1): this {
+    const { rules, ruleVersion } = this.journal;
+    const prefixes = ['', ...rules.values().map(({ prefix }) => prefix)];
+    const matches = (stream: string) =>
+      prefixes.findLast(prefix => stream.startsWith(prefix)) === group;
+    this.#trims.push({ index: this.index + 1, before, matches });
+    this.tick([
+      { op: 'journal.trimGroup', group, before, ruleVersion, isWholePrefix: false, unread: [] },
+    ]);
+    return this;
+  }
+
+  /** Lets more than `keepMs` pass twice, with a backup each time. */
+  async outlast(keepMs: number): Promise<void> {
+    for (let round = 0; round < 2; round += 1) {
+      this.wallMs += keepMs;
+      this.tick();
+      await this.backUp(keepMs);
+    }
+  }
+
+  /** Lists the journal entries of which the target has a copy, although the cluster hides them. */
+  listLeftovers(): string[] {
+    const visible = new Set(
+      this.points.get(this.index)?.journal.map(entry => JSON.stringify(entry)),
+    );
+    return [...this.store.objects.values()]
+      .flatMap(
+        bytes =>
+          gunzipSync(bytes)
+            .toString()
+            .match(/{"seq":.*?}/g) ?? [],
+      )
+      .filter(json => !visible.has(json));
   }
 
   stepClock(stepMs: number): this {
@@ -196,6 +280,7 @@ export class BackedUpLog extends LogHarness implements Source {
     for (const entry of this.entries) applyEntry(this.state, entry as never);
     this.#objects.length = this.journal.lastSeq;
     this.#batches = this.#batches.filter(batch => batch.index <= index);
+    this.#trims = this.#trims.filter(trim => trim.index <= index);
     this.compactedIndex = Math.min(this.compactedIndex, index);
     this.open();
     return this;
@@ -216,9 +301,12 @@ export class BackedUpLog extends LogHarness implements Source {
     const firstSeq = Math.max(retainedSeq, isOld ? 1 : Math.min(fromSeq, lastSeq + 1));
     const records = captureState(this.state);
     const batches = this.#batches.filter(batch => batch.firstSeq + batch.count > firstSeq);
+    async function* listBatches(): AsyncGenerator<ArchivedBatch> {
+      for (const batch of batches) yield sliceBatch(batch, firstSeq);
+    }
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of records) yield { type: 'record', bytes, keys: 0 };
-      for (const batch of batches) yield { type: 'batch', batch: sliceBatch(batch, firstSeq) };
+      for await (const batch of hideTrimmed(journal, listBatches())) yield { type: 'batch', batch };
     }
     const header = {
       clusterName: 'test',
