@@ -99,7 +99,13 @@ async function readPage(context: ServerContext, after: number | undefined): Prom
     appliedIndex,
     checkpoint: agreedCheckpoint && { ...agreedCheckpoint, scheme: hashScheme },
   } as Omit<LogPage, 'previousTerm' | 'entries'>;
-  if (after === undefined || after + 1 < log.firstIndex || after > appliedIndex)
+  // The files can begin with entries whose terms the replica has dropped.
+  const baseIndex = host.view().committedPositionNear(0 as LogIndex).index;
+  if (
+    after === undefined ||
+    after < Math.max(baseIndex, log.firstIndex - 1) ||
+    after > appliedIndex
+  )
     return { ...page, previousTerm: undefined, entries: [] };
   const previousTerm = host.view().positionAt(after as LogIndex).term;
   if (after === appliedIndex) return { ...page, previousTerm, entries: [] };
