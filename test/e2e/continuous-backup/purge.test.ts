@@ -47,6 +47,7 @@ async function checkPurge(t: ExecutionContext, { program, trim, s3 }: Scenario):
   await backUp(program);
   t.like(await cluster.send('POST', '/v1/entries/trim', JSON.stringify(trim)), { status: 200 });
   await cluster.put([{ order: 2 }], {}, '/put_all?stream=orders/2');
+  // The next run compares this base with a log whose files begin before the server's snapshot.
   await backUp(current, '--keep', '1h');
   t.is(await countCopies(), 1);
   await until(
