@@ -32,6 +32,7 @@ class Trial {
   /** Whether the disks may be rolled back and objects damaged. */
   readonly #isHarsh: boolean;
   readonly #damaged: BackupObject[] = [];
+  readonly #unrepairable = new Set<number>();
 
   constructor(seed: number, outcomes: Set<string>) {
     this.#random = new Random(seed);
@@ -52,6 +53,7 @@ class Trial {
           log.write(1, streams[random.below(streams.length)]);
         if (random.chance(0.5)) this.#hideEntries();
       }
+      this.#noteUnrepairable();
       const promised = await this.#listStored(keepMs);
       const isComplete = await this.#backUpBesideOthers();
       const stored = await this.#listStored();
@@ -195,15 +197,15 @@ class Trial {
   }
 
   /** The cluster cannot replace the entries of a damaged object that it has hidden meanwhile. */
+  #noteUnrepairable(): void {
+    const visible = this.#log.points.get(this.#log.index)?.journal.map(({ seq }) => seq) ?? [];
+    for (const object of this.#damaged.filter(object => object.kind === 'journal'))
+      for (let seq = object.first; seq <= object.last; seq += 1)
+        if (!visible.includes(seq)) this.#unrepairable.add(seq);
+  }
+
   #withoutUnrepairable(entries: readonly JournalObject[]): JournalObject[] {
-    const visible = this.#log.points.get(this.#log.index)?.journal ?? [];
-    const wasDamaged = (seq: number): boolean =>
-      this.#damaged.some(
-        object => object.kind === 'journal' && object.first <= seq && seq <= object.last,
-      );
-    return entries.filter(
-      ({ seq }) => !wasDamaged(seq) || visible.some(entry => entry.seq === seq),
-    );
+    return entries.filter(({ seq }) => !this.#unrepairable.has(seq));
   }
 
   /** Returns the restored index, those that a refusal offers, or undefined for another reason. */
