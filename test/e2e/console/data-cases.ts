@@ -190,6 +190,9 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.review('consumers');
     await tab.page.goto(tab.page.url().replace(/#.*/, '#/data/streams'));
     await tab.row('Streams', markup).waitFor();
+    await api('PUT /v1/retention', { prefix: 'orders/', maxAgeMs: 86_400_000, maxBytes: 2 ** 30 });
+    await tab.row('Retention', /orders\/.*1 GiB/).waitFor();
+    await tab.row('Retention', 'Without a rule').waitFor();
     await tab.review('streams');
     await tab.follow('orders/17');
     await tab.row('Entries', '"step":59').waitFor();
