@@ -248,8 +248,8 @@ export const backupMutants: readonly Mutant[] = [
     'continuous backup: merged objects are deleted by the purge that merges them',
     inFile(
       'cli/backup/continuous/purge.ts',
-      'if (isResumed && recorded.length === objects.length) return;',
-      'if (isResumed) return void (await this.#removeCovered(objects, new Set(recorded)));',
+      'recorded.length === objects.length) return;',
+      'recorded.length === objects.length) return void (await this.#removeCovered(objects, new Set(recorded)));',
     ),
   ),
   mutant(
