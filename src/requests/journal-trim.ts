@@ -58,7 +58,10 @@ export async function runTrim(
     await client.transact(singleOperation({ op: 'journal.markQuiet', ranges: plan.quietRanges }), {
       timeoutMs,
     });
-  return { ...body, ...(await trimOldest(plan.before, write)) };
+  const result = await trimOldest(plan.before, write);
+  // The operation counts numbers, including those of entries that were trimmed by stream.
+  const isCounted = plan.streamCount !== undefined && result.trimmed > 0;
+  return { ...body, ...result, ...(isCounted && { trimmed: body.trimmed }) };
 }
 
 const describePlan = (plan: TrimPlan, hasFilter: boolean): TrimBody => ({

@@ -31,7 +31,7 @@ export const promiseMutants: readonly Mutant[] = [
   ),
   mutant(
     'clients: a consumer stores its position after a handler has left its batch',
-    inFile('sdk/client/consumer.ts', '!hasFinished && commits.length === 0', 'false'),
+    inFile('sdk/client/handler-runner.ts', '!hasFinished && commits.length === 0', 'false'),
   ),
   mutant(
     "clients: a consumer skips the entries that the application's database has lost",

@@ -239,9 +239,15 @@ export const retentionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'a consumer loses entries without a record',
-    'machines/journal/missed-entries.ts',
-    'next > last) return',
-    'next >= last) return',
+    'machines/journal/retention-state.ts',
+    'first > last) return',
+    'first >= last) return',
+  ),
+  retentionMutant(
+    'a consumer moves back to hidden entries without a record',
+    'machines/journal/consumers.ts',
+    'if (next < consumer.next)',
+    'if (false)',
   ),
   retentionMutant(
     'a read ahead survives the trim of a group',

@@ -143,7 +143,7 @@ export const journalGroup = {
       permission: 'locks:write',
       query: consumersQuery.required(),
       inputs: { name: 'The consumer.' },
-      responses: () => ({ 200: z.object({ existed: z.boolean(), leader }) }),
+      responses: () => ({ 200: z.object({ leader }) }),
       errors: ['consumerNotFound'],
     },
     'POST /v1/entries/trim': {

@@ -73,12 +73,8 @@ export function moveConsumer(
 /** `gossip-raft consumer accept-loss NAME`. */
 export const acceptLoss = (name: string, options: ClientOptions): Promise<void> =>
   withJournal(options, async api => {
-    const { existed } = await api.call('DELETE /v1/consumers/missed', {
-      query: { name },
-      expects: 'existed',
-    });
-    const text = existed ? `accepted the loss of ${name}` : `${name} has missed no entries`;
-    printResult(options, { name, existed }, text);
+    await api.call('DELETE /v1/consumers/missed', { query: { name }, expects: 'leader' });
+    printResult(options, { name }, `${name} is no longer reported for missed entries`);
   });
 
 /** `gossip-raft consumer remove NAME`. */

@@ -9,7 +9,7 @@ import type { ClientOptions } from '../support/access.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { describeLimits, formatAge } from './retention-text.ts';
-import { describeTrim, warnOfPattern } from './trim.ts';
+import { describeTrim, isInteractive, warnFirst, warnOfPattern } from './trim.ts';
 
 /* `gossip-raft retention`: the rules by which the leader trims prefixes. */
 
@@ -81,6 +81,11 @@ export function setRule(prefix: string, maxAgeMs: number, options: SetOptions): 
     const text = `the streams that start with "${prefix}" now keep their entries for ${describeLimits({ maxAgeMs, maxBytes })}`;
     printResult(options, { prefix, max_age_ms: maxAgeMs, max_bytes: maxBytes }, text);
     if (loss !== undefined) printNotice(loss.replace('would', 'will'));
+    const outer = findOuterRule(list.rules, prefix);
+    if (outer?.max_bytes && maxBytes === undefined)
+      printNotice(
+        `warning: these entries do not count toward the size of the rule for "${outer.prefix}"; to limit them, pass --max-size`,
+      );
     await warnOfLimits(api, list);
   });
 }
@@ -161,13 +166,10 @@ async function warnOfOtherNames(api: Api, prefix: string): Promise<void> {
 
 export const removeRule = (prefix: string, options: ClientOptions): Promise<void> =>
   withRetention(options, async api => {
-    const { rules, rest, max_bytes: totalBytes } = await readList(api);
-    const outer = findLongest(
-      rules.filter(rule => rule.prefix !== prefix),
-      prefix,
-    );
-    const maxAgeMs = (outer ?? rest)?.max_age_ms;
-    const loss = maxAgeMs && (await previewAge(api, prefix, maxAgeMs).catch(() => undefined));
+    const warning = await previewRemoval(api, prefix);
+    if (warning !== undefined && isInteractive(options))
+      await warnFirst(warning, 'removing the rule');
+    else if (warning !== undefined) printNotice(warning);
     const { existed } = await api.call('DELETE /v1/retention', {
       query: { prefix },
       expects: 'existed',
@@ -175,11 +177,23 @@ export const removeRule = (prefix: string, options: ClientOptions): Promise<void
     if (!existed)
       throw new StartupError(`"${prefix}" has no rule; see "gossip-raft retention list"`);
     printResult(options, { prefix }, `removed the rule for "${prefix}"`);
-    const maxBytes = outer ? outer.max_bytes : totalBytes;
-    if (maxAgeMs === undefined && maxBytes === undefined) return;
-    const cause = outer ? `the rule for "${outer.prefix}"` : 'the limit on the whole journal';
-    printNotice(
-      `warning: ${cause} now keeps these entries only for ${describeLimits({ maxAgeMs, maxBytes })}`,
-    );
-    if (loss) printNotice(`warning: ${loss.replace('would', 'will')} within a minute`);
   });
+
+/** Says what deletes the entries of a prefix once its rule is gone, if anything does. */
+async function previewRemoval(api: Api, prefix: string): Promise<string | undefined> {
+  const { rules, rest, max_bytes: totalBytes } = await readList(api);
+  if (!rules.some(rule => rule.prefix === prefix)) return undefined;
+  const outer = findOuterRule(rules, prefix);
+  const [maxAgeMs, maxBytes] = [(outer ?? rest)?.max_age_ms, outer?.max_bytes ?? totalBytes];
+  if (maxAgeMs === undefined && maxBytes === undefined) return undefined;
+  const cause = outer ? `the rule for "${outer.prefix}"` : 'the limit on the whole journal';
+  const loss = maxAgeMs && (await previewAge(api, prefix, maxAgeMs).catch(() => undefined));
+  const limits = describeLimits({ maxAgeMs, maxBytes });
+  return `warning: ${cause} will keep these entries only for ${limits}${loss ? `; ${loss} at once` : ''}`;
+}
+
+const findOuterRule = (rules: RetentionList['rules'], prefix: string) =>
+  findLongest(
+    rules.filter(rule => rule.prefix !== prefix),
+    prefix,
+  );

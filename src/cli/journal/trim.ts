@@ -25,22 +25,40 @@ export function trimJournal(options: TrimOptions): Promise<void> {
     );
   return withJournal(options, async api => {
     const request = { stream, prefix, before, olderThanMs };
-    const isInteractive = process.stdin.isTTY && process.stdout.isTTY && !options.json;
-    const warning = isInteractive && !dryRun && (await previewLoss(api, request));
-    if (warning) {
-      // A question would stop the scripts that run on a terminal.
-      printNotice(`${warning}\ntrimming in ${graceMs / 1000} s; press Ctrl-C to cancel`);
-      await wait(graceMs);
-    }
+    if (isInteractive(options) && !dryRun) await warnOfLoss(api, request);
     const { leader: _, ...result } = await api.call('POST /v1/entries/trim', {
       body: { ...request, dryRun },
       expects: 'trimmed',
     });
     printResult(options, result, describeTrim(options, result));
     if (result.trimmed === 0) warnOfPattern(options);
+    const ruleWarning = dryRun && (await describeRules(api, request));
+    if (ruleWarning) printNotice(ruleWarning);
     if (dryRun || isFiltered(options)) result.consumers?.map(formatWarning).forEach(printNotice);
     else if (result.trimmed > 0) await warnOfOvertakenConsumers(api);
   });
+}
+
+async function warnOfLoss(api: Api, request: TrimRequest): Promise<void> {
+  const warnings = [await previewLoss(api, request), await describeRules(api, request)];
+  if (warnings.some(Boolean)) await warnFirst(warnings.filter(Boolean).join('\n'), 'trimming');
+}
+
+export const isInteractive = ({ json }: ClientOptions): boolean =>
+  process.stdin.isTTY && process.stdout.isTTY && !json;
+
+/** Leaves time to cancel. A question would stop the scripts that run on a terminal. */
+export async function warnFirst(warning: string, action: string): Promise<void> {
+  printNotice(`${warning}\n${action} in ${graceMs / 1000} s; press Ctrl-C to cancel`);
+  await wait(graceMs);
+}
+
+/** Names the rules that a trim of the whole journal disregards. */
+async function describeRules(api: Api, request: TrimRequest): Promise<string | undefined> {
+  if (isFiltered(request)) return undefined;
+  const list = await api.call('GET /v1/retention', { expects: 'rules' }).catch(() => undefined);
+  const names = list?.rules.map(({ prefix }) => `"${prefix}"`).join(', ');
+  return names && `warning: without --prefix, a trim also deletes what these rules keep: ${names}`;
 }
 
 const formatWarning = (consumer: string): string =>

@@ -36,8 +36,8 @@ export const trimRoutes: readonly Route[] = [
     'DELETE /v1/consumers/missed',
     async (ctx, context, { query, ...options }) => {
       const acceptance = { op: 'journal.acceptLoss', ...query } as const;
-      const { answer, leader } = await runOperation(ctx, context, acceptance, options);
-      ctx.body = { existed: answer.existed, leader };
+      const { leader } = await runOperation(ctx, context, acceptance, options);
+      ctx.body = { leader };
     },
   ),
 ];

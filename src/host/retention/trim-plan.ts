@@ -4,8 +4,12 @@ import { mebibyte } from '../../common/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { toFloorKey } from '../../machines/journal/floors.ts';
 import { findGroup } from '../../machines/journal/groups.ts';
-import type { Unread } from '../../machines/journal/missed-entries.ts';
-import { findFirstKeptFor, type QuietRange } from '../../machines/journal/retention-state.ts';
+import {
+  findFirstKeptFor,
+  hasHoles,
+  type QuietRange,
+  type Unread,
+} from '../../machines/journal/retention-state.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
@@ -53,6 +57,8 @@ export async function planTrim(
   if (isFiltered(filter))
     return { ...plan, ...(await countEntries(sources, selection)), quietRanges: [] };
   const quietRanges = await findQuietRanges(sources, before);
+  if (hasHoles(getJournalState(sources.state)))
+    return { ...plan, ...(await countEntries(sources, selection)), quietRanges };
   return {
     ...plan,
     entryCount: Math.max(0, before - firstSeq),

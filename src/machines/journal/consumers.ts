@@ -17,6 +17,8 @@ import { operation, query, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
+import { findHighestGroupFloor } from './groups.ts';
+import { addMissed } from './retention-state.ts';
 import {
   type Consumer,
   findDivergence,
@@ -95,6 +97,7 @@ export const moveConsumer = operation({
     // A restore brings back the lock and the position, but perhaps not the entries just processed.
     draft.require(!findDivergence(draft.get(journalSlot), history, next - 1), 'consumerRestored');
     saveConsumer(draft, { ...consumer, next });
+    if (next < consumer.next) recordUnrepeatable(draft, consumer, next);
     clearError(draft, name);
     return {};
   },
@@ -148,6 +151,14 @@ function saveConsumer(draft: Draft, consumer: Consumer): void {
   const state = draft.get(journalSlot);
   draft.require(consumer.next <= state.lastSeq + 1, `futurePosition ${state.lastSeq + 1}`);
   draft.set(journalSlot, { ...state, consumers: state.consumers.with(consumer.name, consumer) });
+}
+
+/** A consumer that moves back cannot repeat the entries that retention has hidden since. */
+function recordUnrepeatable(draft: Draft, consumer: Consumer, first: number): void {
+  const state = draft.get(journalSlot);
+  const last = Math.min(consumer.next, findHighestGroupFloor(state.groupFloors, consumer)) - 1;
+  const missed = addMissed(state.missed, { name: consumer.name, first, last });
+  draft.set(journalSlot, { ...state, missed });
 }
 
 function clearError(draft: Draft, name: string): void {

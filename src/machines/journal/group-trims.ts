@@ -5,8 +5,8 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { query, stepwiseOperation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { groupCodec, raiseGroupFloor } from './groups.ts';
-import { recordMissed, unreadCodec } from './missed-entries.ts';
 import { leaderRules } from './retention.ts';
+import { addMissed, unreadCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
 import { forgetStreams, hasStreams, toNameRange } from './streams.ts';
@@ -36,7 +36,10 @@ export const trimGroup = stepwiseOperation({
     const isNeeded = ({ prefix }: { readonly prefix: string }): boolean =>
       prefix === '' || state.rules.has(prefix) || hasStreams(state, { prefix });
     const groupFloors = raiseGroupFloor(state.groupFloors, state.rules.values(), { group, before });
-    const missed = recordMissed(state, unread);
+    let { missed } = state;
+    // A consumer may have moved since the leader's search.
+    for (const { name, last } of unread)
+      missed = addMissed(missed, { name, first: state.consumers.get(name)?.next ?? 0, last });
     draft.set(journalSlot, { ...state, groupFloors: groupFloors.filter(isNeeded), missed });
     return {};
   },

@@ -1,6 +1,6 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, text } from '../../common/codec/codecs.ts';
-import { streamNameMaxBytes } from '../../common/journal-filter.ts';
+import { type StreamFilter, streamNameMaxBytes } from '../../common/journal-filter.ts';
 
 /*
  * Each retention rule is a group of entries, and an entry belongs to the rule with the longest
@@ -34,6 +34,15 @@ export function findLowestGroupFloor(floors: readonly GroupFloor[], prefix: stri
   for (const floor of floors)
     if (floor.prefix.startsWith(prefix)) lowest = Math.min(lowest, floor.before);
   return lowest;
+}
+
+/** Returns the number from which no group's trim has hidden an entry that passes a filter. */
+export function findHighestGroupFloor(
+  floors: readonly GroupFloor[],
+  { stream, prefix = '' }: StreamFilter,
+): number {
+  const inner = stream === undefined ? floors.filter(floor => floor.prefix.startsWith(prefix)) : [];
+  return Math.max(findGroupFloor(floors, stream ?? prefix), ...inner.map(({ before }) => before));
 }
 
 /** Returns the fewest floors that also hide the entries of `group` before `before`. */

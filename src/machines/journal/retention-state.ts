@@ -28,7 +28,26 @@ export const missedCodec = fields({
   first: count(),
   last: count(),
 });
-export type MissedEntries = ValueOf<typeof missedCodec>;
+type MissedEntries = ValueOf<typeof missedCodec>;
+
+/** Widens a consumer's range of missed entries. A position of 0 accepts whatever is the oldest. */
+export function addMissed(
+  missed: PersistentMap<MissedEntries>,
+  added: MissedEntries,
+): PersistentMap<MissedEntries> {
+  const { name, first, last } = added;
+  if (first === 0 || first > last) return missed;
+  const known = missed.get(name) ?? added;
+  return missed.with(name, {
+    name,
+    first: Math.min(known.first, first),
+    last: Math.max(known.last, last),
+  });
+}
+
+/** A consumer, and the last of its entries that a trim hides. */
+export const unreadCodec = fields({ name: text({ max: consumerNameMaxLength }), last: count() });
+export type Unread = ValueOf<typeof unreadCodec>;
 
 /** Entries whose times came from a wrong clock. They were appended no later than `wallMs`. */
 export const redatedFields = { first: count(), last: count(), wallMs: count() };

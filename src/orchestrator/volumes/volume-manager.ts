@@ -97,7 +97,7 @@ export class VolumeManager {
     if (refusal !== undefined) throw new Error(refusal);
     for (const volume of volumes) if (usesStore && volume.isMovable) await store.prepare(volume);
     signal.throwIfAborted();
-    return withVolumes(spec, imageVolumes, volumes);
+    return mountsAny ? withVolumes(spec, imageVolumes, volumes) : spec;
   }
 
   /**

@@ -4,11 +4,9 @@ import { consumerErrorMaxLength } from '../../common/consumer-limits.ts';
 import { copyOptions } from '../../common/copy-arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
-import { checkSurplus } from '../../common/errors/surplus-arguments.ts';
 import { toConsumerLock } from '../../common/journal-filter.ts';
-import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts';
+import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
-import { system } from '../../common/platform/system.ts';
 import { isError } from '../is-error.ts';
 import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { UnrepeatableError } from '../session/retry.ts';
@@ -22,27 +20,18 @@ import {
   type Operations,
 } from './consumer-options.ts';
 import { EntryWaiter } from './entry-waiter.ts';
-import { runToCompletion } from './handler-stop.ts';
+import { type Batch, HandlerRunner } from './handler-runner.ts';
 import { type LogPage, readPage } from './journal-entries.ts';
 import { defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
 import { LossReporter } from './loss-reporter.ts';
 import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
 import { ReadAhead } from './read-ahead.ts';
-import {
-  decodeTransaction,
-  prepareTransaction,
-  sendOperation,
-  sendPrepared,
-  type TxnRequest,
-  type TxnResult,
-} from './transaction.ts';
+import { decodeTransaction, sendOperation, sendPrepared, type TxnResult } from './transaction.ts';
 import type { ClientSession, ConsumerStatus } from './transport.ts';
 
 const noEffects: PreparedTransaction = { compare: [], success: [], failure: [] };
 const changed = { ready: false, changed: true, from: 0 };
-const effectsBesideDatabase =
-  'with "loadPosition", operations in the cluster could be lost or repeated, so this call had no effect; use a second consumer for them';
 const defaultLimit = 100;
 /** A failed consumer should not wait long to store its error. */
 const errorTimeoutMs = 3000;
@@ -62,9 +51,6 @@ const finalCodes: readonly unknown[] = [
 const getCode = (error: unknown): unknown =>
   error instanceof ClusterError || error instanceof RequestProblem ? error.code : undefined;
 
-/** A page, and the stored position from which it was read. */
-type Batch<Data> = LogPage<Data> & { readonly from: number; readonly end: number };
-
 /** The stored position, and the first unread entry. No entry between them passes the filter. */
 type Position = {
   readonly next: number;
@@ -76,7 +62,7 @@ type Position = {
 export class Consumer<Data> {
   readonly #session: ClientSession;
   readonly #name: string;
-  readonly #handler: ConsumerHandler<Data>;
+  readonly #runner: HandlerRunner<Data>;
   readonly #options: ConsumeOptions;
   readonly #scope: AbortScope;
   readonly #size: BatchSize;
@@ -99,8 +85,11 @@ export class Consumer<Data> {
   ) {
     this.#session = session;
     this.#name = name;
-    this.#handler = handler;
     this.#options = copyOptions(options);
+    this.#runner = new HandlerRunner(handler, this.#options, {
+      commit: (batch, request, lock) => this.#commit(batch, request, lock),
+      fail: error => this.#scope.abort(error),
+    });
     this.#size = new BatchSize(options.limit ?? defaultLimit);
     const { stream, prefix, timeoutMs } = options;
     this.#reader = new ReadAhead((range, signal) =>
@@ -173,7 +162,10 @@ export class Consumer<Data> {
       for (let position: Position | undefined; ; ) {
         const batch = await this.#readBatch(position ?? (await this.#readPosition(lock)), signal);
         position = await this.#process(batch, lock);
-        if (position !== undefined && this.#hasCaughtUp(batch)) return;
+        if (position !== undefined && this.#hasCaughtUp(batch)) {
+          if (await this.#isStored(batch, signal)) return;
+          position = undefined;
+        }
         if (position === undefined || batch.next !== undefined) waiter.stop();
         else
           position = await this.#waitForWork(
@@ -186,6 +178,11 @@ export class Consumer<Data> {
       waiter.stop();
       this.#reader.stop();
     }
+  }
+
+  /** A handler can return although its transaction has failed, and no later batch would reveal that. */
+  async #isStored({ end }: Batch<Data>, signal: AbortSignal): Promise<boolean> {
+    return this.#application === undefined || (await this.#application.load(signal)).next === end;
   }
 
   #hasCaughtUp({ next = Number.POSITIVE_INFINITY, last }: Batch<Data>): boolean {
@@ -272,6 +269,8 @@ export class Consumer<Data> {
       await this.#commit({ from: storedNext, end: next, history }, noEffects, lock);
       this.#storedError = undefined;
     }
+    const status = next < storedNext ? await this.#readStatus(lock.signal) : undefined;
+    if (status !== undefined) this.#losses.observe(status);
     return { next, from: next, history };
   }
 
@@ -292,7 +291,7 @@ export class Consumer<Data> {
       if (batch.entries.length > 0) {
         // At the position "oldest", a trim could remove a failed batch unnoticed.
         if (batch.from === 0) batch = await this.#moveToFirstEntry(batch, lock);
-        await this.#runWithDeadline(batch, lock);
+        await this.#runner.run(batch, lock);
       } else if (batch.end > batch.from) await this.#commit(batch, noEffects, lock);
     } catch (error) {
       await this.#recover(error, batch, lock);
@@ -348,61 +347,6 @@ export class Consumer<Data> {
     scope.abort();
   }
 
-  async #runWithDeadline(batch: Batch<Data>, lock: HeldLock): Promise<void> {
-    const { handlerTimeoutMs } = this.#options;
-    if (handlerTimeoutMs === undefined) return await this.#runHandler(batch, lock);
-    const deadline = new AbortController();
-    const scope = new AbortScope(lock.signal, deadline.signal);
-    const timer = system.setTimeout(() => {
-      const message = `the handler did not finish ${describeEntries(batch)} within ${handlerTimeoutMs} ms`;
-      deadline.abort(new HandlerTimeoutError(message));
-    }, handlerTimeoutMs);
-    try {
-      const run = this.#runHandler(batch, { ...lock, signal: scope.signal }, deadline.signal);
-      await unlessAborted(run, deadline.signal);
-    } finally {
-      system.clearTimeout(timer);
-      scope.detach();
-    }
-  }
-
-  async #runHandler(batch: Batch<Data>, lock: HeldLock, deadline?: AbortSignal): Promise<void> {
-    const commits: Promise<TxnResult<Operations, Operations>>[] = [];
-    const commit = (...args: CommitArguments) => {
-      const prepared = prepareCommit(args);
-      prepared.catch(() => undefined);
-      const call = Promise.allSettled(commits).then(async earlier => {
-        deadline?.throwIfAborted();
-        const misuse = earlier.some(hasSucceeded)
-          ? `the entries ${batch.entries[0]?.seq} to ${batch.end - 1} are already committed, so this call had no effect; pass the operations for all entries of a batch to one call`
-          : this.#application && args[0] !== undefined && effectsBesideDatabase;
-        if (!misuse) return this.#commit(batch, await prepared, lock);
-        const error = new InvalidArgumentError(`commit: ${misuse}`);
-        // A retry would get the next batch, and lose the rest of its effects in the same way.
-        this.#scope.abort(error);
-        throw error;
-      });
-      // The handler may not await the call. Its failure is reported below.
-      call.catch(() => undefined);
-      commits.push(call);
-      return call as never;
-    };
-    const { signal } = lock;
-    const { from, end, history } = batch;
-    signal.throwIfAborted();
-    // The handler may empty its array, which a retry needs.
-    const run = () => this.#handler([...batch.entries], { commit, signal, from, end, history });
-    try {
-      const hasFinished = await runToCompletion(run, signal, this.#options.signal);
-      if (!hasFinished && commits.length === 0) throw signal.reason;
-    } finally {
-      await Promise.allSettled(commits);
-    }
-    const { succeeded } = await (commits.at(-1) ?? (commit() as (typeof commits)[number]));
-    if (!succeeded)
-      throw new Error('a comparison of commit failed, so the position was not stored');
-  }
-
   async #commit(
     { from, end, history }: Pick<Batch<Data>, 'from' | 'end' | 'history'>,
     request: PreparedTransaction,
@@ -433,22 +377,4 @@ export class Consumer<Data> {
   }
 }
 
-type CommitArguments = [request?: TxnRequest<Operations, Operations>];
-
-/** Reads the arguments at once. It rejects instead of throwing, so that a mistake fails the batch. */
-const prepareCommit = (args: CommitArguments): Promise<PreparedTransaction> =>
-  new Promise(resolve => {
-    checkSurplus('commit', 1, args);
-    const [request = {}] = args;
-    resolve(prepareTransaction('commit', request));
-  });
-
-const hasSucceeded = (outcome: PromiseSettledResult<{ readonly succeeded: boolean }>): boolean =>
-  outcome.status === 'fulfilled' && outcome.value.succeeded;
-
 const findEnd = ({ next, last }: LogPage<unknown>): number => next ?? last + 1;
-
-const describeEntries = ({ entries }: LogPage<unknown>): string =>
-  entries.length === 1
-    ? `entry ${entries[0]?.seq}`
-    : `the entries ${entries[0]?.seq} to ${entries.at(-1)?.seq}`;

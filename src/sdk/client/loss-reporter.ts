@@ -5,7 +5,7 @@ import type { ConsumerStatus } from './transport.ts';
 export class LossReporter {
   readonly #readStatus: () => Promise<ConsumerStatus | undefined>;
   readonly #report: (error: ClusterError) => void;
-  #reportedLast = 0;
+  #reported: ConsumerStatus['missed'];
   #epoch: string | undefined;
 
   constructor(
@@ -17,8 +17,10 @@ export class LossReporter {
   }
 
   observe({ name, missed }: ConsumerStatus): void {
-    if (missed === undefined || missed.last === this.#reportedLast) return;
-    this.#reportedLast = missed.last;
+    const known = this.#reported;
+    this.#reported = missed;
+    if (missed === undefined || (missed.first === known?.first && missed.last === known.last))
+      return;
     const cause = `retention removed entries from ${missed.first} to ${missed.last} before the consumer "${name}" had processed them, and it continues without them`;
     const remedy = `to end this report, run "gossip-raft consumer accept-loss ${name}"`;
     this.#report(new ClusterError('forgotten', `${cause}; ${remedy}`));

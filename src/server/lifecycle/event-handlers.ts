@@ -51,8 +51,8 @@ export const createObserver = (
   snapshotFailed: ({ message }) =>
     eventLog.log('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
   retentionTrimmed: (before, prefix) => {
-    const cause = !prefix ? 'limits' : `rule for ${JSON.stringify(prefix)}`;
-    eventLog.log('info', `the retention ${cause} trimmed journal entries before ${before}`);
+    const subject = prefix ? `of the group ${JSON.stringify(prefix)}` : 'by its limits';
+    eventLog.log('info', `retention trimmed journal entries ${subject} before ${before}`);
   },
   retentionFailed: ({ message }) =>
     eventLog.log('warn', `cannot delete old journal entries yet: ${message}; retrying`),

@@ -43,7 +43,7 @@ type JournalData = {
   readonly rules: readonly RetentionRule[];
   readonly ruleVersion: number;
   readonly consumers: readonly Consumer[];
-  /** The consumers that have missed entries. */
+  /** Consumers that a trim has made miss entries. Only the generator of operations uses them. */
   readonly missed: readonly string[];
   /** The entries before this one have been trimmed. */
   readonly firstSeq: number;
@@ -146,7 +146,7 @@ export const journalModel: MachineModel<'journal'> = {
     'journal.setSizedRule': replaceRule,
     'journal.acceptLoss': (draft, { name }) => {
       addConsumer(draft, takeConsumer(draft, name));
-      return { existed: clearMissed(draft, name) };
+      return clearMissed(draft, name);
     },
     'journal.openConsumer': (draft, { op: _, ...consumer }) => {
       const known =
@@ -171,8 +171,7 @@ export const journalModel: MachineModel<'journal'> = {
     },
     'journal.removeConsumer': (draft, { name }) => {
       takeConsumer(draft, name);
-      clearMissed(draft, name);
-      return {};
+      return clearMissed(draft, name);
     },
     'journal.trim': (draft, { before }) => {
       const { firstSeq, lastSeq } = getJournalData(draft);
@@ -316,10 +315,10 @@ function replaceRule(
   return { existed: others.length < rules.length };
 }
 
-function clearMissed(draft: ModelDraft, name: string): boolean {
+function clearMissed(draft: ModelDraft, name: string): object {
   const { missed } = getJournalData(draft);
   draft.change<JournalData>('journal', { missed: missed.filter(other => other !== name) });
-  return missed.includes(name);
+  return {};
 }
 
 function forgetStreams(draft: ModelDraft, before: number): object {

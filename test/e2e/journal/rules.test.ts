@@ -29,15 +29,15 @@ test.serial('each command says which rule will delete what', async t => {
   t.regex(await print('retention set log 7d'), /such as "logistics\/7".*write "log\/"/);
   t.regex(await print('retention set mail/ 9d --max-size 1M'), /up to 47\d.* KiB .*pass --yes/);
   t.notRegex(await print('retention set mail/ 9d --max-size 2M'), /warning|--yes/);
-  await print('retention set mail/legal/ 9d');
-  t.regex(await print('retention remove mail/legal/'), /"mail\/" now keeps .* 9 days, .* 2 MiB/);
+  t.regex(await print('retention set mail/legal/ 9d'), /do not count toward .* "mail\/"/);
+  t.regex(await print('retention remove mail/legal/'), /"mail\/" will keep .* 9 days, .* 2 MiB/);
   const [file, folder] = ['b.backup', 'restored'].map(name => join(cluster.folder, name));
   await print(`backup ${file}`);
   t.regex(
     await print(`restore ${file} --data-dir ${folder}`),
     /within seconds.*"mail\/" keeps its entries for 9 days/s,
   );
-  t.regex(await print('retention remove mail/'), /whole journal now keeps .* only for 7 days/);
+  t.regex(await print('retention remove mail/'), /whole journal will keep .* only for 7 days/);
 });
 
 test.serial(
@@ -65,6 +65,7 @@ test.serial(
     await until('the rest', () => count === 601 && errors.length > 0);
     t.like(errors, [{ code: 'forgotten' }, undefined]);
 
+    t.regex(await print('trim --before 1803 --dry-run'), /trim 601 entries.*rules keep: "logs\/"/s);
     t.regex(await print('consumer list'), /index .* missed entries from 2 to 1202/);
     await until('doctor', async () => /had not processed: index/.test(await print('doctor')));
     t.regex(
@@ -74,7 +75,7 @@ test.serial(
     const { body } = await cluster.send('GET', '/metrics');
     t.regex(body, /journal_group_bytes{rule="logs\/"} 61\d{4}\n/);
     t.regex(body, /journal_group_oldest_timestamp_seconds{rule=""} 1\d{9}/);
-    t.regex(await print('consumer accept-loss index'), /^accepted/);
+    t.regex(await print('consumer accept-loss index'), /no longer reported/);
     t.like(await log.consumers(), [{ missed: undefined, lag: 0 }]);
   },
 );

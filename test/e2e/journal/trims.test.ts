@@ -82,7 +82,7 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
   t.regex((await cli.run('retention', 'set', 'a/', '1s')).text, /3 entries of 2 streams.*--yes/);
   await cli.run('retention', 'set', 'a/', '1s', '--yes');
   await until('the log line', () =>
-    cluster.output('n0').includes('rule for "a/" trimmed journal entries before 9'),
+    cluster.output('n0').includes('entries of the group "a/" before 9'),
   );
 });
 
@@ -103,7 +103,7 @@ test.serial('logs that push out old entries mark a stream, and spare its consume
     await log.append([{ amount: -1 }], { stream: 'account' });
     return ((await log.read({ limit: 1 })).entries[0]?.seq ?? 0) > 3;
   });
-  await until('the log line', () => cluster.output('n0').includes('retention limits trimmed'));
+  await until('the log line', () => cluster.output('n0').includes('entries by its limits'));
   t.true((await log.read({ stream: 'account' })).truncated);
   const { first } = await log.append([{}], { stream: 'refunds' });
   t.like(await log.consumers(), [{ overtaken: false }]);

@@ -223,6 +223,14 @@ export const groupCases: readonly Case[] = [
       );
       await decide(3);
       assert.equal(journal().missed.size, 0);
+      const moveBack = (name: string, next: number) =>
+        server.run({ op: 'journal.moveConsumer', name, next, from: undefined, history: undefined });
+      for (const [name, next] of [
+        ['done', 5],
+        ['past', 0],
+      ] as const)
+        moveBack(name, next);
+      assert.deepEqual(journal().missed.values(), [{ name: 'done', first: 5, last: 6 }]);
     },
   },
   {

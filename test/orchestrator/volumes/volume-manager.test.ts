@@ -64,7 +64,7 @@ test('an agent creates the volume of an earlier image, although the instance mou
     true,
   );
   for (const replica of [0, 1]) {
-    const spec = { deployment: 'shop', replica, content: '{"services":[]}' } as InstanceSpec;
+    const spec = { deployment: 'shop', replica, content: 'for another driver' } as InstanceSpec;
     await t.throwsAsync(driver.start(spec, new AbortController().signal), { message: 'started' });
     t.is(prepared.length, replica);
   }

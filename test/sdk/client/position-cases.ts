@@ -132,6 +132,16 @@ export const positionCases: readonly ConformanceCase[] = [
     },
   },
   {
+    title: 'a consumer has not caught up until the application has stored its last batch',
+    async run({ client, name: stream }) {
+      const { database, apply, run } = createModel(client, stream);
+      await appendNumbers(client, stream, 3);
+      let callCount = 0;
+      await run((entries, context) => ++callCount > 1 && apply(entries, context));
+      assert.equal(database.rowCount, 3);
+    },
+  },
+  {
     title: 'a consumer shows the failure of loadPosition, and recovers',
     async run({ client, name: stream }) {
       const { database, apply, run, getStatus } = createModel(client, stream);
