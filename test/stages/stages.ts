@@ -47,6 +47,7 @@ const exclusive = [
   'e2e/etcd/kubernetes.',
   'e2e/failover.',
   'e2e/job-workers.',
+  'e2e/journal/orders-and-logs.',
   'e2e/large-cluster.',
   'e2e/large-values.',
   'e2e/leader-paths.',
