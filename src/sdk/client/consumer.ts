@@ -37,6 +37,8 @@ const defaultLimit = 100;
 const errorTimeoutMs = 3000;
 /** How often an idle consumer checks its position in a cluster up to 0.7.0. */
 const idleCheckMs = 2000;
+/** A handler that never stores its position must not make the consumer spin. */
+const unstoredPauseMs = 1000;
 const handlerBackoff: BackoffLimits = { firstMs: 100, maxMs: 30_000 };
 const outageBackoff: BackoffLimits = { firstMs: 100, maxMs: 2000 };
 /** Errors that only an operator can end. */
@@ -182,7 +184,10 @@ export class Consumer<Data> {
 
   /** A handler can return although its transaction has failed, and no later batch would reveal that. */
   async #isStored({ end }: Batch<Data>, signal: AbortSignal): Promise<boolean> {
-    return this.#application === undefined || (await this.#application.load(signal)).next === end;
+    if (this.#application === undefined || (await this.#application.load(signal)).next === end)
+      return true;
+    await sleep(unstoredPauseMs, signal);
+    return false;
   }
 
   #hasCaughtUp({ next = Number.POSITIVE_INFINITY, last }: Batch<Data>): boolean {
