@@ -57,8 +57,12 @@ export async function planTrim(
   if (isFiltered(filter))
     return { ...plan, ...(await countEntries(sources, selection)), quietRanges: [] };
   const quietRanges = await findQuietRanges(sources, before);
-  if (hasHoles(getJournalState(sources.state)))
-    return { ...plan, ...(await countEntries(sources, selection)), quietRanges };
+  if (hasHoles(getJournalState(sources.state))) {
+    const counted = await countEntries(sources, selection);
+    // As without holes, the entries that only a limit has dropped count too.
+    const expiredCount = Math.max(0, Math.min(before, selection.firstSeq) - firstSeq);
+    return { ...plan, ...counted, entryCount: expiredCount + counted.entryCount, quietRanges };
+  }
   return {
     ...plan,
     entryCount: Math.max(0, before - firstSeq),
