@@ -45,18 +45,21 @@ export class SimulatedConnection {
   }
 
   sendToServer(deliver: Packet['deliver'], isLarge = false): void {
-    this.#send(this.#toServer, { deliver, isLarge });
+    this.#send(this.#toServer, { deliver, isLarge }, this.#route.env.now());
   }
 
+  /** A busy server sends late, but its later work does not hold back what it has sent. */
   sendToClient(deliver: () => void): void {
-    this.#send(this.#toClient, { deliver, isLarge: false });
+    const { env, hops } = this.#route;
+    const sentAtMs = hops.at(-1)?.process?.now() ?? env.now();
+    this.#send(this.#toClient, { deliver, isLarge: false }, sentAtMs);
   }
 
-  #send(packets: Packet[], packet: Omit<Packet, 'arrivalMs'>): void {
+  #send(packets: Packet[], packet: Omit<Packet, 'arrivalMs'>, sentAtMs: number): void {
     if (this.isClosed) return;
     const { env, hops, random } = this.#route;
     const { delayMs, jitterMs } = env.options.network;
-    const arrivalMs = env.now() + hops.length * (delayMs + random.next() * jitterMs);
+    const arrivalMs = sentAtMs + hops.length * (delayMs + random.next() * jitterMs);
     if (packets.push({ ...packet, arrivalMs }) === 1) this.#deliverAt(arrivalMs, packets);
   }
 
@@ -68,7 +71,8 @@ export class SimulatedConnection {
       const process = this.#reach(packet);
       if (process === 'reset') this.#break();
       else if (process === 'silent') this.#deliverAt(now() + resendMs, packets, 2 * resendMs);
-      else if (process.now() > now()) this.#deliverAt(process.now(), packets);
+      else if (packets === this.#toServer && process.now() > now())
+        this.#deliverAt(process.now(), packets);
       else {
         packets.shift();
         if (next !== undefined) this.#deliverAt(next.arrivalMs, packets);
