@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../../src/host/core/environment.ts';
-import { firstRetainedSeq } from '../../../src/host/journal/journal-reader.ts';
+import { firstRetainedSeq, getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import {
   JournalRetention,
   type JournalRetentionOptions,
@@ -8,6 +8,7 @@ import {
 import { JournalUsage } from '../../../src/host/retention/journal-usage.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
+import { put } from '../core/stream-cases.ts';
 import { JournalFixture } from '../journal/journal-fixture.ts';
 
 const hourMs = 3_600_000;
@@ -126,6 +127,27 @@ export const retentionCases: readonly Case[] = [
       );
       await passAfter(2 * hourMs);
       assert.equal(firstRetainedSeq(server.sources), 1);
+    },
+  },
+  {
+    title: 'a trim of a group that was decided before a change of the rules removes nothing',
+    async run() {
+      const server = await JournalFixture.create();
+      server.raiseLevel();
+      server.run(put('orders/1'));
+      const getJournal = () => getJournalState(server.sources.state);
+      const setRule = (maxAgeMs: number) => {
+        server.run({ op: 'journal.setRule', prefix: 'orders/', maxAgeMs });
+        return getJournal().ruleVersion;
+      };
+      const listStreamsAfterTrim = (ruleVersion: number) => {
+        const trim = { group: 'orders/', before: 2, ruleVersion, isWholePrefix: true, unread: [] };
+        server.runAsLeader({ op: 'journal.trimGroup', ...trim });
+        return [...getJournal().streams.values()].map(({ name }) => name);
+      };
+      const [outdated, current] = [setRule(hourMs), setRule(9 * hourMs)];
+      assert.deepEqual(listStreamsAfterTrim(outdated), ['orders/1']);
+      assert.deepEqual(listStreamsAfterTrim(current), []);
     },
   },
   {
