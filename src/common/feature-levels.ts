@@ -1,7 +1,7 @@
 /**
  * The feature level that enables each feature. The leader raises the cluster's level once every
  * member supports it, so any change to how an entry is applied needs a new level. Released values
- * must never change. Each level has a row in docs/operations/upgrading.md.
+ * must never change. Each level has a row in docs/reference/versions.md.
  */
 export const featureLevels = {
   /** Every cluster starts here, with transactions over keys, leases, locks and the journal. */

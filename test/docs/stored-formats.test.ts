@@ -14,7 +14,7 @@ const formatsByFile: Readonly<Record<string, string>> = {
   'sqlite-thread.ts': '`raft.db`',
 };
 
-const page = readPage('docs/operations/upgrading.md');
+const page = readPage('docs/reference/versions.md');
 const listVersions = (format: string): number[] =>
   captureAll(page, new RegExp(`^\\| ${format} \\| (\\d+) \\| [^|]+ \\| [^|]+ \\|$`, 'gm')).map(
     Number,
@@ -22,12 +22,12 @@ const listVersions = (format: string): number[] =>
 const sortNames = (names: string[]): string[] => names.sort((a, b) => a.localeCompare(b));
 const countTo = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
 
-test('the upgrade guide has one row for every feature level', t => {
+test('the page on versions has one row for every feature level', t => {
   const levels = captureAll(page, /^\| (\d+) \| (?:[\d.]+|Unreleased) \| [^|]+ \|$/gm);
   t.deepEqual(levels.map(Number), countTo(supportedFeatureLevel));
 });
 
-test('the upgrade guide has one row for every version of every stored format', t => {
+test('the page on versions has one row for every version of every stored format', t => {
   // Search the source instead of importing the constants, so that a new format is noticed too.
   const definitions = readSources('src')
     .map(({ path, text }) => ({
