@@ -13,7 +13,7 @@ testUnless(missingProgram('syslog-ng'))(
     const lines = Array.from({ length: 1200 }, (_, index) => `line ${index}: "größe" \\ ✓`);
     writeFileSync(path('app.log'), `${lines.join('\n')}\n`);
     const [destination = ''] =
-      /^destination .*?^};/ms.exec(readFileSync('docs/guides/journal.md', 'utf8')) ?? [];
+      /^destination .*?^};/ms.exec(readFileSync('docs/guides/log-shippers.md', 'utf8')) ?? [];
     writeFileSync(
       path('syslog-ng.conf'),
       `@version: current
@@ -53,7 +53,7 @@ testUnless(rsyslogBin === '' ? 'RSYSLOG_BIN is not set' : undefined)(
     const text = Buffer.from(`${lines.join('\n')}\n`);
     writeFileSync(path('app.log'), Buffer.concat([Buffer.from('café au lait\n', 'latin1'), text]));
     const [actions = ''] =
-      /^module\(.*?^\)/ms.exec(readFileSync('docs/guides/journal.md', 'utf8')) ?? [];
+      /^module\(.*?^\)/ms.exec(readFileSync('docs/guides/log-shippers.md', 'utf8')) ?? [];
     writeFileSync(
       path('rsyslog.conf'),
       `global(workDirectory="${cluster.folder}")
