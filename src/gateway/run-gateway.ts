@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
 import { listRelayedServers } from '../client/cluster/link-conditions.ts';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
+import { parseDescription } from '../client/connection/server-description.ts';
 import { createCheckedClient, listSeedServers } from '../client/create-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
 import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
@@ -117,6 +118,7 @@ export type RunningGateway = {
 
 /** How long requests in flight have to finish when the gateway stops. */
 const drainTimeoutMs = 2000;
+const describeTimeoutMs = 4000;
 const defaultStreamsMax = 10_000;
 
 /** Starts the HTTP gateway. Throws a StartupError if it cannot listen. */
@@ -300,9 +302,20 @@ function createContext(
     workloads: configuration.workloads && { ...configuration.workloads },
     nodes: configuration.nodes,
     ownServer: options.ownServer,
+    describeOwnServer: createOwnServerReader(options, client, localServer),
     isLeader: () => localServer?.isLeader?.() === true,
     onError: options.onError ?? ((_, error) => process.emitWarning(error)),
   };
+}
+
+function createOwnServerReader(
+  { ownServer }: GatewayOptions,
+  client: ClusterClient,
+  localServer: LocalServer | undefined,
+): GatewayContext['describeOwnServer'] {
+  const describe = localServer?.describe;
+  if (describe !== undefined) return () => Promise.resolve(parseDescription(describe()));
+  return ownServer === undefined ? undefined : () => client.describe(ownServer, describeTimeoutMs);
 }
 
 const resolveStreamsMax = (limits: LoadedConfiguration['limits']): number =>

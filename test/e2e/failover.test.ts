@@ -72,7 +72,7 @@ test.serial(
       return response.status === 503 ? response : undefined;
     });
     t.like(rejectedPut.body, { code: 'noLeader', outcome: 'rejected', status: 503 });
-    t.is((await fetch(`${cluster.url}/readyz`)).status, 503);
+    await until('a 503 from /readyz', async () => (await cluster.fetch('/readyz')).status === 503);
     t.is((await fetch(`${cluster.url}/livez`)).status, 200);
 
     cluster.startServer('n1');

@@ -21,8 +21,10 @@ test.serial(
     const view = await cluster.waitForHealth('YELLOW');
     t.regex(view.reason, new RegExp(`^${isolated} is partitioned from the leader \\S+$`));
     t.like(view, { survives: 0 });
-    const { body } = await cluster.get<Readiness>('/readyz');
-    t.like(body, { health: 'YELLOW', survives: 0 });
+    await until('/readyz to report it', async () => {
+      const { body } = await cluster.get<Readiness>('/readyz');
+      return body.health === 'YELLOW' && body.survives === 0;
+    });
     t.is((await cluster.put([{ still: 'serves' }])).status, 200);
     cluster.heal(isolated, leader);
     cluster.heal(isolated, other);

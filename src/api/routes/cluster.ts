@@ -222,7 +222,7 @@ export const clusterGroup = {
     },
     'GET /readyz': {
       id: 'checkReadiness',
-      summary: 'Check that the cluster serves requests',
+      summary: 'Check that the gateway can serve requests',
       isEssential: true,
       permission: 'public',
       responses: ({ health, survives }) => ({

@@ -33,7 +33,7 @@ export function assessHealth(
   }
   const voters = members.filter(({ standing }) => standing === 'voter');
   const followingVoters = voters.filter(({ isFollowing }) => isFollowing);
-  if (followingVoters.length < quorumSize(voters.length)) {
+  if (!hasQuorum(members)) {
     const text = `the leader ${leader} has no quorum`;
     return { health: 'RED', reason: joinReasons(text, reason), survives: 0 };
   }
@@ -48,6 +48,12 @@ export function assessHealth(
   if (problems.length > 0) return { health: 'YELLOW', reason, survives: tolerableFailures };
   const subject = describeServers(voters.length, members.length - voters.length);
   return { health: 'GREEN', reason: `${subject} healthy`, survives: tolerableFailures };
+}
+
+/** Whether a majority of the voters follows the leader. */
+export function hasQuorum(members: readonly MemberView[]): boolean {
+  const voters = members.filter(({ standing }) => standing === 'voter');
+  return voters.filter(({ isFollowing }) => isFollowing).length >= quorumSize(voters.length);
 }
 
 /** Maximum number of conditions whose cause the reason states. */

@@ -5,7 +5,7 @@ import type { GatewayContext } from '../http/context.ts';
 import { readServiceHealth } from '../http/metrics/service-metrics.ts';
 import { setRoleHeader } from '../http/role-header.ts';
 import { gatewayRoute, type Route, route } from '../http/route.ts';
-import { assertReady, withoutServices } from './readiness.ts';
+import { checkReadiness } from './readiness.ts';
 import { shareReport, statusRunsMax } from './shared-report.ts';
 
 /** Liveness probe, readiness probe and Prometheus metrics. */
@@ -35,23 +35,4 @@ const scrape = shareReport(1, async ({ client, metrics, conditions }: GatewayCon
   return Buffer.from(await metrics.text());
 });
 
-/**
- * Reports readiness, using the same health assessment as `/v1/cluster`. It leaves out other
- * non-voters, which cannot affect it, so that probing every gateway does not cost n² requests.
- */
-const reportReadiness = shareReport(
-  statusRunsMax,
-  async ({ gatewayClient, ownServer, conditions }) => {
-    const view = await fetchClusterView(
-      gatewayClient,
-      {},
-      ({ id, isNonVoter }) => isNonVoter !== true || id === ownServer,
-    );
-    assertReady(view, ownServer);
-    const { health, reason, survives, leader } = addConditions(
-      withoutServices(view),
-      conditions.list(),
-    );
-    return { status: 'ready', health, reason, survives, leader: leader as string } as const;
-  },
-);
+const reportReadiness = shareReport(statusRunsMax, checkReadiness);

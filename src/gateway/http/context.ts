@@ -1,4 +1,5 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { ServerDescription } from '../../client/connection/server-description.ts';
 import type { JobClaims } from '../../client/jobs/claims.ts';
 import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
 import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
@@ -56,6 +57,8 @@ export type RouteContext = {
   >;
   /** The server whose process hosts this gateway. Undefined for a standalone gateway. */
   readonly ownServer: string | undefined;
+  /** Returns that server's status without asking its peers. */
+  readonly describeOwnServer?: (() => Promise<ServerDescription>) | undefined;
   /** Whether that server leads. The client learns of a new leader only with its next write. */
   readonly isLeader: () => boolean;
 };

@@ -48,6 +48,12 @@ export const describeServer = (
   };
 };
 
+/** Returns this server's status, without its lease, queues and diagnostics. */
+export const describeNow = (context: ServerContext): Description => ({
+  ...describeFully(context, 0),
+  telemetry: describeTelemetry(context, 0),
+});
+
 const probe = (context: ServerContext, isFull: boolean): Promise<Diagnostics | null> =>
   context.probe(isFull ? undefined : 'settings').catch((error: unknown) => {
     context.onRequestError(error);

@@ -1,5 +1,6 @@
 import type { Metadata } from '@grpc/grpc-js';
 import type { Config } from '../../consensus/state/types.ts';
+import type { Description__Output as Description } from '../generated/gossipraft/Description.ts';
 import type { CallSecurity } from '../grpc/call-security.ts';
 import type { LocalClientCall } from './local-call.ts';
 
@@ -12,6 +13,8 @@ export type LocalServer = {
   /** Returns the newest membership that the server knows. */
   getConfig?(): Config | undefined;
   isLeader?(): boolean;
+  /** Returns the server's status as DescribeServer does, but without an access check. */
+  readonly describe?: () => Description;
   /**
    * Starts a call with the identity that a connection would have. Returns undefined if the server's
    * security mode would not admit such a connection.

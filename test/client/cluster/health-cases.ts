@@ -31,8 +31,20 @@ function buildFact(id: string, factOverrides: ServerOverrides['own'] = {}): Fact
   return { ...fact(id, { term, ...progress }), role, ...factOverrides };
 }
 
+type ClusterOverrides = Readonly<Record<string, ServerOverrides>>;
+
 /** Builds the view of a cluster led by n0, with overrides for each server. */
-export function buildView(overrides: Readonly<Record<string, ServerOverrides>>): ClusterView {
+export function buildView(overrides: ClusterOverrides): ClusterView {
+  const servers = Object.keys(overrides).map(id => ({
+    id,
+    host: 'localhost',
+    port: Number(id.slice(1)),
+  }));
+  return mergeViews(servers, buildDescriptions(overrides));
+}
+
+/** Builds the descriptions of the reachable servers of that cluster. */
+export function buildDescriptions(overrides: ClusterOverrides): ServerDescription[] {
   const ids = Object.keys(overrides);
   const members = ids.map(
     (id): Member => ({
@@ -49,7 +61,7 @@ export function buildView(overrides: Readonly<Record<string, ServerOverrides>>):
   const facts = ids.map(id =>
     makeGossipEntry(buildFact(id, overrides[id]?.own), overrides[id]?.factAgeMs ?? 0),
   );
-  const descriptions = ids
+  return ids
     .filter(id => overrides[id]?.isReachable !== false)
     .map(
       (id): ServerDescription => ({
@@ -78,8 +90,6 @@ export function buildView(overrides: Readonly<Record<string, ServerOverrides>>):
         staleJobTokens: 0,
       }),
     );
-  const servers = ids.map(id => ({ id, host: 'localhost', port: Number(id.slice(1)) }));
-  return mergeViews(servers, descriptions);
 }
 
 export const staleAgeMs = timings.electionTimeoutMs + 1;

@@ -1,7 +1,6 @@
 import test from 'ava';
 import { mergeViews } from '../../../src/client/cluster/cluster-view.ts';
 import { formatHealth } from '../../../src/client/cluster/health.ts';
-import { assertReady } from '../../../src/gateway/cluster/readiness.ts';
 import { buildView, healthCases, staleAgeMs } from './health-cases.ts';
 
 for (const [title, overrides, health, reason, survives] of healthCases) {
@@ -79,12 +78,10 @@ test('mergeViews reports RED health and an unknown membership status for every s
   );
 });
 
-test('a replaying follower is not ready, and a replaying leader makes the cluster unavailable', t => {
+test('a replaying follower degrades health, and a replaying leader makes the cluster unavailable', t => {
   const replaying = { own: { isReplaying: true } };
   const view = buildView({ n0: {}, n1: replaying, n2: {} });
   t.like(view, { health: 'YELLOW', reason: 'n1 is replaying the log', survives: 0 });
-  t.throws(() => assertReady(view, 'n1'), { code: 'replaying' });
-  t.notThrows(() => assertReady(view, 'n2'));
   t.is(buildView({ n0: replaying, n1: {}, n2: {} }).health, 'RED');
 });
 
