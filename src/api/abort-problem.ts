@@ -127,7 +127,11 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'there is no such instance; "service list" shows their IDs',
     'List the instances with GET /v1/deployments/{name}.',
   ],
-  nodeNotFound: ['nodeNotFound', 'there is no such node', 'List the nodes with GET /v1/nodes.'],
+  nodeNotFound: [
+    'nodeNotFound',
+    'there is no such node; a server is a node only if it runs services, which need a "workloads" section',
+    'List the nodes with "node list" or GET /v1/nodes. To move the leadership, use "leader transfer".',
+  ],
   notSettled: [
     'cannotMove',
     'the instance is not running, is being replaced, or its predecessor has not stopped yet',

@@ -156,6 +156,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     row('node drain n0', /^n0 is draining\n$/),
     row('node uncordon n0', /^n0 is open\n$/),
     fails('node cordon n9', /there is no such node/),
+    fails('node drain n9', /only if it runs services, which need a "workloads" section/),
     fails('service rollback shop', /no previous version/),
     row('service scale shop web 0', /^web: 0\n$/),
     fails('service scale shop none 1', /no such service/),
