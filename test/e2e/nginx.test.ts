@@ -15,7 +15,7 @@ import { until } from '../fixtures/until.ts';
 
 const test = testUnless(missingProgram('nginx'));
 
-const manual = readFileSync('docs/operations/deployment.md', 'utf8');
+const manual = readFileSync('docs/operations/networking.md', 'utf8');
 const [, manualLocation = ''] = /```nginx\n(.*?)```/s.exec(manual) ?? [];
 
 /** Starts nginx, by default as in the manual. Returns the endpoint of the gateway behind it. */
