@@ -1,5 +1,5 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, extname, join } from 'node:path';
+import { basename, dirname, extname, join, relative } from 'node:path';
 
 const relativeLink = /(?<=\]\()(?!\w+:)[^)#]+/g;
 
@@ -8,6 +8,8 @@ const isImage = path => /\.(png|svg)$/.test(path);
 /** Returns the name that a file of the repository has among the site's sources. */
 function toSitePath(path) {
   if (isImage(path)) return path;
+  // The folder of a page decides which sidebar and search it belongs to.
+  if (path === 'CONTRIBUTING.md') return 'docs/internals/contributing.md';
   return path.endsWith('.md') ? path.replace(/README\.md$/, 'index.md') : `${path}.md`;
 }
 
@@ -25,19 +27,20 @@ export function copyManual(folder, path = 'README.md') {
     const language = extname(path).slice(1).replace('mjs', 'js');
     return writeFileSync(target, `# ${basename(path)}\n\n~~~${language}\n${text.trimEnd()}\n~~~\n`);
   }
-  writeFileSync(target, text.replaceAll(relativeLink, toSitePath));
+  const toSiteLink = link =>
+    relative(dirname(toSitePath(path)), toSitePath(join(dirname(path), link)));
+  writeFileSync(target, text.replaceAll(relativeLink, toSiteLink));
   for (const [link] of text.matchAll(relativeLink)) copyManual(folder, join(dirname(path), link));
 }
 
-/** Returns one sidebar section for each row of the table in docs/README.md. */
-export function listSections() {
-  const contents = readFileSync(new URL('../docs/README.md', import.meta.url), 'utf8');
-  return Array.from(contents.matchAll(/^\| (.+?) \| (\[.+) \|$/gm), ([, text, links], index) => ({
+/** Returns one sidebar section for each row of the table in a folder's README.md. */
+export function listSections(folder) {
+  const contents = readFileSync(new URL(`../${folder}/README.md`, import.meta.url), 'utf8');
+  return Array.from(contents.matchAll(/^\| (.+?) \| (\[.+) \|$/gm), ([, text, links]) => ({
     text,
-    collapsed: index > 0,
     items: Array.from(links.matchAll(/\[(.+?)\]\((.+?)(#.+?)?\)/g), ([, title, path, anchor]) => ({
       text: title.replace(/^(?!etcd)./, letter => letter.toUpperCase()),
-      link: join('/docs', toSitePath(path)) + (anchor ?? ''),
+      link: `/${toSitePath(join(folder, path))}${anchor ?? ''}`,
     })),
   }));
 }

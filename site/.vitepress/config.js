@@ -5,9 +5,13 @@ import { listSections } from '../manual.js';
 
 const sdkSection = {
   text: 'SDK reference',
-  collapsed: true,
   items: entryPoints.map(({ name }) => ({ text: name, link: `/sdk/${name}/` })),
 };
+
+const manualSidebar = [...listSections('docs'), sdkSection].map((section, index) => ({
+  ...section,
+  collapsed: index > 0,
+}));
 
 const miniSearch = {
   options: {
@@ -18,6 +22,11 @@ const miniSearch = {
   },
   searchOptions: { processTerm: term => term.toLowerCase() },
 };
+
+const createSearch = buttonText => ({
+  provider: 'local',
+  options: { detailedView: true, miniSearch, translations: { button: { buttonText } } },
+});
 
 /** Lets long paths, queries and names wrap between their parts, so that tables fit the page. */
 function wrapInlineCode({ renderer: { rules } }) {
@@ -44,15 +53,26 @@ export default defineConfig({
   ignoreDeadLinks: 'localhostLinks',
   // The pages are written for GitHub, so anchors and braces must mean the same here.
   markdown: { anchor: { slugify: slug }, attrs: { disable: true }, config: wrapInlineCode },
+  // VitePress builds one search index per locale. Without a label, it shows no language menu.
+  locales: {
+    'docs/internals': {
+      themeConfig: {
+        logoLink: '/',
+        sidebar: listSections('docs/internals'),
+        search: createSearch('Search internals'),
+      },
+    },
+  },
   themeConfig: {
     nav: [
       { text: 'Manual', link: '/docs/' },
       { text: 'SDK reference', link: '/sdk/' },
       { text: 'OpenAPI', link: '/openapi/', target: '_self' },
       { text: 'Changelog', link: '/CHANGELOG' },
+      { text: 'Internals', link: '/docs/internals/' },
     ],
-    sidebar: [...listSections(), sdkSection],
+    sidebar: manualSidebar,
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true, miniSearch } },
+    search: createSearch('Search'),
   },
 });

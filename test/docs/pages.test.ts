@@ -105,3 +105,18 @@ test('every relative link in the documentation points to an existing file and he
     }
   }
 });
+
+test('the table of the manual or that of the internals lists each page', t => {
+  const isInternal = (path: string): boolean => path.startsWith('docs/internals/');
+  const indexes = ['docs/README.md', 'docs/internals/README.md'];
+  const listed = indexes.flatMap(index =>
+    captureAll(readPage(index), /^\| .+? \| (\[.+) \|$/gm)
+      .flatMap(links => captureAll(links, /\]\(([^)#]+)\)/g))
+      .map(link => join(dirname(index), link))
+      .filter(path => isInternal(path) === isInternal(index)),
+  );
+  const missing = pages
+    .map(({ path }) => path)
+    .filter(path => path.startsWith('docs/') && ![...indexes, ...listed].includes(path));
+  t.deepEqual(missing, []);
+});

@@ -12,6 +12,7 @@ import { until } from '../fixtures/until.ts';
 import { readCodeBlocks, readPage } from './pages.ts';
 
 const configuration = 'cluster-configuration.json';
+const quickStart = 'docs/quick-start.md';
 
 testUnless(missingProgram('curl'))(
   "the README's first example replicates two entries and adds a fourth server",
@@ -67,21 +68,33 @@ testUnless(missingProgram('curl'))(
   },
 );
 
+/** Runs the first program under a heading against a gateway, and returns its output. */
+async function runExample(page: string, heading: string, url: string): Promise<string> {
+  const code = readCodeBlocks(page, heading)[0].replace('http://127.0.0.1:8000', url);
+  const args = ['--input-type=module', '--eval', code];
+  return (await promisify(execFile)(process.execPath, args)).stdout;
+}
+
+test.serial("the README's transaction commits an event, a key and a job", async t => {
+  const { url } = await TestCluster.start(t, { count: 1 });
+  const heading = 'Commit an event, a key and a job together';
+  const [, output = ''] = readCodeBlocks('README.md', heading);
+  t.is(await runExample('README.md', heading, url), output);
+});
+
 test.serial(
-  "the README's consumer commits a key and a job, and its restore undoes a deletion",
+  "the guide's consumer commits a key and a job, and the quick start's restore undoes a deletion",
   async t => {
     const cluster = await TestCluster.start(t, { count: 1 });
     const { folder: cwd, url } = cluster;
-    const runExample = async (heading: string): Promise<string> => {
-      const code = readCodeBlocks('README.md', heading)[0].replace('http://127.0.0.1:8000', url);
-      return (await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', code]))
-        .stdout;
-    };
     symlinkSync(resolve('dist'), join(cwd, 'dist'));
     const options = { cwd, env: { ...process.env, GOSSIP_RAFT_CONFIG: 'n0.json' } };
     const run = async (script: string) =>
       (await promisify(execFile)('sh', ['-ec', script], options)).stdout;
-    const [backUp, commands = ''] = readCodeBlocks('README.md', 'Restore to a point in time');
+    const [backUp = '', commands = ''] = readCodeBlocks(
+      quickStart,
+      'Restore to a point in time',
+    ).map(text => text.replaceAll('gossip-raft', 'node dist/main.js'));
     const [list = '', restore = ''] = commands.split('\n');
     const backup = startProgram(t, backUp.trim().split(' '), options);
     await backup.waitFor(/following/);
@@ -90,9 +103,12 @@ test.serial(
     const earlier = JSON.stringify(Array.from({ length: 1200 }, () => ({ type: 'seen' })));
     await cluster.send('POST', '/put_all?stream=orders/17', earlier);
     const types = `${'seen\n'.repeat(1200)}placed\nconfirmed\n`;
-    t.is(await runExample('Append to named streams'), types);
-    t.is(await runExample('Consume each entry exactly once'), 'orders to ship: 1\n');
-    await runExample('Keys and locks');
+    t.is(await runExample(quickStart, 'Append to a stream from Node.js', url), types);
+    t.is(
+      await runExample('docs/guides/consumers.md', 'Process each entry exactly once', url),
+      'orders to ship: 1\n',
+    );
+    await runExample('docs/guides/leases-and-locks.md', '# Leases, locks and elections', url);
     await cluster.send('DELETE', '/v1/kv/paid-orders');
     const findDeletion = async () => /^.*DEL.*paid-orders.*$/m.exec(await run(list))?.[0];
     await until('the upload of the deletion', async () => Boolean(await findDeletion()), 120_000);

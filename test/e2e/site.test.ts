@@ -65,15 +65,34 @@ browserTest('no table of a guide or reference page is clipped on a laptop', asyn
   t.deepEqual(clipped, []);
 });
 
-browserTest('the first search result for put_all is its reference', async t => {
-  const page = await openTab(t, true);
-  await page.goto('index.html');
+/** Opens a page, searches from it, and returns the addresses of the results. */
+async function search(page: Page, path: string, query: string): Promise<string[]> {
+  await page.goto(path);
   // The button does nothing until Vue has mounted the page.
   await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined');
   await page.getByRole('button', { name: 'Search' }).click();
-  await page.locator('#localsearch-input').fill('put_all');
-  t.is(
-    await page.locator('a.result').first().getAttribute('href'),
-    '/docs/reference/http-api.html#post-put_all',
-  );
+  await page.locator('#localsearch-input').fill(query);
+  await page.locator('a.result').first().waitFor();
+  return listLinks(page, 'a.result');
+}
+
+const listLinks = (page: Page, selector: string): Promise<string[]> =>
+  page.evaluate(`[...document.querySelectorAll('${selector}')].map(a => a.getAttribute('href'))`);
+
+browserTest('the first search result for put_all is its reference', async t => {
+  const [first] = await search(await openTab(t, true), 'index.html', 'put_all');
+  t.is(first, '/docs/reference/http-api.html#post-put_all');
+});
+
+browserTest('the manual and the internals each have their own sidebar and search', async t => {
+  const page = await openTab(t, true);
+  for (const path of ['docs/index.html', 'docs/internals/index.html']) {
+    const results = await search(page, path, 'snapshot');
+    const sidebar = await listLinks(page, '.VPSidebar a');
+    t.true(results.length >= 5 && sidebar.length >= 5, path);
+    const strays = [...results, ...sidebar].filter(
+      link => link.includes('internals/') !== path.includes('internals/'),
+    );
+    t.deepEqual(strays, [], path);
+  }
 });
