@@ -12,12 +12,13 @@ import type { SecuritySettings } from '../config/security-settings.ts';
 import {
   type Credentials,
   type HttpsCertificate,
+  loadAdminTokenHash,
   loadHttpsCertificate,
   loadTlsMaterial,
   type MaterialOptions,
   type TlsMaterial,
 } from './credentials.ts';
-import { caFile, identityFiles } from './tls-files.ts';
+import { caFile, findKeyPairFiles } from './tls-files.ts';
 
 const pollIntervalMs = 500;
 
@@ -61,10 +62,9 @@ export class CredentialStore {
     // Reread the file: the settings that were passed in may be outdated, for example after an agent
     // restart.
     this.#readSettings();
-    const { mode, adminTokenHash } = this.#settings;
     const tls = this.#loadMaterial(undefined);
     this.#reportFailure(this.#httpsProblem);
-    this.#current = { mode, adminTokenHash, tls };
+    this.#current = { mode: this.#settings.mode, adminTokenHash: this.#loadAdminTokenHash(), tls };
     this.#stopPolling = startPolling(pollIntervalMs, () => this.#poll());
   }
 
@@ -98,11 +98,13 @@ export class CredentialStore {
   reload(): void {
     const previousCredentials = this.#current;
     const settingsError = this.#readSettings();
-    const { mode, adminTokenHash } = this.#settings;
-    let tls = previousCredentials.tls;
+    const { mode } = this.#settings;
+    let { tls } = previousCredentials;
+    let adminTokenHash = this.#settings.adminTokenHash ?? previousCredentials.adminTokenHash;
     try {
       const loadedTls = this.#loadMaterial(tls);
       if (!isDeepStrictEqual(loadedTls, tls)) tls = loadedTls;
+      adminTokenHash = this.#loadAdminTokenHash();
       this.#reportFailure(settingsError ?? this.#httpsProblem);
     } catch (error) {
       if (!(error instanceof StartupError)) throw error;
@@ -125,6 +127,13 @@ export class CredentialStore {
   close(): void {
     this.#stopPolling();
     this.#listeners.clear();
+  }
+
+  /** Only servers install the token, so other processes need not have its file. */
+  #loadAdminTokenHash(): string | undefined {
+    return this.#options.identity?.kind === 'server'
+      ? loadAdminTokenHash(this.#settings)
+      : this.#settings.adminTokenHash;
   }
 
   #loadMaterial(previous: TlsMaterial | undefined): TlsMaterial | undefined {
@@ -201,11 +210,11 @@ export class CredentialStore {
   }
 
   #readFileVersions(): string {
-    const { mode, tls, https } = this.#settings;
-    const ownFiles = this.#options.identity && identityFiles(tls, this.#options.identity);
+    const { mode, tls, https, adminTokenFile } = this.#settings;
+    const ownFiles = this.#options.identity && findKeyPairFiles(tls, this.#options.identity);
     const files =
       mode === 'off' ? [] : [caFile(tls), ownFiles?.cert, ownFiles?.key, https?.cert, https?.key];
-    return [this.#path, ...files].map(file => file && readFileVersion(file)).join();
+    return [this.#path, adminTokenFile, ...files].map(file => file && readFileVersion(file)).join();
   }
 }
 

@@ -14,7 +14,8 @@ import {
   parsePrivateKey,
 } from './certificates.ts';
 import { type ExpectedIdentity, findIdentityError } from './identity.ts';
-import { caFile, identityFiles, type KeyPairFiles, readPem } from './tls-files.ts';
+import { caFile, findKeyPairFiles, type KeyPairFiles, readPem } from './tls-files.ts';
+import { formatTokenDigest, parseToken } from './token.ts';
 
 export type Credentials = {
   readonly mode: SecurityMode;
@@ -102,6 +103,17 @@ export function loadHttpsCertificate(files: KeyPairFiles): {
   };
 }
 
+/** Returns the digest of the first admin token. Throws a StartupError if its file is unusable. */
+export function loadAdminTokenHash(settings: SecuritySettings): string | undefined {
+  const { mode, adminTokenHash, adminTokenFile } = settings;
+  if (mode === 'off' || adminTokenFile === undefined) return adminTokenHash;
+  const digest = parseToken(readPem(adminTokenFile, 'check security.adminTokenFile').trim());
+  if (digest !== undefined) return formatTokenDigest(digest);
+  throw new StartupError(
+    `${adminTokenFile} contains no token; expected the admin.token that "gossip-raft init" writes, in UTF-8`,
+  );
+}
+
 export function readCaBundle(directory: string): X509Certificate[] {
   const advice = 'copy it from the machine where the cluster was initialized';
   return parseCertificates(readPem(caFile(directory), advice), caFile(directory));
@@ -115,7 +127,7 @@ function loadOwnCertificate(
   identity: ExpectedIdentity,
   trustedRoots: readonly X509Certificate[],
 ): OwnCertificate {
-  const files = identityFiles(directory, identity);
+  const files = findKeyPairFiles(directory, identity);
   const command = `gossip-raft tls issue ${identity.kind} ${identity.name ?? 'NAME'}`;
   const { pair, chain } = loadKeyPair(files, `create it with "${command}"`);
   const [leaf] = chain;

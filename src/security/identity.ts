@@ -10,6 +10,12 @@ export type ExpectedIdentity = { readonly kind: IdentityKind; readonly name?: st
 
 const uriScheme = 'gossip-raft://';
 
+/** The identity of a certificate that is valid for every server, whatever its data directory. */
+export const sharedIdentity: Identity = { kind: 'server', name: '*' };
+
+export const isSharedIdentity = (identity: ExpectedIdentity | undefined): boolean =>
+  identity?.kind === sharedIdentity.kind && identity.name === sharedIdentity.name;
+
 export const identityUri = ({ kind, name = 'NAME' }: ExpectedIdentity): string =>
   `${uriScheme}${kind}/${name}`;
 
@@ -43,7 +49,9 @@ export function findIdentityError(
   expectedIdentity: ExpectedIdentity,
 ): string | undefined {
   const isNameAllowed =
-    expectedIdentity.name === undefined || actualIdentity?.name === expectedIdentity.name;
+    expectedIdentity.name === undefined ||
+    actualIdentity?.name === expectedIdentity.name ||
+    isSharedIdentity(actualIdentity);
   if (actualIdentity?.kind === expectedIdentity.kind && isNameAllowed) return undefined;
   const actualLabel =
     actualIdentity === undefined ? 'no single identity' : formatIdentity(actualIdentity);

@@ -26,9 +26,9 @@ export function planRevocation(
   request: RevocationRequest,
 ): RevokeOperation {
   const revocation = identify(known, request);
-  const holder = known.view.members.find(member => mayUse(known, member, revocation.serial));
+  const holders = known.view.members.filter(member => mayUse(known, member, revocation.serial));
   const isRevoked = known.records.some(r => r.serial === revocation.serial && r.isRevoked);
-  if (holder !== undefined && !isRevoked) assertDispensable(known, holder, request.force);
+  if (!isRevoked) assertDispensable(known, holders, request.force);
   return { op: 'auth.revokeCertificate', ...revocation };
 }
 
@@ -76,24 +76,27 @@ function mayUse({ records }: KnownCertificates, member: MemberView, serial: stri
 
 function assertDispensable(
   { view, records }: KnownCertificates,
-  holder: MemberView,
+  holders: readonly MemberView[],
   force: boolean,
 ): void {
-  const { id, standing, reachable } = holder;
-  const renewal = `Run "gossip-raft tls issue server ${id}", copy the new files to ${id}, and then revoke the old certificate.`;
+  const [holder, secondHolder] = holders;
+  if (holder === undefined) return;
+  const names = holders.map(({ id }) => id).join(', ');
+  const subject = secondHolder === undefined ? holder.id : "'*'";
+  const renewal = `Run "gossip-raft tls issue server ${subject}", copy the new files to ${names}, and then revoke the old certificate.`;
   const voters = view.members.filter(member => member.standing === 'voter');
   // A voter whose certificate was revoked a moment ago still looks like a follower.
   const isRevoked = ({ security }: MemberView): boolean =>
     records.some(record => record.isRevoked && record.serial === security?.certificate?.serial);
   const remainingCount = voters.filter(
-    voter => voter !== holder && voter.reachable && voter.isFollowing && !isRevoked(voter),
+    voter => !holders.includes(voter) && voter.reachable && voter.isFollowing && !isRevoked(voter),
   ).length;
-  if (standing === 'voter' && 2 * remainingCount <= voters.length) {
-    const detail = `without ${id}, only ${remainingCount} of ${voters.length} voters would work, which is no majority`;
+  if (holders.some(({ standing }) => standing === 'voter') && 2 * remainingCount <= voters.length) {
+    const detail = `without ${names}, only ${remainingCount} of ${voters.length} voters would work, which is no majority`;
     throw new RequestProblem('certificateInUse', detail, renewal);
   }
   if (force) return;
-  const detail = `the member ${id} ${reachable ? 'uses' : 'cannot be reached and may use'} this certificate`;
-  const hint = `${renewal} To cut ${id} off now, pass --force or {"force":true}.`;
+  const detail = `the member ${holder.id} ${holder.reachable ? 'uses' : 'cannot be reached and may use'} this certificate`;
+  const hint = `${renewal} To cut ${names} off now, pass --force or {"force":true}.`;
   throw new RequestProblem('certificateInUse', detail, hint);
 }

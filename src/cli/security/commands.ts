@@ -3,7 +3,7 @@ import { securityModes } from '../../config/security-settings.ts';
 import { identityKinds } from '../../security/identity.ts';
 import { addClusterOptions } from '../support/cluster-options.ts';
 import { configOption, integerParser } from '../support/options.ts';
-import { caCertOption, caKeyOption, certificateHostOption } from './options.ts';
+import { caCertOption, caKeyOption, certificateHostOption, parseHostPattern } from './options.ts';
 
 /** Registers the commands that create and rotate credentials. */
 export function addSecurityCommands(program: Command): void {
@@ -69,8 +69,8 @@ function addTlsCommands(program: Command): void {
         identityKinds,
       ),
     )
-    .argument('<name>', 'name of the server, gateway or user')
-    .addOption(certificateHostOption())
+    .argument('<name>', "name of the server, gateway or user; '*' is every server")
+    .addOption(certificateHostOption(parseHostPattern))
     .addOption(daysOption())
     .option('--out <dir>', 'write a separate TLS directory (default: the configured one)')
     .addOption(caKeyOption())

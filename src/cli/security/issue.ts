@@ -3,7 +3,12 @@ import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterConfiguration } from '../../config/cluster-configuration.ts';
 import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
-import { formatIdentity, type Identity, listAltNames } from '../../security/identity.ts';
+import {
+  formatIdentity,
+  type Identity,
+  isSharedIdentity,
+  listAltNames,
+} from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { readRevocations } from '../../security/revocation-file.ts';
@@ -23,7 +28,7 @@ type IssueOptions = {
 
 /** `gossip-raft tls issue`. Without `--host`, a renewal keeps the hosts of the old certificate. */
 export async function issueCertificate(identity: Identity, options: IssueOptions): Promise<void> {
-  assertValidName(identity.name);
+  if (!isSharedIdentity(identity)) assertValidName(identity.name);
   if (identity.kind === 'user' && options.host !== undefined) {
     throw new StartupError('a user certificate has no hosts; omit --host');
   }
@@ -75,13 +80,14 @@ export function loadAuthority(
 
 /**
  * Returns the hosts that a certificate must cover: `allowedHosts`, plus the server's own host or,
- * for a gateway, the hosts of all servers.
+ * for a gateway or a shared certificate, the hosts of all servers.
  */
 export function listConfiguredHosts(
   { nodes, allowedHosts }: ClusterConfiguration,
-  { kind, name }: Identity,
+  identity: Identity,
 ): string[] {
-  const servers = Object.entries(nodes).filter(([id]) => kind === 'gateway' || id === name);
+  const coversAll = identity.kind === 'gateway' || isSharedIdentity(identity);
+  const servers = Object.entries(nodes).filter(([id]) => coversAll || id === identity.name);
   return [...servers.map(([, { host }]) => host), ...allowedHosts];
 }
 

@@ -1,7 +1,12 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
-import { type ExpectedIdentity, type Identity, parseIdentity } from '../../security/identity.ts';
+import {
+  type ExpectedIdentity,
+  type Identity,
+  parseIdentity,
+  sharedIdentity,
+} from '../../security/identity.ts';
 import { identityFiles, readPem } from '../../security/tls-files.ts';
 
 /** Lists every server, gateway and user that has a certificate in a TLS directory. */
@@ -13,7 +18,13 @@ export function listLocalIdentities(directory: string): Identity[] {
       .map(file => ({ kind, name: basename(file, '.pem') }));
   };
   const gateway = parseIdentity(readLocalChain(directory, { kind: 'gateway' })?.[0].subjectAltName);
-  return [...list('server'), ...(gateway?.kind === 'gateway' ? [gateway] : []), ...list('user')];
+  const shared = existsSync(identityFiles(directory, sharedIdentity).cert) ? [sharedIdentity] : [];
+  return [
+    ...list('server'),
+    ...shared,
+    ...(gateway?.kind === 'gateway' ? [gateway] : []),
+    ...list('user'),
+  ];
 }
 
 /** Returns undefined if the identity has no certificate in the directory. */

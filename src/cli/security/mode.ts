@@ -8,7 +8,7 @@ import {
 import { loadHttpsCertificate, loadTlsMaterial } from '../../security/credentials.ts';
 import type { ExpectedIdentity } from '../../security/identity.ts';
 import { writeFiles } from '../../security/issuing/write-files.ts';
-import { identityFiles } from '../../security/tls-files.ts';
+import { findKeyPairFiles } from '../../security/tls-files.ts';
 import { print } from '../support/print.ts';
 import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
 
@@ -43,7 +43,7 @@ function validateTlsFiles(security: SecuritySettings, servers: readonly string[]
   }
   const identities: ExpectedIdentity[] = servers.map(name => ({ kind: 'server', name }));
   for (const identity of [...identities, { kind: 'gateway' } as const]) {
-    if (existsSync(identityFiles(security.tls, identity).key))
+    if (existsSync(findKeyPairFiles(security.tls, identity).key))
       loadTlsMaterial(security, { identity });
   }
 }

@@ -7,7 +7,7 @@ import { listSeedServers } from '../../client/create-client.ts';
 import { parseAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
-import { formatIdentity, type Identity } from '../../security/identity.ts';
+import { formatIdentity, type Identity, isSharedIdentity } from '../../security/identity.ts';
 import type { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { readRevocations } from '../../security/revocation-file.ts';
@@ -34,12 +34,16 @@ export type RotationDecision = {
   readonly skipReason: string | undefined;
 };
 
-/** Lists the configured servers, the members, and all holders of a certificate in the TLS directory. */
+/**
+ * Lists all holders of a certificate in the TLS directory. Unless that has a shared certificate, it
+ * also lists the configured servers and the members.
+ */
 export function listIdentities(
   { nodes, security }: SecuredConfiguration,
   members: Iterable<string> = [],
 ): Identity[] {
   const local = listLocalIdentities(security.tls);
+  if (local.some(isSharedIdentity)) return local;
   const localServers = local.filter(({ kind }) => kind === 'server').map(({ name }) => name);
   const servers = new Set([...Object.keys(nodes), ...members, ...localServers]);
   return [
@@ -61,7 +65,10 @@ export function planRotation(
     ...readRevocations(security.tls).map(({ serial }) => serial),
     ...(cluster?.revokedSerials ?? []),
   ]);
-  const findReason = ({ kind, name }: Identity, serial: string): string | undefined => {
+  const findReason = (identity: Identity, serial: string): string | undefined => {
+    const { kind, name } = identity;
+    // The servers need a shared certificate even if its predecessor is revoked.
+    if (isSharedIdentity(identity)) return undefined;
     if (kind === 'server' && cluster)
       return cluster.members.has(name) ? undefined : 'it is not a member';
     if (kind === 'server' && !Object.hasOwn(nodes, name))

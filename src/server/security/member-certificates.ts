@@ -17,6 +17,7 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { formatReissueRemedy } from '../../security/expiry.ts';
+import { isSharedIdentity } from '../../security/identity.ts';
 import type { DialCredentials } from '../../transport/grpc/dialer.ts';
 import type { PeerSecurity, PeerSender } from '../../transport/peer/peer-identity.ts';
 import { RefusedMembers } from './refused-members.ts';
@@ -41,7 +42,8 @@ const listUnrevoked = cacheLast((records: AuthState['certificates']) =>
 /**
  * Ties certificates to memberships. The leader registers each certificate that a member presents,
  * with the member's data directory, and revokes it once that directory has left the cluster. It
- * compares replicated state with the membership, so a leader change cannot lose a revocation.
+ * compares replicated state with the membership, so a leader change cannot lose a revocation. A
+ * shared certificate belongs to no member, so it is never registered.
  */
 export class MemberCertificates implements PeerSecurity {
   readonly dial: DialCredentials;
@@ -74,7 +76,7 @@ export class MemberCertificates implements PeerSecurity {
 
   findRevocation({ serial, identity }: CertificateInfo, sender?: PeerSender): string | undefined {
     const record = this.#certificateRecords.get(serial);
-    const [name, nowMs] = [identity?.name ?? '', this.#context.host.now()];
+    const [name, nowMs] = [sender?.from ?? identity?.name ?? '', this.#context.host.now()];
     if (record?.isRevoked) this.#refusedMembers.recordRefusal(name, serial, nowMs);
     else this.#refusedMembers.recordAcceptance(name, serial, nowMs);
     if (record === undefined) return undefined;
@@ -181,7 +183,8 @@ export class MemberCertificates implements PeerSecurity {
    * Contacts the leader until it has registered our certificate. A non-voter in a large cluster may
    * otherwise never do so, and its certificate would stay valid after its removal.
    */
-  #presentToLeader({ serial }: CertificateInfo): void {
+  #presentToLeader({ serial, identity }: CertificateInfo): void {
+    if (isSharedIdentity(identity)) return;
     const { host } = this.#context;
     const { leader } = host.view();
     const record = this.#certificateRecords.get(serial);
@@ -218,7 +221,8 @@ export class MemberCertificates implements PeerSecurity {
   #nextRegistration(): CertificateChange | undefined {
     const { clusterId = '' } = this.#context.host.view().cluster;
     for (const [name, { certificate, directoryId }] of this.#presentedCertificates) {
-      const { serial, expiresAtMs } = certificate;
+      const { serial, expiresAtMs, identity } = certificate;
+      if (isSharedIdentity(identity)) continue;
       const record = this.#certificateRecords.get(serial);
       if (record?.isRevoked || this.#findDirectoryId(record) !== undefined) continue;
       const member = { clusterId, directoryId };
