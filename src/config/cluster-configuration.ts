@@ -6,9 +6,10 @@ import { hourMs } from '../common/units.ts';
 import { expandAddress, hostSchema, portSchema } from './address-schemas.ts';
 import { formatObjectError } from './object-error.ts';
 import { securitySchema } from './security-settings.ts';
+import { listPods, statefulSetSchema } from './stateful-set-settings.ts';
 import { workloadsSchema } from './workloads-settings.ts';
 
-/* Schema of cluster-configuration.json. Only `nodes` is required. */
+/* Schema of cluster-configuration.json. Only `nodes` is required, or `statefulSet` in its place. */
 
 const positiveInteger = (unit: string) =>
   z
@@ -244,6 +245,8 @@ const retentionSchema = z.strictObject(
 const configurationSchema = z
   .strictObject(
     {
+      /** Makes the pods of a Kubernetes StatefulSet the members, in place of `nodes`. */
+      statefulSet: statefulSetSchema.optional(),
       /** Optional server count. A mismatch with `nodes` only causes a warning. */
       num_nodes: positiveInteger('servers').optional(),
       /** The gRPC address of each server, by server name. */
@@ -333,9 +336,23 @@ export type ParsedConfiguration =
       readonly problem: string;
     };
 
+/**
+ * How many pods stand in for `nodes`. A client needs only one of them to learn the members, and a
+ * server asks Kubernetes.
+ */
+const seedPodCount = 3;
+
 /** Validates a configuration and fills in defaults, or reports the first invalid field. */
 export function parseConfiguration(value: unknown): ParsedConfiguration {
-  const result = configurationSchema.safeParse(value);
+  const fields: { nodes?: unknown; statefulSet?: unknown } = Object(value);
+  const { data: statefulSet } = statefulSetSchema.safeParse(fields.statefulSet);
+  if (statefulSet !== undefined && fields.nodes !== undefined) {
+    const problem = 'expected either this field or statefulSet, not both';
+    return { type: 'invalid', field: 'nodes', path: ['nodes'], problem };
+  }
+  const result = configurationSchema.safeParse(
+    statefulSet === undefined ? value : { ...fields, nodes: listPods(statefulSet, seedPodCount) },
+  );
   if (result.success) return { type: 'valid', configuration: result.data };
   const { issues } = result.error;
   // A misspelled field also causes an issue about the missing one, which helps less.

@@ -78,9 +78,16 @@ function loadFile(path: string): LoadedConfiguration {
     throw new StartupError(`${path}: ${position}: ${location}: ${parseResult.problem}; correct it`);
   }
   const { configuration } = parseResult;
+  const { statefulSet } = configuration;
   return {
     ...configuration,
     ...(configuration.security && { security: resolveSecurityPaths(configuration.security, path) }),
+    ...(statefulSet && {
+      statefulSet: {
+        ...statefulSet,
+        serviceAccount: resolve(dirname(path), statefulSet.serviceAccount),
+      },
+    }),
     path,
     dataRoot: resolve(dirname(path), configuration.dataDirectory),
     warnings: collectWarnings(path, text, document, configuration),

@@ -2,6 +2,7 @@ import type { ClusterConfiguration, Workloads } from './cluster-configuration.ts
 
 /** Settings that a server reads only at startup. */
 const startupOnlyFields = [
+  'statefulSet',
   'clusterName',
   'dataDirectory',
   'timing',

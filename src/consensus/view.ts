@@ -8,6 +8,7 @@ import { listFullDisks, listLowReserves } from './gossip/disk-room.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
 import { isOverloaded } from './gossip/local-health.ts';
+import { listWipedMembers } from './membership/applicants.ts';
 import { listSmallJoiners, type SmallJoiner } from './membership/memory-admission.ts';
 import { isConfigInstalled } from './membership/reconfigure.ts';
 import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
@@ -33,6 +34,7 @@ import type {
   Fact,
   Identity,
   LogIndex,
+  Member,
   MonotonicMs,
   NodeId,
   Position,
@@ -151,6 +153,8 @@ export type View = {
   readonly isConfigInstalled: boolean;
   /** On the leader, the added servers whose memory budget is too small to admit them. */
   readonly smallJoiners: readonly SmallJoiner[];
+  /** On the leader, the members that have returned without their data directory. */
+  listWipedMembers(now: MonotonicMs): readonly Member[];
   /** Whether this server knows of no leader, past or present, and so is part of a new cluster. */
   readonly isAwaitingFirstLeader: boolean;
   describe(now: MonotonicMs): ReplicaDescription;
@@ -281,6 +285,10 @@ class ReplicaView implements View {
     return (
       this.#replica.config !== undefined && isConfigInstalled(this.#replica, this.#replica.config)
     );
+  }
+
+  listWipedMembers(now: MonotonicMs): readonly Member[] {
+    return listWipedMembers(this.#replica, now);
   }
 
   get smallJoiners(): readonly SmallJoiner[] {

@@ -10,7 +10,6 @@ import type { EventLevel } from '../common/events/messages.ts';
 import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../common/types.ts';
-import { resolveListenAddress } from '../config/bind-address.ts';
 import { type View, view } from '../consensus/index.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
 import { EventLog } from '../logging/event-log.ts';
@@ -27,7 +26,12 @@ import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { describeMachineCode, type MachineSource } from './core/machine-code.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import { type ServerContext, withServerContext } from './core/server-context.ts';
-import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
+import {
+  assertEmbeddable,
+  assertServerOptions,
+  type ServerOptions,
+  throwUncaught,
+} from './core/server-options.ts';
 import { startConditionLog } from './diagnostics/server-condition-log.ts';
 import { createServerProbe } from './diagnostics/server-probe.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
@@ -50,7 +54,7 @@ import {
 import { monitorFitness } from './lifecycle/fitness-monitor.ts';
 import { toHostLimits } from './lifecycle/host-limits.ts';
 import { reportServerLimits } from './lifecycle/limit-conditions.ts';
-import { ListenAddresses } from './lifecycle/listen-addresses.ts';
+import { findEndpoint, ListenAddresses } from './lifecycle/listen-addresses.ts';
 import { markNonVoters, resolvePeerAddresses } from './lifecycle/peer-addresses.ts';
 import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
 import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
@@ -95,8 +99,9 @@ const segmentMaxBytes = 64 * mebibyte;
 const listenRetryMs = 5000;
 
 /** Starts one server of the cluster. Throws a StartupError if it cannot start. */
-export function runServer(serverOptions: ServerOptions): Promise<RunningServer> {
-  return runServerWithSource(serverOptions, {});
+export async function runServer(serverOptions: ServerOptions): Promise<RunningServer> {
+  assertEmbeddable(serverOptions);
+  return await runServerWithSource(serverOptions, {});
 }
 
 type StartOptions = ServerOptions &
@@ -253,16 +258,6 @@ async function prepareStorage(
   logRecovery(storage, eventLog);
   await monitorDiskSpace(storage);
   return prepareUpgrade(storage, eventLog);
-}
-
-function findEndpoint({ configuration, nodeId, settings }: ServerOptions): PeerAddress {
-  const node = configuration.nodes[nodeId];
-  if (node !== undefined)
-    return { ...resolveListenAddress(node, settings?.bind), id: nodeId as NodeId };
-  const configuredNames = Object.keys(configuration.nodes).join(', ');
-  throw new StartupError(
-    `there is no server "${nodeId}" in ${configuration.path}; it lists ${configuredNames}`,
-  );
 }
 
 type Storage = ServerStorage<LoadedState>;

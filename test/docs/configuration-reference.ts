@@ -3,7 +3,9 @@ import ts from 'typescript';
 import { code, renderTable } from './markdown.ts';
 
 const schemaPath = 'src/config/cluster-configuration.ts';
-const sectionPaths = ['src/config/security-settings.ts', 'src/config/workloads-settings.ts'];
+const sectionPaths = ['security', 'stateful-set', 'workloads'].map(
+  name => `src/config/${name}-settings.ts`,
+);
 
 type Schemas = ReadonlyMap<string, readonly ts.PropertyAssignment[]>;
 

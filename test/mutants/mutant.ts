@@ -39,6 +39,7 @@ export type Mutant = {
     | 'restore'
     | 'retention'
     | 'slowness'
+    | 'statefulSet'
     | 'handOver'
     | 'tls'
     | 'tree'

@@ -45,6 +45,7 @@ import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
 import { slownessMutants } from './slowness-mutants.ts';
+import { statefulSetMutants } from './stateful-set-mutants.ts';
 import { stepMutants } from './step-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { streamMutants } from './stream-mutants.ts';
@@ -104,6 +105,7 @@ export const mutants: readonly Mutant[] = [
   ...keptDataMutants,
   ...livenessMutants,
   ...treeMutants,
+  ...statefulSetMutants,
   ...slownessMutants,
   ...handOverMutants,
   ...retentionMutants,

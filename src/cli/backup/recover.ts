@@ -4,6 +4,7 @@ import { encodeAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterId, NodeId, Term } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import { findServer } from '../../config/stateful-set-settings.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
@@ -163,11 +164,11 @@ async function assertRecoverable(inspection: DirectoryInspection, path: string):
   }
 }
 
-function requireAddress({ nodes, path }: LoadedConfiguration, nodeId: string): string {
-  const node = nodes[nodeId];
+function requireAddress(configuration: LoadedConfiguration, nodeId: string): string {
+  const node = findServer(configuration, nodeId);
   if (node !== undefined) return encodeAddress(node);
   throw new StartupError(
-    `${path} does not list ${nodeId}; pass a file with its address using --config`,
+    `${configuration.path} does not list ${nodeId}; pass a file with its address using --config`,
   );
 }
 

@@ -4,6 +4,7 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import { findServer } from '../../config/stateful-set-settings.ts';
 import { BackupCounter, countEntries } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
@@ -90,11 +91,14 @@ export async function restoreBackup(
 }
 
 function selectServers(
-  { nodes, path }: LoadedConfiguration,
+  configuration: LoadedConfiguration,
   requestedNames: readonly string[],
 ): string[] {
+  const { nodes, path, statefulSet } = configuration;
+  if (statefulSet !== undefined && requestedNames.length === 0)
+    throw new StartupError(`each pod has its own volume; pass --server ${statefulSet.name}-NUMBER`);
   const configuredNames = Object.keys(nodes);
-  const unknownName = requestedNames.find(name => !configuredNames.includes(name));
+  const unknownName = requestedNames.find(name => findServer(configuration, name) === undefined);
   if (unknownName !== undefined) {
     throw new StartupError(
       `there is no server "${unknownName}" in ${path}; it lists ${configuredNames.join()}`,

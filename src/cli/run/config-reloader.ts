@@ -144,6 +144,8 @@ export class ConfigReloader {
     if (this.#server.updateAllowList?.(newConfiguration))
       this.#server.say('info', 'applied workloads.allow from the configuration file');
     this.#server.updatePriority?.(newConfiguration);
+    // The `nodes` of a StatefulSet are only seeds. A change to or from one needs a restart.
+    if (this.#startupConfiguration.statefulSet || newConfiguration.statefulSet) return;
     this.#desiredServers = withOwnHost(newConfiguration.nodes, this.#ownHost);
     this.#retryDelayController.abort();
     this.#startProposing();

@@ -68,18 +68,27 @@ function resolveAddresses(
   return { own: ownHost, nodes: withOwnHost(allNodes, ownHost), bind: bind ?? wildcardBind };
 }
 
+/** Loads the configuration. For a pod of a StatefulSet, that may wait for Kubernetes. */
+async function loadServerConfiguration({ config, name, dataDir }: ServeOptions) {
+  const file = loadConfiguration(resolve(config));
+  const nodeId = name ?? file.ownServer ?? throwMissingName(file);
+  const dataRoot = dataDir === undefined ? file.dataRoot : resolve(dataDir);
+  const pod =
+    file.statefulSet &&
+    (await (await import('./pod.ts')).preparePod(file.statefulSet, { nodeId, dataRoot }));
+  const configuration = pod === undefined ? file : { ...file, nodes: pod.nodes };
+  return { configuration, nodeId, dataRoot, pod };
+}
+
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
 export async function serveRaftServer(options: ServeOptions): Promise<void> {
   surviveHangUp();
   disablePretenuring();
-  const configuration = loadConfiguration(resolve(options.config));
+  const { configuration, nodeId, dataRoot, pod } = await loadServerConfiguration(options);
   const settings = readServerSettings(configuration.path, process.env);
   const faults = readFaultOptions(process.env);
-  const nodeId = options.name ?? configuration.ownServer ?? throwMissingName(configuration);
   const { own: ownHost, nodes, bind } = resolveAddresses(configuration, nodeId, settings, options);
   const localConfiguration = { ...configuration, localServer: bind && { id: nodeId, bind } };
-  const dataRoot =
-    options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   await loadApis(options);
   const machineFiles = await openMachineFiles(options.machine);
   const cutPeers = new Set<string>();
@@ -101,7 +110,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
       notifyParent('removed');
       isFinalStop = true;
       // The removal can arrive before startup has finished.
-      serverPromise.then(() => stop()).then(() => process.exit(0), exitWithError);
+      serverPromise.then(() => stopAndExit(), exitWithError);
     },
   };
   const serverPromise = runServerWithSource(serverOptions, machineFiles);
@@ -121,6 +130,9 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     await server.stop();
     await machineFiles.close();
   };
+  const stopAndExit = (): void => {
+    stop().then(() => process.exit(0), exitWithError);
+  };
   await startApis(apis, server, { ...options, configuration: localConfiguration }).catch(
     async error => {
       await stop();
@@ -128,14 +140,16 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     },
   );
   const reloader = startReloader(configuration, server, agent, ownHost);
+  const reconciler = pod?.startReconciler(server, stopAndExit);
   onClusterShutdown(() => {
     isFinalStop = true;
     server.silence();
   });
   trackCutPeers(cutPeers);
-  stopOnSignal(() => {
+  stopOnSignal(async () => {
     reloader.stop();
-    return stop();
+    await reconciler?.awaitPermissionToStop();
+    await stop();
   });
   notifyParent('listening');
 }

@@ -9,6 +9,20 @@ export const memberConditions = {
     remedy:
       'Restore the file, make the same edit on a majority of the voters, or confirm it with the "gossip-raft member" commands.',
   },
+  tooFewReplicas: {
+    check: 'quorum',
+    severity: 'error',
+    summary: 'A StatefulSet has too few replicas for the cluster on its volumes',
+    remedy: 'Scale it back to its previous size. Once the pods are ready, you can scale down.',
+    alert: 'GossipRaftUnavailable',
+  },
+  kubernetesUnreadable: {
+    check: 'configuration',
+    severity: 'warning',
+    summary: 'A server cannot read its StatefulSet, so the members do not follow it',
+    remedy: "Check the pod's service account, its Role, and that it can reach the Kubernetes API.",
+    isAdvisory: true,
+  },
   quotaLow: {
     check: 'quota',
     severity: 'warning',

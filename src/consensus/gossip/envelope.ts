@@ -2,8 +2,8 @@ import { campaignIfTransferee, considerCandidacy, recordVote } from '../election
 import { observeTerm } from '../election/roles.ts';
 import { detectLeaderStepDown, observeRound } from '../election/rounds.ts';
 import { observeTransfer } from '../election/succession.ts';
+import { recordApplicant } from '../membership/applicants.ts';
 import { adoptConfig } from '../membership/configuration.ts';
-import { recordApplicant } from '../membership/memory-admission.ts';
 import { detectLogLoss } from '../recovery/log-loss.ts';
 import { markRolledBack, provesRollback } from '../recovery/rollback-detection.ts';
 import { adoptCommit } from '../replication/commit.ts';

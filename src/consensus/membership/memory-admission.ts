@@ -1,8 +1,8 @@
 import { formatBytes } from '../../common/format-bytes.ts';
-import { membersMax } from '../../common/types.ts';
 import { findMember } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Config, Fact, MemberChange, MonotonicMs, NodeId } from '../state/types.ts';
+import { findApplicant } from './applicants.ts';
 
 /*
  * Keeps out servers whose memory budget is below the size of the state. Such a server could run out
@@ -21,14 +21,6 @@ export const hasEnoughMemory = (
   memoryBudgetBytes >= stateBytes ||
   leadership?.forcedJoiners.has(owner) === true;
 
-/** Records the budget of a server that waits to be added, so that a request can fail at once. */
-export function recordApplicant({ leadership }: Replica, fact: Fact, now: MonotonicMs): void {
-  if (leadership === undefined || fact.role !== 'fresh') return;
-  const { applicants } = leadership;
-  if (applicants.size >= membersMax && !applicants.has(fact.owner)) applicants.clear();
-  applicants.set(fact.owner, { memoryBudgetBytes: fact.memoryBudgetBytes, seenAt: now });
-}
-
 /** Returns an error message if the changes add a running server that has too little memory. */
 export function checkBudgets(
   replica: Replica,
@@ -39,10 +31,9 @@ export function checkBudgets(
   for (const change of changes) {
     const { id } = change;
     if (change.type !== 'put' || change.isForced === true) continue;
-    const applicant = replica.leadership?.applicants.get(id);
+    const applicant = findApplicant(replica, id, now);
     if (applicant === undefined || findMember(config, id)?.directoryId !== undefined) continue;
-    const isRunning = now - applicant.seenAt < 2 * replica.configuredTimings.electionTimeoutMs;
-    if (!isRunning || hasEnoughMemory(replica, { owner: id, ...applicant })) continue;
+    if (hasEnoughMemory(replica, { owner: id, ...applicant })) continue;
     const remedy = `restart it with more memory, or use "gossip-raft member add ${id} --force"`;
     return `${describeShortfall(replica, id, applicant.memoryBudgetBytes)}; ${remedy}`;
   }

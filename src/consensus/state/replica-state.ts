@@ -170,10 +170,7 @@ export type LeaderState = {
   /** Pending membership requests, oldest first. */
   memberRequests: MemberRequest[];
   /** The servers that asked to join, whether or not they have been added. */
-  readonly applicants: Map<
-    NodeId,
-    { readonly memoryBudgetBytes: number; readonly seenAt: MonotonicMs }
-  >;
+  readonly applicants: Map<NodeId, Applicant>;
   /** The awaited members that may join whatever their memory budget. */
   readonly forcedJoiners: Set<NodeId>;
   /** The commit index at the last heartbeat. A member that reaches it counts as caught up. */
@@ -232,6 +229,10 @@ export type TimestampOrigin = {
 };
 
 /** A pending membership request. `configId` is set once a configuration includes its changes. */
+export type Applicant = Pick<Fact, 'directoryId' | 'memoryBudgetBytes'> & {
+  readonly seenAt: MonotonicMs;
+};
+
 export type MemberRequest = {
   readonly id: number;
   readonly changes: readonly MemberChange[];

@@ -1,6 +1,6 @@
 import { assert } from '../../common/assert.ts';
 import type { ClusterReference } from '../../consensus/state/cluster-identity.ts';
-import type { NodeId } from '../../consensus/state/types.ts';
+import type { MemberChange, NodeId } from '../../consensus/state/types.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
@@ -45,6 +45,8 @@ export type ServerContext = CreatedHost & {
    * Membership changes from the configuration file that are still pending, each with its reason.
    */
   openChanges: readonly string[];
+  /** Returns why a caller may not request these changes. Set if a StatefulSet decides the members. */
+  findMemberConflict?: (changes: readonly MemberChange[]) => string | undefined;
   /** True after part of the log was lost, until this server has caught up with a leader. */
   readonly isRecovering: () => boolean;
   /** Returns the names of corrupt files, and name patterns for missing journal files. */

@@ -5,6 +5,7 @@ import {
   optionsSchema,
   stringSchema,
 } from '../../common/errors/arguments.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
 import { loadedConfigurationSchema } from '../../config/configuration-argument.ts';
 import { heldLevelMin, type ServerSettings } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
@@ -83,4 +84,11 @@ export function throwUncaught(message: string): void {
 
 export function assertServerOptions(options: ServerOptions): void {
   assertArgument('runServer', 'options', serverOptionsSchema, options);
+}
+
+/** Throws for a StatefulSet, whose `nodes` are only seeds and must not form a cluster. */
+export function assertEmbeddable(options: ServerOptions): void {
+  assertServerOptions(options);
+  if (options.configuration.statefulSet === undefined) return;
+  throw new StartupError('only "gossip-raft server" follows a StatefulSet; list "nodes" instead');
 }

@@ -36,6 +36,7 @@ export function createSettingsProbe(configuration: LoadedConfiguration): () => S
     const file = tryLoad(path);
     if (file instanceof StartupError) return { values, fileError: file.message };
     const awaitingRestart = listRestartSettings(startupFile, file);
+    if (file.statefulSet !== undefined) return { values, awaitingRestart };
     const listedServers = Object.keys(file.nodes);
     const listedNonVoters = listedServers.filter(id => file.nodes[id]?.voter === false);
     const listedAddresses = Object.values(file.nodes).map(node => formatAddress(node));

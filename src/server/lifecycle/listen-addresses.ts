@@ -1,15 +1,33 @@
-import { type Endpoint, formatAddress, parseAddress } from '../../common/addresses.ts';
+import {
+  type Endpoint,
+  formatAddress,
+  type PeerAddress,
+  parseAddress,
+} from '../../common/addresses.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
 import { type BindAddress, resolveListenAddress } from '../../config/bind-address.ts';
 import type { View } from '../../consensus/index.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
+import type { ServerOptions } from '../core/server-options.ts';
 import { findMovedAddress } from './peer-addresses.ts';
 
 /**
  * How long the old address stays open after a move, for peers that have not learned the new one.
  */
 const oldAddressGraceMs = 30_000;
+
+/** Returns the address on which the server listens at startup. */
+export function findEndpoint({ configuration, nodeId, settings }: ServerOptions): PeerAddress {
+  const node = configuration.nodes[nodeId];
+  if (node !== undefined)
+    return { ...resolveListenAddress(node, settings?.bind), id: nodeId as NodeId };
+  const configuredNames = Object.keys(configuration.nodes).join(', ');
+  throw new StartupError(
+    `there is no server "${nodeId}" in ${configuration.path}; it lists ${configuredNames}`,
+  );
+}
 
 /**
  * Listens on the address in the configuration file, and also on the address in the cluster

@@ -44,9 +44,10 @@ export function changeMembers(
     }
     const idsWithType = (type: MemberChange['type']) =>
       changes.filter(change => change.type === type).map(({ id }) => id);
-    const moveError = await checkLeaderMove(host.view(), changes);
-    if (moveError !== undefined) {
-      reply({ refused: createRefusal('REFUSAL_UNSAFE', moveError) });
+    const error =
+      context.findMemberConflict?.(changes) ?? (await checkLeaderMove(host.view(), changes));
+    if (error !== undefined) {
+      reply({ refused: createRefusal('REFUSAL_UNSAFE', error) });
       return;
     }
     const action = `MEMBERS ${changes.map(formatChange).join(', ')}`;

@@ -3,6 +3,7 @@ import type { Replica } from '../../consensus/state/replica.ts';
 import type {
   DirectoryId,
   Entry,
+  Member,
   MemberChange,
   Message,
   NodeId,
@@ -171,6 +172,11 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     return this.#clock;
   }
 
+  /** The members in the data directory. Undefined unless the server has been a member. */
+  get storedMembers(): readonly Member[] | undefined {
+    return this.#disk.config?.members;
+  }
+
   get hasJoined(): boolean {
     return this.#disk.config !== undefined;
   }
@@ -201,8 +207,10 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     return this.#process?.store.entryAt(index);
   }
 
-  start(): void {
+  /** Starts the process, optionally with another configured server list. */
+  start(listedServers = this.#listedServers): void {
     if (this.#process !== undefined || this.diskHealth.isCorrupt) return;
+    this.#listedServers = listedServers;
     this.#hasLeft = false;
     if (this.#env.options.faultKinds.includes('olderDisk')) this.#disk.copy();
     this.diskHealth.onStart();

@@ -85,12 +85,17 @@ export class SimulatedCluster {
     this.env.checker.setServers(this.servers);
   }
 
+  /** Creates the servers without starting them. */
+  static create(shape: ClusterShape): SimulatedCluster {
+    return new SimulatedCluster(buildOptions(shape));
+  }
+
   /** Starts the servers within one second, and runs until all of them have applied an entry. */
   static async start(
     shape: ClusterShape,
     prepare?: (cluster: SimulatedCluster) => void,
   ): Promise<SimulatedCluster> {
-    const cluster = new SimulatedCluster(buildOptions(shape));
+    const cluster = SimulatedCluster.create(shape);
     prepare?.(cluster);
     for (const [index, server] of cluster.servers.entries()) {
       cluster.env.queue.push((index * 618) % 1000, () => server.start());

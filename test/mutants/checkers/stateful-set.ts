@@ -1,0 +1,6 @@
+import { statefulSetCases } from '../../simulation/stateful-set/stateful-set-cases.ts';
+import type { Checker } from '../checker.ts';
+
+export const checkers: readonly Checker[] = [
+  { name: 'StatefulSet', focus: 'statefulSet', cases: () => statefulSetCases },
+];
