@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
-import { AbortScope, sleep } from '../../../common/platform/abort.ts';
+import { AbortScope, sleep, unlessAborted } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { hourMs } from '../../../common/units.ts';
 import { NotGatewayError } from '../../support/gateway.ts';
@@ -41,19 +41,48 @@ export async function followCluster(options: FollowOptions): Promise<void> {
     limit.reset();
     hasStarted = true;
   };
+  const leftovers = new Set<Promise<unknown>>();
+  /** Returns the notice of a failed start, or throws if another attempt cannot succeed. */
+  const check = (error: unknown): string => {
+    // Once the backup has worked, such a refusal may come from a store or a proxy that is restarting.
+    if (!hasStarted && isWrongSetting(error, proxyDeadlineMs)) throw error;
+    limit.add(error);
+    if (options.signal.aborted) throw stoppedEarlyError((error as Error).message);
+    return `cannot start the backup: ${(error as Error).message}; retrying`;
+  };
   for (let retries = 0; !options.signal.aborted; retries += 1) {
+    const clusterId = await waitForCluster(options, check);
+    if (clusterId === undefined) break;
     try {
-      await new RangeFollower(options).run(onStarted);
+      await new RangeFollower(options, clusterId).run(onStarted, leftovers);
       retries = -1;
     } catch (error) {
-      // Once the backup has worked, such a refusal may come from a store or a proxy that is restarting.
-      if (!hasStarted && isWrongSetting(error, proxyDeadlineMs)) throw error;
-      limit.add(error);
-      if (options.signal.aborted) throw stoppedEarlyError((error as Error).message);
-      options.report(`cannot start the backup: ${(error as Error).message}; retrying`);
+      options.report(check(error));
       await sleep(computeBackoffMs(retries, startBackoff), options.signal);
     }
   }
+  await Promise.all(leftovers);
+}
+
+/**
+ * Returns the cluster's ID, or undefined after a stop. Asking for it costs little, so it has short
+ * pauses: a long outage must not delay the start that follows.
+ */
+async function waitForCluster(
+  { source, signal, report }: FollowOptions,
+  check: (error: unknown) => string,
+): Promise<string | undefined> {
+  for (let [retries, lastProblem] = [0, '']; !signal.aborted; retries += 1) {
+    try {
+      return (await source.readLog()).clusterId;
+    } catch (error) {
+      const problem = check(error);
+      if (problem !== lastProblem) report(problem);
+      lastProblem = problem;
+      await sleep(computeBackoffMs(retries, logBackoff), signal);
+    }
+  }
+  return undefined;
 }
 
 export const stoppedEarlyError = (reason: string): StartupError =>
@@ -76,20 +105,43 @@ function isWrongSetting(error: unknown, proxyDeadlineMs: number): boolean {
 class RangeFollower {
   readonly #options: FollowOptions;
   readonly #timing: typeof defaultTiming;
+  readonly #clusterId: string;
   readonly #end: AbortScope;
+  /** Aborts once another cluster responds, as after a restore. */
+  readonly #replaced = new AbortController();
   /** The monotonic time at which the cluster had no change that the target lacks now. */
   #storedAtMs = Number.NEGATIVE_INFINITY;
   /** The error with which one of the loops has ended the backup. */
   #failure: unknown;
 
-  constructor(options: FollowOptions) {
+  constructor(options: FollowOptions, clusterId: string) {
     this.#options = options;
+    this.#clusterId = clusterId;
     this.#timing = options.timing ?? defaultTiming;
     this.#end = new AbortScope(options.signal);
   }
 
-  async run(onStarted: () => void): Promise<void> {
-    const { source, store, report } = this.#options;
+  /**
+   * Resolves when the range has ended, or as soon as another cluster responds. The rest then runs in
+   * the background and joins `leftovers`: it uses another folder, and a request to a machine that has
+   * vanished ends only at its timeout.
+   */
+  async run(onStarted: () => void, leftovers: Set<Promise<unknown>>): Promise<void> {
+    const following = this.#follow(onStarted);
+    const { signal } = this.#replaced;
+    await unlessAborted(following, signal).catch((error: unknown) => {
+      if (error !== signal.reason) throw error;
+      const rest = following
+        .catch(({ message }: Error) =>
+          this.#options.report(`cannot finish the backup of the replaced cluster: ${message}`),
+        )
+        .finally(() => leftovers.delete(rest));
+      leftovers.add(rest);
+    });
+  }
+
+  async #follow(onStarted: () => void): Promise<void> {
+    const { store, report } = this.#options;
     let pulling: Promise<void> | undefined;
     const loops: Promise<void>[] = [];
     const fail = (error: unknown): void => {
@@ -97,15 +149,14 @@ class RangeFollower {
       this.#end.abort();
     };
     try {
-      const { clusterId } = await source.readLog();
       // A base must finish even if the log breaks off meanwhile, or a slow store would never get one.
-      const target = new TargetWriter(this.#options, clusterId);
+      const target = new TargetWriter(this.#options, this.#clusterId);
       const buffer = await target.resume(started => {
         pulling = this.#pull(started).catch(fail);
       });
       onStarted();
       report(
-        `following the cluster from log entry ${buffer.storedIndex} into ${store.name}${clusterId}/`,
+        `following the cluster from log entry ${buffer.storedIndex} into ${store.name}${this.#clusterId}/`,
       );
       loops.push(this.#record().catch(fail), this.#maintain(target, buffer).catch(fail));
       await this.#upload(buffer);
@@ -128,6 +179,7 @@ class RangeFollower {
       // A failure counts as a long silence.
       pulledAtMs = Number.NEGATIVE_INFINITY;
       const page = await source.readLog(buffer.end.index);
+      if (page.clusterId !== this.#clusterId) this.#replaced.abort();
       const wasSilent = performance.now() - previousMs > this.#timing.silenceMs;
       const isSameLog = !wasSilent || (await this.#hasLastCommand(buffer));
       if (isSameLog && buffer.add(page)) pulledAtMs = performance.now();
@@ -176,7 +228,7 @@ class RangeFollower {
       { firstMs: recordMs, maxMs: recordMs },
       async () => {
         if (performance.now() - this.#storedAtMs > recordMs) return undefined;
-        await source.record(maxAgeMs);
+        await unlessAborted(source.record(maxAgeMs), this.#end.signal);
         return recordMs;
       },
     );

@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
+import { AbortScope } from '../../../common/platform/abort.ts';
 import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { type CredentialProvider, createCredentialProvider } from './s3-credentials.ts';
 import { parseListing, readResponse } from './s3-response.ts';
@@ -14,6 +15,11 @@ const restoreRetryMinutes = 5;
 const backoff = { firstMs: 200, maxMs: 10_000 };
 const noticeIntervalMs = 10_000;
 const downloadTimeoutMs = 120_000;
+/**
+ * The time for the response to a download to begin, which triples with each retry. A connection to
+ * a machine that has vanished is not reset, but a new one may reach its successor.
+ */
+const firstResponseTimeoutMs = 10_000;
 /** An upload gets this long, and the time that its size takes at the slowest supported rate. */
 const uploadTimeoutMs = 10_000;
 const uploadMinBytesPerMs = 50;
@@ -74,8 +80,11 @@ export class S3Store implements ObjectStore {
     const subject = `${this.#bucketUrl}/${this.#prefix}${prefix}`;
     const tokens = new Set<string>();
     for (let cursor = ''; ; ) {
-      const page = await this.#retry(async () => {
-        const body = await this.#send({ method: 'GET', key: prefix, query: query + cursor });
+      const page = await this.#retry(async retries => {
+        const body = await this.#send(
+          { method: 'GET', key: prefix, query: query + cursor },
+          retries,
+        );
         return parseListing(body ?? Buffer.alloc(0), subject);
       });
       for (const object of page.objects)
@@ -92,22 +101,22 @@ export class S3Store implements ObjectStore {
   }
 
   get(key: string): Promise<Buffer | undefined> {
-    return this.#retry(() => this.#send({ method: 'GET', key }));
+    return this.#retry(retries => this.#send({ method: 'GET', key }, retries));
   }
 
   async put(key: string, body: Buffer): Promise<void> {
-    await this.#retry(() => this.#send({ method: 'PUT', key, body }));
+    await this.#retry(retries => this.#send({ method: 'PUT', key, body }, retries));
   }
 
   async remove(key: string): Promise<void> {
-    await this.#retry(() => this.#send({ method: 'DELETE', key }));
+    await this.#retry(retries => this.#send({ method: 'DELETE', key }, retries));
   }
 
-  async #retry<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  async #retry<Result>(attempt: (retries: number) => Promise<Result>): Promise<Result> {
     const deadlineMs = performance.now() + restoreRetryMinutes * 60_000;
     for (let retries = 0; ; retries += 1) {
       try {
-        return await attempt();
+        return await attempt(retries);
       } catch (error) {
         // Another program may have renewed the profile.
         if (error instanceof CredentialsError && retries === 0)
@@ -128,7 +137,10 @@ export class S3Store implements ObjectStore {
     this.#onRetry(`${error.message}; retrying for up to ${restoreRetryMinutes} minutes`);
   }
 
-  async #send({ method, key, query, body }: S3Request): Promise<Buffer | undefined> {
+  async #send(
+    { method, key, query, body }: S3Request,
+    retries: number,
+  ): Promise<Buffer | undefined> {
     const path = `/${encodeURIComponent(this.#prefix + key).replaceAll('%2F', '/')}`;
     const url = this.#bucketUrl + (query ?? path);
     const action = `a ${query === undefined ? method : 'listing'} of ${this.name}${key}`;
@@ -144,9 +156,18 @@ export class S3Store implements ObjectStore {
       headers: checksum ?? {},
     });
     const { headers } = await signer.sign();
-    const signal = AbortSignal.timeout(
-      body ? uploadTimeoutMs + Math.ceil(body.length / uploadMinBytesPerMs) : downloadTimeoutMs,
+    const timeoutMs = body
+      ? uploadTimeoutMs + Math.ceil(body.length / uploadMinBytesPerMs)
+      : downloadTimeoutMs;
+    const responseMs = body
+      ? timeoutMs
+      : Math.min(timeoutMs, firstResponseTimeoutMs * 3 ** retries);
+    const scope = new AbortScope(AbortSignal.timeout(timeoutMs));
+    const timer = setTimeout(
+      () => scope.abort(new Error(`no response within ${responseMs / 1000} s`)),
+      responseMs,
     );
+    const { signal } = scope;
     const fail = (error: Error): never => {
       const { message, code } = (error.cause ?? error) as NodeJS.ErrnoException;
       throw new StoreError(
@@ -156,7 +177,9 @@ export class S3Store implements ObjectStore {
       );
     };
     const request = { method, headers, body: body ?? null, signal, redirect: 'manual' } as const;
-    const response = await fetch(url, request).catch(fail);
+    const response = await fetch(url, request)
+      .catch(fail)
+      .finally(() => clearTimeout(timer));
     this.#hasResponded = true;
     return readResponse(response, Buffer.from(await response.arrayBuffer().catch(fail)), {
       refusal: `${this.#bucketUrl} refused ${action}`,

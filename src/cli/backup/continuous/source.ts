@@ -1,4 +1,3 @@
-import { buffer } from 'node:stream/consumers';
 import { routeRequest } from '../../../api/calls/route-request.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { readBackupLog, recordBackup } from '../../../client/cluster/backup-stream.ts';
@@ -25,7 +24,8 @@ export type Source = {
   close(): void;
 };
 
-const pageTimeoutMs = 60_000;
+/** A connection to a machine that has vanished is not reset. It only goes silent. */
+const pageIdleTimeoutMs = 10_000;
 
 /** Connects to the gateway if `--url` is set, and otherwise to the servers. */
 export async function openSource(options: ClientOptions): Promise<Source> {
@@ -52,12 +52,20 @@ export async function openSource(options: ClientOptions): Promise<Source> {
 
 async function downloadPage(gateway: Gateway, after: number | undefined): Promise<LogPage> {
   const connection = new AbortController();
-  const timer = setTimeout(() => connection.abort(new Error('timed out')), pageTimeoutMs);
+  const timeOut = (): void =>
+    connection.abort(new Error(`no data for ${pageIdleTimeoutMs / 1000} s`));
+  const timer = setTimeout(timeOut, pageIdleTimeoutMs);
   try {
     const request = routeRequest('GET /v1/backup/log', { query: { after } });
     const { headers, body } = await gateway.openStream(request, connection);
     requireBinary(headers);
-    return decode(logPageCodec, await buffer(body));
+    const chunks: Uint8Array[] = [];
+    timer.refresh();
+    for await (const chunk of body) {
+      chunks.push(chunk);
+      timer.refresh();
+    }
+    return decode(logPageCodec, Buffer.concat(chunks));
   } catch (cause) {
     connection.abort();
     const error = explainWrongPath(gateway.url, cause);

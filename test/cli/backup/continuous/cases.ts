@@ -20,6 +20,7 @@ import { forkCases } from './fork-cases.ts';
 import { BackedUpLog, createHistory, listIntervals, whileFollowing } from './harness.ts';
 import { purgeCases } from './purge-cases.ts';
 import { s3Cases } from './s3-cases.ts';
+import { silenceCases } from './silence-cases.ts';
 
 function waitForMore(log: BackedUpLog, counter: 'recordCount' | 'pullCount', count: number) {
   const goal = log[counter] + count;
@@ -59,6 +60,7 @@ export const continuousBackupCases: readonly Case[] = [
   ...damageCases,
   ...purgeCases,
   ...s3Cases,
+  ...silenceCases,
   {
     title: 'every stored index and time restores the state and the journal of that point',
     async run() {

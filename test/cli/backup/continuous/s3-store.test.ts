@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { S3Store } from '../../../../src/cli/backup/continuous/s3-store.ts';
 import { runCli } from '../../../fixtures/cli-runner.ts';
+import { until } from '../../../fixtures/until.ts';
 import { listing, toErrorXml } from './s3-cases.ts';
 
 // AWS's provider reads the environment of the process. It must find nothing of this machine.
@@ -41,6 +42,23 @@ async function serve(t: ExecutionContext, responses: (readonly [number, string])
     requests.map(({ authorization = '' }) => /Credential=(\w+)/.exec(authorization)?.[1]);
   return { env, requests, listKeyIds };
 }
+
+test.serial('a listing whose connection is silent is repeated on a new one', async t => {
+  let requestCount = 0;
+  const server = createServer((_, response) => {
+    requestCount += 1;
+    if (requestCount > 1) response.end(listing);
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const env = { AWS_ENDPOINT_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  let isListed = false;
+  const listed = new S3Store(target, { ...env, ...keys }).list('').then(() => {
+    isListed = true;
+  });
+  await Promise.all([listed, until('the listing', () => isListed, 60_000)]);
+  t.is(requestCount, 2);
+});
 
 test.serial('a profile supplies the keys, and is read again after a refusal', async t => {
   const { env, listKeyIds } = await serve(t, [
