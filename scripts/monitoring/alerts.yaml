@@ -113,17 +113,6 @@ groups:
           summary: '{{ $labels.job }} has used 80 % of its memory quota'
           description: Delete keys or jobs, or raise limits.memoryQuotaBytes on all servers.
 
-      # ACME clients renew an HTTPS certificate only 30 days ahead. It alerts at 14 days.
-      - alert: GossipRaftCertificateExpiring
-        expr: |
-          min by (job, server, kind) (gossip_raft_server_certificate_validity_seconds{kind!="https"}) < 30 * 86400
-          or min by (job, server, kind) (gossip_raft_server_certificate_validity_seconds) < 14 * 86400
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: The {{ $labels.kind }} certificate of {{ $labels.server }} expires within 30 days
-          description: Renew the certificate, or rotate the CA.
-
       - alert: GossipRaftStateDiverged
         expr: |
           max by (job, server) (gossip_raft_condition{code="stateDiverged"}) == 1
@@ -492,6 +481,14 @@ groups:
         annotations:
           summary: A table, such as that of tokens, schedules or jobs, is full and rejects new entries{{ with $labels.server }} ({{ . }}){{ end }}
           description: Delete the entries that are no longer needed.
+      - alert: GossipRaftCertificateExpiring
+        expr: max by (job, server) (gossip_raft_condition{code="certificateExpiring"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate in use expires soon{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Renew it with "gossip-raft tls issue", or replace a CA with "gossip-raft tls rotate-ca".
       - alert: GossipRaftCertificateExpired
         expr: max by (job, server) (gossip_raft_condition{code="certificateExpired"}) == 1
         for: 2m

@@ -6,7 +6,7 @@ import type { TlsMaterial } from './credentials.ts';
 /** A certificate that a process presents or trusts, without its key. */
 export type CertificateInUse = Pick<
   CertificateInfo,
-  'subject' | 'serial' | 'fingerprint' | 'expiresAtMs'
+  'subject' | 'serial' | 'fingerprint' | 'validFromMs' | 'expiresAtMs'
 > & {
   /** `server`, `gateway`, `intermediate`, `ca` or `https`. */
   readonly kind: string;
@@ -15,9 +15,13 @@ export type CertificateInUse = Pick<
 /** A server by name, or a standalone gateway by URL. */
 export type CertificateHolder = { readonly server?: string | undefined; readonly url?: string };
 
-/** An expiry is reported this long in advance, at first without lowering health. */
-const noticePeriodMs = 90 * dayMs;
-/** An expiry lowers health this long in advance. */
+/**
+ * An expiry is reported in this last share of the certificate's lifetime. cert-manager and ACME
+ * clients renew when a third is left, so a working renewal never causes a warning.
+ */
+const noticeShare = 1 / 4;
+const noticePeriodMaxMs = 90 * dayMs;
+/** A reported expiry lowers health this long in advance. */
 export const urgentPeriodMs = 14 * dayMs;
 
 /** Lists a process's certificates: its own with its issuers, the trusted CAs, and the HTTPS chain. */
@@ -37,8 +41,16 @@ export function listCertificatesInUse(tls: TlsMaterial | undefined): Certificate
 /** Selects the public fields. A process's own certificate object also holds its private key. */
 const summarize = (
   kind: string,
-  { subject, serial, fingerprint, expiresAtMs }: CertificateInfo,
-): CertificateInUse => ({ kind, subject, serial, fingerprint, expiresAtMs });
+  { subject, serial, fingerprint, validFromMs, expiresAtMs }: CertificateInfo,
+): CertificateInUse => ({
+  kind,
+  subject,
+  serial,
+  fingerprint,
+  // The wire format has no negative times, and reserves 0 for an unknown one.
+  validFromMs: Math.max(1, validFromMs),
+  expiresAtMs,
+});
 
 /** Reports each certificate that has expired or soon will. */
 export function listExpiryConditions(
@@ -48,8 +60,7 @@ export function listExpiryConditions(
 ): ConditionReport[] {
   return certificates.flatMap(certificate => {
     const leftMs = certificate.expiresAtMs - nowMs;
-    // Public CAs issue certificates for 90 days or less, so an early notice would never end.
-    if (leftMs > (certificate.kind === 'https' ? urgentPeriodMs : noticePeriodMs)) return [];
+    if (leftMs > getNoticePeriodMs(certificate)) return [];
     const { name, ...details } = describeUse(holder, certificate);
     const date = new Date(certificate.expiresAtMs).toISOString().slice(0, 10);
     return {
@@ -60,6 +71,12 @@ export function listExpiryConditions(
     };
   });
 }
+
+/** Processes up to release 0.8.0 do not report the lifetime, which may be short. */
+const getNoticePeriodMs = ({ validFromMs, expiresAtMs }: CertificateInUse): number =>
+  validFromMs === 0
+    ? urgentPeriodMs
+    : Math.min(noticePeriodMaxMs, Math.max(0, expiresAtMs - validFromMs) * noticeShare);
 
 export const formatHolder = ({ server, url }: CertificateHolder): string =>
   server ?? `the gateway ${url}`;

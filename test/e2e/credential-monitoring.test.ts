@@ -33,7 +33,8 @@ test.serial(
       );
     }
     await writeHttps(-1);
-    await security.issue({ kind: 'gateway', name: 'gateway' }, { days: 5 });
+    // With the day by which it is backdated, less than a quarter of its lifetime is left.
+    await security.issue({ kind: 'gateway', name: 'gateway' }, { days: 0.25 });
     cluster.extraFlags.set('n0', ['--http', String(await freePorts(1))]);
     cluster.startServer('n0');
     cluster.startGateway();
@@ -58,15 +59,14 @@ test.serial(
       const series = [
         '"n0",kind="https"\\} 86',
         '"https:.*",kind="https"\\} 86',
-        '"https:.*",kind="gateway"\\} 43',
+        '"https:.*",kind="gateway"\\} 2',
       ];
       return series.every(labels =>
         new RegExp(`validity_seconds\\{server=${labels}\\d{4}\n`).test(text),
       );
     });
     await cluster.waitForHealth('YELLOW');
-    await writeHttps(60);
-    await security.issue({ kind: 'gateway', name: 'gateway' });
+    await security.issue({ kind: 'gateway', name: 'gateway' }, { days: 2 });
     await cluster.waitForHealth('GREEN');
 
     await cluster.kill('n0');

@@ -206,6 +206,9 @@ ava.serial('doctor needs cluster:monitor, and names a certificate that expires s
   t.like(anonymous, { code: 1, stdout: '' });
   t.regex(anonymous.stderr, /needs a token/);
   await expectFindings(t, [...target, '--token-file', tokenFile], []);
-  await secured.security.issue({ kind: 'server', name: 'n0' }, { days: 3 });
+  // With the day by which it is backdated, less than a quarter of its lifetime is left.
+  await secured.security.issue({ kind: 'server', name: 'n0' }, { days: 0.25 });
   await expectFindings(t, [...target, '--token-file', tokenFile], ['certificateExpiring n0']);
+  await secured.security.issue({ kind: 'server', name: 'n0' }, { days: 90 });
+  await expectFindings(t, [...target, '--token-file', tokenFile], []);
 });

@@ -31,7 +31,7 @@ test.serial('replacing or removing a member revokes its certificate', async t =>
   const replacePromise = change('replace');
   await waitForLog(cluster, `certificate \\w+ of ${name} is revoked`, [name]);
   t.is((await cluster.view()).members.find(({ id }) => id === name)?.standing, 'awaited');
-  await cluster.security.issue({ kind: 'server', name }, { days: 30 });
+  await cluster.security.issue({ kind: 'server', name }, { days: 0.25 });
   const replaceResult = await replacePromise;
   t.is(replaceResult.code, 0, replaceResult.text);
   await waitForLog(cluster, 'fetched the snapshot', [name]);
@@ -40,7 +40,7 @@ test.serial('replacing or removing a member revokes its certificate', async t =>
   await waitForLog(cluster, 'warn.*the certificate .* expires on', [name]);
   const metrics = await (await cluster.fetch('/metrics')).text();
   const pattern = new RegExp(`validity_seconds\\{server="${name}",kind="server"\\} (\\d+)`);
-  t.is(Math.round(Number(pattern.exec(metrics)?.[1]) / 86_400), 30);
+  t.is(Math.round(Number(pattern.exec(metrics)?.[1]) / 3600), 6);
 
   // A server that was down during its removal learns of it despite the revocation.
   await cluster.kill(name);

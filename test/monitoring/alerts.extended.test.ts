@@ -34,7 +34,8 @@ const healthy: Series = {
   // 30 seconds behind.
   'server_index{server="n1",kind="applied"}': `0 50000+100000x${minutes}`,
   'server_memory_quota_warning{server="n0"}': constant(0),
-  'server_certificate_validity_seconds{server="n0",kind="ca"}': constant(31 * 86_400),
+  // A short-lived certificate that is not due for renewal.
+  'server_certificate_validity_seconds{server="n0",kind="server"}': constant(3600),
   'server_machine{server="n0",machine="custom",figure="diverged"}': constant(0),
   'server_idempotency_window_seconds{server="n0"}': constant(3600),
   'writes_refused_total{}': constant(5),
@@ -120,9 +121,9 @@ const scenarios: Readonly<
     { 'server_memory_quota_warning{server="n0"}': constant(1) },
     { MemoryQuotaNearlyFull: [{}] },
   ],
-  'an expiring CA': [
-    { 'server_certificate_validity_seconds{server="n0",kind="ca"}': constant(29 * 86_400) },
-    { CertificateExpiring: [{ server: 'n0', kind: 'ca' }] },
+  'an expiring certificate': [
+    { 'condition{code="certificateExpiring",server="n0"}': constant(1) },
+    { CertificateExpiring: [{ server: 'n0' }] },
   ],
   'a diverged state machine': [
     { 'server_machine{server="n0",machine="custom",figure="diverged"}': constant(1) },

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { loadSecuredConfiguration } from '../../src/cli/security/configuration-file.ts';
 import { readLocalSerial } from '../../src/cli/security/local-certificates.ts';
 import { type ClusterRecords, planRotation } from '../../src/cli/security/rotation-plan.ts';
+import { dayMs } from '../../src/common/units.ts';
 import {
   describeCredentials,
   listCredentialConditions,
@@ -68,7 +69,9 @@ export const lifecycleCases: readonly Case[] = [
         };
         expectAfterReload(['securityFilesInvalid'], undefined);
         expectAfterReload(['certificateExpired'], await writeHttps(security, folder, -1));
-        expectAfterReload(['certificateExpiring'], await writeHttps(security, folder, 10));
+        // With the day by which it is backdated, less than a quarter of its lifetime is left.
+        expectAfterReload(['certificateExpiring'], await writeHttps(security, folder, 0.25));
+        expectAfterReload([], await writeHttps(security, folder, 10));
         const valid = await writeHttps(security, folder, 60);
         expectAfterReload([], valid);
         await writeHttps(security, folder, -1);
@@ -80,29 +83,48 @@ export const lifecycleCases: readonly Case[] = [
       }),
   },
   {
-    title: 'an expiry is advisory from 90 days ahead and lowers health from 14 days ahead',
+    title:
+      'an expiry is reported in the last quarter of the lifetime, at most 90 days ahead, and lowers health in the last 14 days',
     run: () => {
-      const assess = (kind: string, days: number) =>
-        listExpiryConditions(
+      const nowMs = 5000 * dayMs;
+      const assess = (kind: string, lifetimeDays: number | undefined, leftDays: number) => {
+        const expiresAtMs = nowMs + leftDays * dayMs;
+        const validFromMs = lifetimeDays === undefined ? 0 : expiresAtMs - lifetimeDays * dayMs;
+        const certificate = {
+          kind,
+          subject: 'CN=a',
+          serial: '01',
+          fingerprint: '',
+          validFromMs,
+          expiresAtMs,
+        };
+        const [report] = listExpiryConditions(
           { url: 'https://gateway.test' },
-          [
-            {
-              kind,
-              subject: 'CN=a',
-              serial: '01',
-              fingerprint: '',
-              expiresAtMs: days * 86_400_000,
-            },
-          ],
-          0,
-        ).map(({ code, isAdvisory }) => (isAdvisory ? 'advisory' : code))[0];
-      const urgent = ['certificateExpiring', 'certificateExpired'];
-      for (const kind of ['gateway', 'ca', 'intermediate', 'https']) {
-        const early = kind === 'https' ? undefined : 'advisory';
-        assert.deepEqual(
-          [91, 90, 14, 0].map(days => assess(kind, days)),
-          [undefined, early, ...urgent],
+          [certificate],
+          nowMs,
         );
+        return report?.isAdvisory ? 'advisory' : report?.code;
+      };
+      const rows = [
+        [3650, 91, undefined],
+        [3650, 90, 'advisory'],
+        [3650, 14, 'certificateExpiring'],
+        [3650, 0, 'certificateExpired'],
+        [90, 23, undefined],
+        [90, 22, 'advisory'],
+        [90, 14, 'certificateExpiring'],
+        [1, 0.26, undefined],
+        [1, 0.25, 'certificateExpiring'],
+        // An older process reports no lifetime.
+        [undefined, 15, undefined],
+        [undefined, 14, 'certificateExpiring'],
+      ] as const;
+      for (const kind of ['server', 'gateway', 'ca', 'intermediate', 'https']) {
+        for (const [lifetime, left, expected] of rows)
+          assert.equal(assess(kind, lifetime, left), expected, `${kind} ${lifetime} ${left}`);
+        // cert-manager renews when a third is left.
+        for (const lifetime of [1 / 24, 1, 7, 30, 90, 365, 3650])
+          assert.equal(assess(kind, lifetime, lifetime / 3), undefined);
       }
     },
   },

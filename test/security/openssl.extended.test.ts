@@ -107,6 +107,10 @@ test('the expiry of an intermediate CA is reported also if ca.pem holds only the
   write('bundle.pem', read('own.pem') + read('root.pem'));
   await init('bundle.pem');
   write('tls/ca.pem', read('root.pem'));
-  const conditions = listExpiryConditions({ server: 'n0' }, listCertificatesInUse(load()));
+  const conditions = listExpiryConditions(
+    { server: 'n0' },
+    listCertificatesInUse(load()),
+    Date.now() + 8 * 86_400_000,
+  );
   t.regex(conditions.map(({ cause }) => cause).join(), /the intermediate CA ".*CN=own" expires on/);
 });

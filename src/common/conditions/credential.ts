@@ -6,7 +6,6 @@ export const credentialConditions = {
     check: 'certificates',
     severity: 'warning',
     summary: 'A certificate in use expires soon',
-    alert: 'GossipRaftCertificateExpiring',
     remedy:
       'Renew it with "gossip-raft tls issue", or replace a CA with "gossip-raft tls rotate-ca".',
   },

@@ -19,13 +19,16 @@ export const readCredentialStatus = (
 ): CredentialStatus => ({
   certificates: certificates
     .slice(0, certificatesMax)
-    .map(({ kind = '', subject = '', serial = '', fingerprint = '', expiresAtMs }) => ({
-      kind: kind.slice(0, nameMaxLength),
-      subject: subject.slice(0, textMaxLength),
-      serial: serial.slice(0, nameMaxLength),
-      fingerprint: fingerprint.slice(0, nameMaxLength),
-      expiresAtMs: Math.min(Number(expiresAtMs ?? 0), dateMaxMs),
-    })),
+    .map(
+      ({ kind = '', subject = '', serial = '', fingerprint = '', validFromMs, expiresAtMs }) => ({
+        kind: kind.slice(0, nameMaxLength),
+        subject: subject.slice(0, textMaxLength),
+        serial: serial.slice(0, nameMaxLength),
+        fingerprint: fingerprint.slice(0, nameMaxLength),
+        validFromMs: Math.min(Number(validFromMs ?? 0), dateMaxMs),
+        expiresAtMs: Math.min(Number(expiresAtMs ?? 0), dateMaxMs),
+      }),
+    ),
   fileProblem: fileProblem.slice(0, textMaxLength),
 });
 

@@ -12,6 +12,7 @@ const ca = (fingerprint: string, ...holders: string[]) => ({
   kind: 'ca',
   subject: '',
   serial: '',
+  validFromMs: 0,
   expiresAtMs: 0,
 });
 const local: LocalSecurityState = {
