@@ -160,7 +160,8 @@ function describeCorruption({ damagedFiles }: MemberView): string[] {
 /** Reports a member that is unreachable, partitioned or not participating. */
 function describeConnectivity(member: MemberView, leader: string | undefined): string[] {
   const { reachable, standing, isFollowing, fact } = member;
-  if (reachable && fact?.role === 'fresh' && standing !== 'awaited') {
+  const isDisplaced = reachable ? fact?.role === 'fresh' : member.hasOtherDirectory === true;
+  if (isDisplaced && standing !== 'awaited') {
     return ['is not participating (unexpected data directory)'];
   }
   if (standing === 'awaited') return [];

@@ -1,4 +1,5 @@
 import { formatAddress } from '../../common/addresses.ts';
+import type { ConditionCode } from '../../common/conditions/registry.ts';
 import type { Timing } from '../../common/types.ts';
 import {
   getGossipTimeoutMs,
@@ -44,6 +45,8 @@ export type MemberView = {
   readonly security?: ServerDescription['security'];
   /** A server has refused this one because its certificate is revoked. */
   readonly hasRevokedCertificate?: boolean;
+  /** A peer has seen this server run with another data directory than the registered one. */
+  readonly hasOtherDirectory?: boolean;
   readonly telemetry?: ServerDescription['telemetry'];
   readonly machineProblems?: ServerDescription['machineProblems'] | undefined;
   /** Describes how the server's timing settings differ from the leader's. */
@@ -90,6 +93,10 @@ export function buildMemberView(
   const description = descriptions.find(({ server }) => server === id);
   const entry = description?.facts[0] ?? findNewestGossip(id, descriptions);
   const member = config?.members.find(candidate => candidate.id === id);
+  const isReported = (wanted: ConditionCode): boolean =>
+    descriptions.some(({ conditions = [] }) =>
+      conditions.some(({ code, servers }) => code === wanted && servers.includes(id)),
+    );
   return {
     id,
     address: formatAddress(endpoint.advertised ?? endpoint),
@@ -103,9 +110,8 @@ export function buildMemberView(
     isDiskTooSmall: description?.conditions?.some(({ code }) => code === 'diskTooSmall') ?? false,
     diskSpace: description?.diskSpace,
     security: description?.security,
-    hasRevokedCertificate: descriptions.some(({ conditions = [] }) =>
-      conditions.some(({ code, servers }) => code === 'certificateRevoked' && servers.includes(id)),
-    ),
+    hasRevokedCertificate: isReported('certificateRevoked'),
+    hasOtherDirectory: isReported('wrongDataDirectory'),
     telemetry: description?.telemetry,
     machineProblems: description?.machineProblems,
     timingProblem: describeTimingMismatch(

@@ -153,7 +153,8 @@ export const clusterConditions = {
     check: 'configuration',
     severity: 'warning',
     summary: 'A configuration file lists other servers than the members',
-    remedy: 'Update "nodes" in the file. No restart is needed.',
+    remedy:
+      'If the file is right, run "gossip-raft member add" or "gossip-raft member remove". Otherwise update "nodes" in the file. No restart is needed.',
     isAdvisory: true,
   },
   foreignCluster: {

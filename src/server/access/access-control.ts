@@ -246,10 +246,12 @@ export class AccessControl {
   }
 
   #staleStateRefusal(): Refused {
-    const cause =
-      this.#adminBootstrap.pending === undefined
-        ? 'it has not caught up with a leader'
-        : `it has no admin token yet, which needs a leader and feature level ${featureLevels.auth} on all members`;
+    // A server that has lost its data directory lacks every token, whatever the cluster's level.
+    const isBehind =
+      this.#adminBootstrap.pending === undefined || this.#context.host.view().role === 'fresh';
+    const cause = isBehind
+      ? 'it has not caught up with a leader'
+      : `it has no admin token yet, which needs a leader and feature level ${featureLevels.auth} on all members`;
     return {
       reason: 'REFUSAL_UNVERIFIED',
       detail: `the server cannot verify the caller: ${cause}`,

@@ -20,6 +20,7 @@ import { formatReissueRemedy } from '../../security/expiry.ts';
 import { isSharedIdentity } from '../../security/identity.ts';
 import type { DialCredentials } from '../../transport/grpc/dialer.ts';
 import type { PeerSecurity, PeerSender } from '../../transport/peer/peer-identity.ts';
+import { DisplacedMembers } from './displaced-members.ts';
 import { RefusedMembers } from './refused-members.ts';
 import { RevocationMirror } from './revocation-mirror.ts';
 
@@ -54,6 +55,7 @@ export class MemberCertificates implements PeerSecurity {
   /** The last certificate that each member presented. */
   readonly #presentedCertificates = new Map<NodeId, CertificateUse>();
   readonly #refusedMembers = new RefusedMembers();
+  readonly #displacedMembers = new DisplacedMembers();
   #startedContext: HostContext | undefined;
   #stopPolling: (() => void) | undefined;
   #lastProposal = { key: '', atMs: 0 };
@@ -79,6 +81,8 @@ export class MemberCertificates implements PeerSecurity {
     const [name, nowMs] = [sender?.from ?? identity?.name ?? '', this.#context.host.now()];
     if (record?.isRevoked) this.#refusedMembers.recordRefusal(name, serial, nowMs);
     else this.#refusedMembers.recordAcceptance(name, serial, nowMs);
+    if (sender && !record?.isRevoked)
+      this.#displacedMembers.record(this.#context.host.view(), sender, nowMs);
     if (record === undefined) return undefined;
     if (record.isRevoked && sender) this.refusalCount += 1;
     if (record.isRevoked) return explainRevocation(record, 'is revoked');
@@ -89,7 +93,7 @@ export class MemberCertificates implements PeerSecurity {
     return isReused ? explainRevocation(record, 'belongs to another data directory') : undefined;
   }
 
-  /** Reports the members, including this server, whose certificate is revoked. */
+  /** Reports the members, including this server, whose certificate or data directory is refused. */
   listConditions(): ConditionReport[] {
     const { host } = this.#context;
     const ownCertificate = this.dial.store.current.tls?.own;
@@ -109,6 +113,7 @@ export class MemberCertificates implements PeerSecurity {
     }
     return [
       ...this.#refusedMembers.listConditions(config?.members ?? [], host.now()),
+      ...this.#displacedMembers.listConditions(host.view(), host.now()),
       ...ownReports,
     ];
   }

@@ -3,6 +3,8 @@ import { formatGroups, groupServers, listOutliers } from '../server-groups.ts';
 import type { ServerEvidence } from './collect-evidence.ts';
 import { type Check, type Finding, noDataResult, warning } from './finding.ts';
 
+type Settings = NonNullable<NonNullable<ServerEvidence['diagnostics']>['settings']>;
+
 /** Checks that the servers' settings agree with each other, with their files and the membership. */
 export const checkConfiguration: Check = (view, { servers }) => {
   const settings = view.members
@@ -37,7 +39,6 @@ export const checkConfiguration: Check = (view, { servers }) => {
 
 /** Servers often share a file, so identical problems are reported once. */
 function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Finding[] {
-  type Settings = NonNullable<NonNullable<ServerEvidence['diagnostics']>['settings']>;
   const group = (describe: (settings: Settings) => string) => [
     ...groupServers(
       servers.map(({ id, diagnostics }) => [
@@ -78,10 +79,37 @@ function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Find
           'serverListOutdated',
           ids,
           `the configuration file of ${formatList(ids)} lists ${listed}, but the members are ${members}`,
-          'Update "nodes" in the file. No restart is needed.',
+          describeReconciliation(
+            view,
+            servers.find(({ id }) => id === ids[0])?.diagnostics?.settings,
+          ),
         ),
       ),
   ];
+}
+
+/**
+ * Names both ways to end a difference, because either side may be the outdated one. A server
+ * proposes only the edits that it sees while it runs, so a restart with a new file changes nothing.
+ */
+function describeReconciliation(
+  { members }: ClusterView,
+  file: Settings | null | undefined,
+): string {
+  const { listedServers = [], listedNonVoters = [] } = file ?? {};
+  const additions = listedServers
+    .filter(id => !members.some(member => member.id === id))
+    .map(id => `add ${id}`);
+  const changes = members.flatMap(({ id, staysNonVoter = false }) => {
+    if (!listedServers.includes(id)) return `remove ${id}`;
+    if (staysNonVoter === listedNonVoters.includes(id)) return [];
+    return `${staysNonVoter ? 'promote' : 'demote'} ${id}`;
+  });
+  const commands = [...additions, ...changes].map(change => `"gossip-raft member ${change}"`);
+  return (
+    `If the file is right, run ${commands.join(', then ')}. ` +
+    'If the membership is right, update "nodes" in the file. No restart is needed.'
+  );
 }
 
 const withRole = (id: string, isNonVoter: boolean): string =>

@@ -1,4 +1,5 @@
 import { conditionRegistry } from '../../../common/conditions/registry.ts';
+import { describeWrongDirectory } from '../../../common/conditions/wrong-directory.ts';
 import { quorumSize } from '../../../consensus/state/quorum.ts';
 import type { ClusterView } from '../cluster-view.ts';
 import { isEstablished, isReplaying, type MemberView } from '../member-view.ts';
@@ -61,8 +62,7 @@ function findMemberProblems(member: MemberView, leader: string | undefined): Fin
     return [warning('notMember', [id], `${id} is running but is not a member`, remedy)];
   }
   if (fact?.role === 'fresh') {
-    const cause = `${id} started with another data directory than the one it is registered with`;
-    const remedy = `Mount its disk, or run "gossip-raft member replace ${id}".`;
+    const { cause, remedy } = describeWrongDirectory(id);
     return [error('wrongDataDirectory', [id], cause, remedy)];
   }
   if (isRecovering) {

@@ -21,8 +21,11 @@ function explain(address: string, tcp = ''): string {
 export const checkReachability: Check = ({ members }, evidence) => {
   const reachable = members.filter(member => member.reachable);
   const unreachable = members.filter(
-    ({ reachable, standing, isLeaving }) =>
-      !reachable && standing !== 'awaited' && (standing === 'voter' || !isLeaving),
+    ({ reachable, hasOtherDirectory, standing, isLeaving }) =>
+      !reachable &&
+      !hasOtherDirectory &&
+      standing !== 'awaited' &&
+      (standing === 'voter' || !isLeaving),
   );
   const checkedLinks = evidence.servers.flatMap(server => listCheckedLinks(server, reachable));
   const brokenLinks = checkedLinks.filter(({ isBroken }) => isBroken);
@@ -70,11 +73,16 @@ function describeUnreachable(
     tcp === 'open'
       ? `Check whether the process of ${id} is paused or overloaded.`
       : `Start ${id}, or check its host, address and firewall. A server that is starting opens its port once it has loaded its snapshot.`;
+  const files = servers.flatMap(({ diagnostics }) => diagnostics?.settings ?? []);
+  const isUnlisted = files.some(({ listedServers }) => !listedServers.includes(id));
+  const removal = isUnlisted
+    ? `If ${id} should leave the cluster, run "gossip-raft member remove ${id}". Otherwise: `
+    : '';
   return error(
     'serverUnreachable',
     [id],
     `${id} does not respond at ${address}${explain(address, tcp)}`,
-    `${lookupRemedy ?? action} If it is lost for good, run "gossip-raft member replace ${id}".`,
+    `${removal}${lookupRemedy ?? action} If it is lost for good, run "gossip-raft member replace ${id}".`,
   );
 }
 
