@@ -148,3 +148,18 @@ test.serial(
     await runCli(dir, 'tls rotate-ca finish');
   },
 );
+
+test.serial('a CA rotation reissues a shared certificate with its hosts', async t => {
+  const { dir, config, load } = createWorkspace(t);
+  await runCli(dir, `init --dir . n0=localhost:${(await freePorts(1))[0]}`);
+  rmSync(join(dir, 'tls/servers'), { recursive: true });
+  await runCli(dir, 'tls issue server * --host *.raft.shop.svc');
+  const before = load().own?.rootFingerprint;
+  await startRotation({ config });
+  await reissueCertificates({ config });
+  finishRotation({ config });
+  const { own } = load();
+  t.is(own?.identity?.name, '*');
+  t.not(own?.rootFingerprint, before);
+  t.truthy(new X509Certificate(own?.cert ?? '').checkHost('raft-7.raft.shop.svc'));
+});

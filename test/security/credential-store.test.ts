@@ -1,9 +1,12 @@
 import { rmSync, writeFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import test from 'ava';
+import { loadConfiguration } from '../../src/config/load-configuration.ts';
 import { CredentialStore } from '../../src/security/credential-store.ts';
-import { parseIdentity } from '../../src/security/identity.ts';
+import { findIdentityError, parseIdentity, sharedIdentity } from '../../src/security/identity.ts';
 import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
 import { toKeyPairFiles, writeFiles } from '../../src/security/issuing/write-files.ts';
+import { identityFiles } from '../../src/security/tls-files.ts';
 import {
   createToken,
   formatTokenDigest,
@@ -109,4 +112,41 @@ test('parseToken returns the ID and hash of a well-formed access token, and unde
   t.deepEqual(parseToken(token), digest);
   t.deepEqual(parseTokenDigest(formatTokenDigest(digest)), digest);
   for (const text of ['', `${token}\n`, token.slice(0, -1)]) t.is(parseToken(text), undefined);
+});
+
+test('a server prefers its own certificate to a shared one, which is valid for servers only', async t => {
+  const { store, security, path } = await createStore(t, 'require');
+  await security.issue(sharedIdentity);
+  store.reload();
+  t.deepEqual(store.current.tls?.own?.identity, n0);
+  rmSync(identityFiles(security.directory, n0).cert);
+  await until('the shared certificate', () => store.current.tls?.own?.identity?.name === '*');
+  const gateway = { kind: 'gateway' } as const;
+  rmSync(identityFiles(security.directory, gateway).cert);
+  t.throws(() => new CredentialStore({ path }, { identity: gateway }), { message: /gateway\.pem/ });
+  t.is(findIdentityError(sharedIdentity, n1), undefined);
+  t.truthy(findIdentityError(sharedIdentity, { kind: 'user', name: 'ann' }));
+  t.truthy(findIdentityError({ kind: 'user', name: '*' }, { kind: 'user', name: 'ann' }));
+  t.truthy(findIdentityError({ kind: 'gateway', name: '*' }, n1));
+});
+
+test('only a server reads security.adminTokenFile, and refuses one without a token', async t => {
+  const { path } = await createStore(t, 'require');
+  const tokenPath = `${path}.token`;
+  const load = (security: object, options: object = { identity: n0 }) => {
+    writeFileSync(path, JSON.stringify({ nodes: { n0: ':1' }, security }));
+    const store = new CredentialStore(loadConfiguration(path), options);
+    store.close();
+    return store.current.adminTokenHash;
+  };
+  const security = { adminTokenFile: basename(tokenPath) };
+  t.is(load(security, {}), undefined);
+  t.throws(() => load(security), { message: /does not exist; check security\.adminTokenFile/ });
+  writeFileSync(tokenPath, 'secret');
+  t.throws(() => load(security), { message: /contains no token/ });
+  const token = createToken();
+  writeFileSync(tokenPath, `\ufeff${token.token}\r\n`);
+  const adminTokenHash = formatTokenDigest(token);
+  t.is(load(security), adminTokenHash);
+  t.throws(() => load({ ...security, adminTokenHash }), { message: /not both/ });
 });
