@@ -68,8 +68,13 @@ export default defineConfig({
       { text: 'Manual', link: '/docs/' },
       { text: 'SDK reference', link: '/sdk/' },
       { text: 'OpenAPI', link: '/openapi/', target: '_self' },
-      { text: 'Changelog', link: '/CHANGELOG' },
-      { text: 'Internals', link: '/docs/internals/' },
+      {
+        text: 'More',
+        items: [
+          { text: 'Changelog', link: '/CHANGELOG' },
+          { text: 'Internals', link: '/docs/internals/' },
+        ],
+      },
     ],
     sidebar: manualSidebar,
     outline: [2, 3],
