@@ -13,7 +13,12 @@ export type CertificateInUse = Pick<
 };
 
 /** A server by name, or a standalone gateway by URL. */
-export type CertificateHolder = { readonly server?: string | undefined; readonly url?: string };
+export type CertificateHolder = {
+  readonly server?: string | undefined;
+  readonly url?: string;
+  /** Whether the server is known to use the certificate that all servers share. */
+  readonly isShared?: boolean;
+};
 
 /**
  * An expiry is reported in this last share of the certificate's lifetime. cert-manager and ACME
@@ -81,8 +86,10 @@ const getNoticePeriodMs = ({ validFromMs, expiresAtMs }: CertificateInUse): numb
 export const formatHolder = ({ server, url }: CertificateHolder): string =>
   server ?? `the gateway ${url}`;
 
-export const formatReissueRemedy = (server: string): string =>
-  `Run "gossip-raft tls issue server ${server}" and copy the new files to ${server}. No restart is needed.`;
+export const formatReissueRemedy = (server: string, isShared = false): string =>
+  isShared
+    ? `Renew the shared certificate through its issuer, or run "gossip-raft tls issue server '*'" and give every server the new files. No restart is needed.`
+    : `Run "gossip-raft tls issue server ${server}" and copy the new files to ${server}. No restart is needed.`;
 
 function describeUse(holder: CertificateHolder, { kind, subject }: CertificateInUse) {
   const { server } = holder;
@@ -99,6 +106,6 @@ function describeUse(holder: CertificateHolder, { kind, subject }: CertificateIn
   const remedy =
     server === undefined
       ? 'Run "gossip-raft tls issue gateway NAME" and copy the new files to the gateway. No restart is needed.'
-      : formatReissueRemedy(server);
+      : formatReissueRemedy(server, holder.isShared);
   return { name: `the certificate of ${formatHolder(holder)}`, servers, remedy };
 }

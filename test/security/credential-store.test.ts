@@ -3,6 +3,7 @@ import { basename } from 'node:path';
 import test from 'ava';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
 import { CredentialStore } from '../../src/security/credential-store.ts';
+import { listCertificatesInUse, listExpiryConditions } from '../../src/security/expiry.ts';
 import { findIdentityError, parseIdentity, sharedIdentity } from '../../src/security/identity.ts';
 import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
 import { toKeyPairFiles, writeFiles } from '../../src/security/issuing/write-files.ts';
@@ -149,4 +150,11 @@ test('only a server reads security.adminTokenFile, and refuses one without a tok
   const adminTokenHash = formatTokenDigest(token);
   t.is(load(security), adminTokenHash);
   t.throws(() => load({ ...security, adminTokenHash }), { message: /not both/ });
+});
+
+test('the remedy for an expired shared certificate does not issue one for a single server', async t => {
+  const { store } = await createStore(t, 'require');
+  const certificates = listCertificatesInUse(store.current.tls).slice(0, 1);
+  const [report] = listExpiryConditions({ server: 'n0', isShared: true }, certificates, 1e13);
+  t.regex(report?.remedy ?? '', /tls issue server '\*'/);
 });

@@ -5,6 +5,7 @@ import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { KeyPair } from '../../security/certificates.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { formatReissueRemedy } from '../../security/expiry.ts';
+import { isSharedIdentity } from '../../security/identity.ts';
 
 /** Conditions are listed for every status request. */
 const parsedCertificates = new WeakMap<KeyPair, X509Certificate>();
@@ -29,7 +30,7 @@ export function listAddressConditions(
       code: 'certificateLacksAddress',
       servers: [server],
       cause,
-      remedy: formatReissueRemedy(server),
+      remedy: formatReissueRemedy(server, isSharedIdentity(own.identity)),
     },
   ];
 }

@@ -22,6 +22,7 @@ import { CredentialStore } from '../../security/credential-store.ts';
 import type { Credentials } from '../../security/credentials.ts';
 import { DenialLog, type DeniedRequest } from '../../security/denial-log.ts';
 import { listCertificatesInUse } from '../../security/expiry.ts';
+import { isSharedIdentity } from '../../security/identity.ts';
 import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
@@ -139,7 +140,10 @@ export class ServerSecurity {
   #listConditions({ host, applyLoop, callers }: SecurityContext): ConditionReport[] {
     const { credentials, members } = this;
     const own = listCredentialConditions(
-      { server: host.view().identity.id },
+      {
+        server: host.view().identity.id,
+        isShared: isSharedIdentity(credentials.current.tls?.own?.identity),
+      },
       describeCredentials(credentials),
     );
     if (credentials.current.mode === 'off') return own;
