@@ -30,6 +30,9 @@ export class InMemoryGateway {
   readonly log = new LogHarness();
   readonly errors: Error[] = [];
   readonly listener: RequestListener;
+  readonly client: ClusterClient;
+  /** Runs after each query has been answered. */
+  afterQuery: () => void = () => undefined;
   readonly #watches = new Set<Watch>();
   #claims = 0;
 
@@ -39,12 +42,14 @@ export class InMemoryGateway {
       servers: [{ id: 'n0', host: 'localhost', port: 17_051 }],
       transact: async (transaction: Transaction, { idempotency }: TransactOptions) =>
         this.#transact(transaction, idempotency),
-      query: async (name: QueryName, query: never) => ({
-        answer: this.#query(name, query),
-        view: readView,
-      }),
+      query: async (name: QueryName, query: never) => {
+        const answer = this.#query(name, query);
+        this.afterQuery();
+        return { answer, view: readView };
+      },
       watch: (watch: Watch) => this.#watch(watch),
     } as unknown as ClusterClient;
+    this.client = client;
     this.listener = create({
       client,
       gatewayClient: client,

@@ -108,7 +108,10 @@ export class RequestProblem extends Error {
     return last === undefined ? undefined : Number(last);
   }
 
-  /** For `machineFailed`: the `code` of the error that the state machine threw, if it had one. */
+  /**
+   * For `machineFailed`: the `code` of the error that the state machine threw, if it had one. For
+   * `jobNotFound`: the last state of a job that ended and was removed during a wait for it.
+   */
   get reason(): string | undefined {
     return this.more['reason'];
   }

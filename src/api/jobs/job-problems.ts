@@ -14,6 +14,15 @@ export const jobNotFoundProblem = (id: string): RequestProblem =>
     'GET /v1/jobs lists the jobs.',
   );
 
+/** The error of a wait for a job that ended in `state`, but was removed before it could be read. */
+export const removedJobProblem = (id: string, state: string): RequestProblem =>
+  new RequestProblem(
+    'jobNotFound',
+    `job ${JSON.stringify(id)} ended as ${state}, but does not exist any more: it was removed before its result could be read`,
+    'Keep finished jobs longer, with the queue settings "keep" and "keepMs".',
+    { reason: state },
+  );
+
 /** Throws `jobNotFound` unless the job exists and belongs to `queue`. */
 export function requireJobInQueue(
   id: string,

@@ -2,22 +2,29 @@ import pLimit from 'p-limit';
 import { Backoff } from '../../common/platform/backoff.ts';
 import { system } from '../../common/platform/system.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
-import { getJobId, isTerminal } from '../../machines/jobs/job.ts';
+import { getJobId, isTerminal, type JobState } from '../../machines/jobs/job.ts';
 import type { QueryResult, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
+import type { ReadView } from '../read/query.ts';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
 import { GroupPool } from '../watch/group-pool.ts';
 
 /** A job with all its details, as `jobs.get` returns it. */
 export type FoundJob = NonNullable<QueryResult<'jobs.get'>['found']>;
-/** `wake` makes the waiter read its job again. */
-type Waiter = { wake: () => void };
+type Waiter = {
+  /** Makes the waiter read its job again. */
+  wake: () => void;
+  /** The terminal state that the watch has last reported for the job. */
+  endedAs?: JobState | undefined;
+};
 
 const queryTimeoutMs = 5000;
 /** Limits concurrent reads, because thousands of awaited jobs can finish at the same time. */
 const concurrentReadsMax = 50;
 
-type WaitResult = { readonly job: FoundJob | undefined } | undefined;
+type JobRead = { readonly job: FoundJob | undefined; readonly view: ReadView };
+/** `endedAs` is the state of a job that ended during the wait, even if it has been removed since. */
+type WaitResult = (JobRead & Pick<Waiter, 'endedAs'>) | undefined;
 
 /** Waits for jobs to reach a terminal state. */
 export class CompletionWaiters {
@@ -37,18 +44,18 @@ export class CompletionWaiters {
     let queue: string | undefined;
     // Watch only the job's own queue, because the user may have no permission for other queues.
     if (client.hasUser) {
-      const job = await this.#readLimiter(() => readJob(client, id));
-      if (job === undefined || isTerminal(job)) return { job };
-      queue = job.queue;
+      const read = await this.#readLimiter(() => readJob(client, id));
+      if (read.job === undefined || isTerminal(read.job)) return read;
+      queue = read.job.queue;
     }
     const createGroup = () => new CompletionGroup(client, queue);
     return this.#groupPool.use([client.token, queue], createGroup, group => group.wait(id, signal));
   }
 }
 
-async function readJob(client: ClusterClient, id: string): Promise<FoundJob | undefined> {
-  const { answer } = await client.query('jobs.get', { id }, leaseReadOptions, queryTimeoutMs);
-  return answer.found;
+async function readJob(client: ClusterClient, id: string): Promise<JobRead> {
+  const { answer, view } = await client.query('jobs.get', { id }, leaseReadOptions, queryTimeoutMs);
+  return { job: answer.found, view };
 }
 
 /**
@@ -83,8 +90,8 @@ class CompletionGroup {
         });
         this.#watchReady ??= this.#openWatch();
         await this.#watchReady;
-        const job = await this.#readLimiter(() => readJob(this.#client, id));
-        if (job === undefined || isTerminal(job)) return { job };
+        const { job, view } = await this.#readLimiter(() => readJob(this.#client, id));
+        if (job === undefined || isTerminal(job)) return { job, view, endedAs: waiter.endedAs };
         await wakeUpPromise;
       }
       return undefined;
@@ -122,7 +129,7 @@ class CompletionGroup {
   /** Changes may have been missed while the watch was down, so every waiter reads its job again. */
   #restartWatch(): void {
     this.#closeWatch();
-    for (const id of [...this.#waiters.keys()]) this.#wake(id);
+    for (const waiters of this.#waiters.values()) for (const { wake } of waiters) wake();
   }
 
   #closeWatch(): void {
@@ -133,11 +140,12 @@ class CompletionGroup {
 
   #onChange(change: WatchChange<'jobs'>): void {
     const { state } = change;
-    if (state === undefined || isTerminal({ state })) this.#wake(getJobId(change));
-  }
-
-  #wake(id: string): void {
-    for (const { wake } of this.#waiters.get(id) ?? []) wake();
+    const hasEnded = state === undefined || isTerminal({ state });
+    for (const waiter of this.#waiters.get(getJobId(change)) ?? []) {
+      // A removal has no state, and a retry takes the end back.
+      waiter.endedAs = hasEnded ? (state ?? waiter.endedAs) : undefined;
+      if (hasEnded) waiter.wake();
+    }
   }
 
   #addWaiter(id: string, waiter: Waiter): void {

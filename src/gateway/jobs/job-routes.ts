@@ -9,6 +9,7 @@ import { formatJobCursor } from '../../api/jobs/job-fields.ts';
 import {
   jobNotFoundProblem,
   partialBulkError,
+  removedJobProblem,
   requireActionDone,
   requireJobInQueue,
 } from '../../api/jobs/job-problems.ts';
@@ -29,7 +30,7 @@ function waitUntilFinished(
   { jobWaiters, client }: RouteContext,
   id: string,
   waitMs: number,
-): Promise<unknown> {
+) {
   const signal = AbortSignal.any([disconnectSignal(ctx, waitMs), AbortSignal.timeout(waitMs)]);
   return jobWaiters.wait(id, signal, client);
 }
@@ -124,17 +125,21 @@ export const jobRoutes: readonly Route[] = [
     jobsGroup,
     'GET /v1/jobs/{id}',
     async (ctx, context, { params: { id }, query: { wait, ...readOptions }, deadlineMs }) => {
-      if (wait > 0) await waitUntilFinished(ctx, context, id, 1000 * wait);
-      const { answer, view } = await context.client.query(
-        'jobs.get',
-        { id },
-        readOptions,
-        deadlineMs,
-      );
-      if (answer.found === undefined) throw jobNotFoundProblem(id);
+      const waited = wait > 0 ? await waitUntilFinished(ctx, context, id, 1000 * wait) : undefined;
+      // The wait ends with a lease read. By a second one, retention may have removed the job.
+      const { consistency, server, minIndex } = readOptions;
+      const isSameRead = consistency === 'lease' && (server ?? minIndex) === undefined;
+      const { job, view } =
+        waited !== undefined && isSameRead
+          ? waited
+          : await context.client
+              .query('jobs.get', { id }, readOptions, deadlineMs)
+              .then(({ answer, view }) => ({ job: answer.found, view }));
+      if (job === undefined)
+        throw waited?.endedAs ? removedJobProblem(id, waited.endedAs) : jobNotFoundProblem(id);
       setReadHeaders(ctx, view);
       ctx.type = 'application/json';
-      ctx.body = serializeJob(answer.found);
+      ctx.body = serializeJob(job);
     },
   ),
 

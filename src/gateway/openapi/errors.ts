@@ -27,7 +27,7 @@ export const problemSchema = named(
       reason: text
         .optional()
         .describe(
-          "Sent with `machineFailed`: the thrown error's `code`. Sent with `deploymentNotFound` for logs: why servers could not be reached.",
+          "Sent with `machineFailed`: the thrown error's `code`. Sent with `deploymentNotFound` for logs: why servers could not be reached. Sent with `jobNotFound` after a wait: the state in which the job ended before it was removed.",
         ),
       leader: text.optional().describe('Sent with `notLeader`.'),
       leader_address: text.optional().describe('Sent with `notLeader`.'),

@@ -100,7 +100,10 @@ export type EventListener = {
  */
 export type JobBackend = {
   add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]>;
-  /** Reads a job. Resolves with undefined if the job does not exist. */
+  /**
+   * Reads a job. Resolves with undefined if the job does not exist. Rejects with `jobNotFound` if it
+   * ended during the wait, but was removed before it could be read.
+   */
   get(id: string, limits: JobReadLimits): Promise<JobBody | undefined>;
   /** With `queue`, rejects with `jobNotFound` if the job belongs to another queue. */
   applyAction(

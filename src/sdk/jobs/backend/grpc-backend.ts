@@ -12,7 +12,11 @@ import {
   toKeptFailures,
 } from '../../../api/jobs/job-body.ts';
 import { serializeDetailedJobEvent } from '../../../api/jobs/job-events.ts';
-import { requireActionDone, requireJobInQueue } from '../../../api/jobs/job-problems.ts';
+import {
+  removedJobProblem,
+  requireActionDone,
+  requireJobInQueue,
+} from '../../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../../api/jobs/new-jobs.ts';
 import {
   type QueueSettingsInput,
@@ -134,6 +138,8 @@ export class GrpcBackend implements JobBackend {
       finishedResult === undefined
         ? await this.#findJob(id, deadlineMs - system.now())
         : finishedResult.job;
+    if (job === undefined && finishedResult?.endedAs)
+      throw removedJobProblem(id, finishedResult.endedAs);
     return job && (JSON.parse(serializeJob(job)) as JobBody);
   }
 

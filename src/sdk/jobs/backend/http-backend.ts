@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { RequestProblem, unlessRejected } from '../../../api/core/problem.ts';
+import { RequestProblem } from '../../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../../api/jobs/job-body.ts';
 import { requireJobInQueue } from '../../../api/jobs/job-problems.ts';
 import type { JobInput } from '../../../api/jobs/new-jobs.ts';
@@ -101,7 +101,11 @@ export class HttpBackend implements JobBackend {
     const isUrgent = waitMs > 0 || Number.isFinite(limitMs);
     const options = { longPollMs, limitMs: limitMs - pauseMs, isUrgent };
     const read = this.#calls.read('GET /v1/jobs/{id}', getCall, options);
-    return await unlessRejected('jobNotFound', read as Promise<JobBody>);
+    return await (read as Promise<JobBody>).catch((error: unknown) => {
+      const isMissing = error instanceof RequestProblem && error.code === 'jobNotFound';
+      if (isMissing && error.reason === undefined) return undefined;
+      throw error;
+    });
   }
 
   async applyAction(

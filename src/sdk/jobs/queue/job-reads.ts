@@ -1,3 +1,4 @@
+import { RequestProblem } from '../../../api/core/problem.ts';
 import type { JobBody } from '../../../api/jobs/job-body.ts';
 import { system } from '../../../common/platform/system.ts';
 import { isTerminal } from '../../../machines/jobs/job.ts';
@@ -25,7 +26,13 @@ export async function readFinishedJob(
       limitMs: remainingMs + finalReadMaxMs,
     };
     const job = await backend.get(id, limits);
-    if (job === undefined) throw new Error(`job ${JSON.stringify(id)} does not exist`);
+    if (job === undefined) {
+      throw new RequestProblem(
+        'jobNotFound',
+        `job ${JSON.stringify(id)} does not exist: it was never added, or has been removed, as a finished job is by its queue's retention`,
+        'Check the ID, and the queue settings "keep" and "keepMs".',
+      );
+    }
     if (isTerminal(job) || system.now() >= endsAt) return job;
   }
 }

@@ -184,6 +184,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   /**
    * Resolves when the job reaches a terminal state, or with its current state after `waitMs`
    * (default: no limit). In an outage it rejects with a ClusterError within `waitMs` + 2 s.
+   * Rejects with `jobNotFound` if the job has been removed. If the job ended during the wait, the
+   * error's `reason` is its last state.
    *
    * @example const { state, result } = await queue.finished(id, { waitMs: 10_000 });
    */
