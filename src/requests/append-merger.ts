@@ -4,6 +4,7 @@ import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts
 import type { TransactResponse } from '../client/write/transact-response.ts';
 import { ClusterError } from '../common/errors/cluster-error.ts';
 import { system } from '../common/platform/system.ts';
+import { getTimeLeftMs } from '../common/platform/time-limit.ts';
 import { cheapMaxRows } from '../common/scheduling/cost-limiter.ts';
 import { GroupCommit } from '../common/scheduling/group-commit.ts';
 import { isAppend } from '../machines/journal/appends.ts';
@@ -170,7 +171,7 @@ const sendAlone = (client: Client, { operation, endsAtMs }: Member): Promise<Tra
   sendToCluster(client, singleOperation(operation), toOptions(endsAtMs));
 
 const toOptions = (endsAtMs: number): TransactOptions => ({
-  timeoutMs: Math.max(1, Math.ceil(endsAtMs - system.now())),
+  timeoutMs: getTimeLeftMs(endsAtMs),
 });
 
 /** Without a leader or under overload, each member would get the same error. */

@@ -2,6 +2,7 @@ import type { ConsumerWait } from '../api/journal/fields.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { isUnknownQuery } from '../client/read/select-entries.ts';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
+import { startTimeLimit } from '../common/platform/time-limit.ts';
 import type { QueryResult } from '../machines/runtime/registry.ts';
 
 const name = 'journal.awaitConsumers';
@@ -20,13 +21,15 @@ export async function waitForConsumers(
 ): Promise<QueryResult<typeof name>> {
   const { waitMs } = request;
   if (waitMs === 0) return await checkConsumers(client, request, timeoutMs);
+  const timeLeftMs = startTimeLimit(timeoutMs);
   if (!leaders.has(client)) await checkConsumers(client, request, timeoutMs);
+  const afterWaitMs = timeLeftMs();
   const server = leaders.get(client);
   try {
     return (await client.query(name, request, { consistency, server }, waitMs + graceMs)).answer;
   } catch (error) {
     if (!(error instanceof ClusterError) || isAccessError(error)) throw error;
-    return await checkConsumers(client, request, timeoutMs);
+    return await checkConsumers(client, request, afterWaitMs);
   }
 }
 

@@ -7,6 +7,7 @@ import type { ReadOptions } from '../client/read/query.ts';
 import { isUnknownQuery, oldServerError, selectEntries } from '../client/read/select-entries.ts';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
 import { isFiltered, type StreamFilter } from '../common/journal-filter.ts';
+import { startTimeLimit } from '../common/platform/time-limit.ts';
 import { isOvertaken } from '../machines/journal/consumers.ts';
 import type { QueryFields, WatchFilter } from '../machines/runtime/registry.ts';
 
@@ -82,6 +83,7 @@ async function findHistory(
   timeoutMs: number,
 ): Promise<string | undefined> {
   const range = { ...query, sinceMs: query.since, limit: 0 };
+  const timeLeftMs = startTimeLimit(timeoutMs);
   try {
     return (await selectEntries(client, range, linearizable, Math.min(timeoutMs, leaderWaitMs)))
       .history;
@@ -90,7 +92,7 @@ async function findHistory(
     if (isFinal || isAccessError(error)) throw error;
     // The feed ends by itself if this history is not the current one.
     if (query.history !== undefined) return query.history;
-    const bounds = await readBounds(client, query, { consistency: 'local' }, timeoutMs).catch(
+    const bounds = await readBounds(client, query, { consistency: 'local' }, timeLeftMs()).catch(
       () => undefined,
     );
     if (bounds?.history === undefined && isFiltered(range)) throw error;
@@ -119,6 +121,7 @@ export async function listConsumers(
   { name }: { readonly name?: string | undefined },
   timeoutMs: number,
 ): Promise<z.output<typeof consumerList>> {
+  const timeLeftMs = startTimeLimit(timeoutMs);
   try {
     const [{ answer }, losses] = await Promise.all([
       client.query('journal.consumerProgress', { name }, linearizable, timeoutMs),
@@ -133,7 +136,7 @@ export async function listConsumers(
     if (!isUnknownQuery(error)) throw error;
   }
   const { answer } = await client
-    .query('journal.consumers', { name }, linearizable, timeoutMs)
+    .query('journal.consumers', { name }, linearizable, timeLeftMs())
     .catch(explainOldServer);
   const { lastSeq, firstKept } = answer;
   const consumers = answer.consumers.map(consumer => ({

@@ -2,6 +2,7 @@ import type { z } from 'zod';
 import type { retentionList } from '../api/schemas/journal.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { isUnknownQuery } from '../client/read/select-entries.ts';
+import { startTimeLimit } from '../common/platform/time-limit.ts';
 import type { QueryResult } from '../machines/runtime/registry.ts';
 import { trimLevelError } from './journal-trim.ts';
 
@@ -13,10 +14,11 @@ const linearizable = { consistency: 'lease' } as const;
 
 /** Returns the body of `GET /v1/retention`. */
 export async function listRetention(client: Client, timeoutMs: number): Promise<RetentionList> {
+  const timeLeftMs = startTimeLimit(timeoutMs);
   const usage = await client
     .query('journal.usage', {}, linearizable, timeoutMs)
     .catch((error: unknown) => (isUnknownQuery(error) ? undefined : Promise.reject(error)));
-  if (usage === undefined) return await listOnOldServer(client, timeoutMs);
+  if (usage === undefined) return await listOnOldServer(client, timeLeftMs());
   const { groups, largest, isComplete } = usage.answer;
   const [rest, ...rules] = groups as [Group, ...Group[]];
   return {

@@ -6,6 +6,7 @@ import type { ClusterClient } from '../client/cluster-client.ts';
 import { isUnknownQuery } from '../client/read/select-entries.ts';
 import { ClusterError } from '../common/errors/cluster-error.ts';
 import { isFiltered } from '../common/journal-filter.ts';
+import { startTimeLimit } from '../common/platform/time-limit.ts';
 import { counterMax } from '../common/types.ts';
 import type { Operation, QueryResult } from '../machines/runtime/registry.ts';
 import { singleOperation } from '../machines/runtime/transaction.ts';
@@ -32,10 +33,11 @@ export async function runTrim(
       'expected exactly one of "before" and "olderThanMs", or neither with "stream" or "prefix"';
     throw new RequestProblem('wrongShape', detail, 'Send a body such as {"before":1000}.');
   }
+  const timeLeftMs = startTimeLimit(timeoutMs);
   const planned = await client
     .query('journal.planTrim', { stream, prefix, before, olderThanMs }, linearizable, timeoutMs)
     .catch((error: unknown) => (isUnknownQuery(error) ? undefined : Promise.reject(error)));
-  if (planned === undefined) return trimOnOldServer(client, request, timeoutMs, write);
+  if (planned === undefined) return trimOnOldServer(client, request, timeLeftMs(), write);
   const { answer: plan, view } = planned;
   if (plan.before > plan.lastSeq + 1)
     requireApplied({

@@ -3,6 +3,7 @@ import { isUnsupported } from '../api/jobs/job-notes.ts';
 import { isTracedAppend, withoutTrace } from '../api/journal/append-operation.ts';
 import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
 import type { TransactResponse } from '../client/write/transact-response.ts';
+import { startTimeLimit } from '../common/platform/time-limit.ts';
 import { hasUnsetCount, withDefaultCounts } from '../machines/jobs/settings.ts';
 import type { Operation } from '../machines/runtime/registry.ts';
 import type { Transaction } from '../machines/runtime/transaction.ts';
@@ -16,6 +17,7 @@ import type { Transaction } from '../machines/runtime/transaction.ts';
  * Sends a transaction. Below feature level 13, sends it again without the trace contexts and error
  * details of its jobs, which must not keep them from being added or reported. Below level 14, the
  * counts that a queue's `keep` omits get their defaults. Below level 17, appends lose their traces.
+ * All attempts share the timeout.
  */
 export function sendToCluster(
   client: Pick<ClusterClient, 'transact'>,
@@ -27,14 +29,14 @@ export function sendToCluster(
   const hasTracedAppend = success.some(isTracedAppend) || failure.some(isTracedAppend);
   if (!hasTracedAppend && !success.some(hasOlderForm) && !failure.some(hasOlderForm))
     return response;
+  const timeLeftMs = startTimeLimit(options.timeoutMs);
   return response.catch((error: unknown) => {
     if (!isUnsupported(error)) throw error;
     // The newest feature goes first, because the cluster may have the others.
     const convert = hasTracedAppend ? withoutTrace : toOlderForm;
     const older = { compare, success: success.map(convert), failure: failure.map(convert) };
-    return hasTracedAppend
-      ? sendToCluster(client, older, options)
-      : client.transact(older, options);
+    const rest = { ...options, timeoutMs: timeLeftMs() };
+    return hasTracedAppend ? sendToCluster(client, older, rest) : client.transact(older, rest);
   });
 }
 

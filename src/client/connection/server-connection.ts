@@ -7,6 +7,7 @@ import {
 } from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
 import { system } from '../../common/platform/system.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AuthorizeReply__Output as AuthorizeReply } from '../../transport/generated/gossipraft/AuthorizeReply.ts';
@@ -120,6 +121,7 @@ export class ServerConnection {
     // A joining server has no credentials yet, so it cannot open the query stream.
     const fitsStream =
       query.name !== 'auth.invitation' && (query.fields?.length ?? 0) <= streamedQueryMaxBytes;
+    const timeLeftMs = startTimeLimit(timeoutMs);
     if (fitsStream && system.now() >= this.#unaryUntilMs) {
       try {
         return await this.#queryStream.query(query, timeoutMs);
@@ -131,7 +133,7 @@ export class ServerConnection {
       }
     }
     const request = { ...this.#getCluster(), ...query };
-    return this.#callUnary(timeoutMs, (options, done) =>
+    return this.#callUnary(timeLeftMs(), (options, done) =>
       this.#client.query(request, this.#createMetadata(), options, done),
     );
   }

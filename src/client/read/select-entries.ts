@@ -1,5 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isFiltered, type JournalFilter } from '../../common/journal-filter.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import { findGap, type JournalPage } from './journal-page.ts';
 import type { Read, ReadOptions } from './query.ts';
@@ -40,12 +41,13 @@ export async function selectEntries(
   const { isGrouped = false } = range;
   const query = { from, limit, stream, prefix, sinceMs, untilMs, isDescending, history, isGrouped };
   const isConsecutive = !isDescending && !isFiltered(range);
+  const timeLeftMs = startTimeLimit(timeoutMs);
   const page = await sendSelect(sender, query, options, timeoutMs).then(
     toPage,
     (error: unknown) => {
       if (!isUnknownQuery(error)) throw error;
       if (!isConsecutive || history !== undefined) throw oldServerError();
-      return readFromOldServer(sender, range, options, timeoutMs);
+      return readFromOldServer(sender, range, options, timeLeftMs());
     },
   );
   const missingSeq = isConsecutive && limit > 0 ? findGap(page, from) : undefined;
@@ -73,11 +75,14 @@ function sendSelect(
   options: ReadOptions,
   timeoutMs: number,
 ): Promise<Read<'journal.select' | 'journal.selectStreams'>> {
-  const send = () => sender.query('journal.select', query, options, timeoutMs);
-  if ((query.stream ?? query.prefix) === undefined) return send();
+  const send = (limitMs: number) => sender.query('journal.select', query, options, limitMs);
+  if ((query.stream ?? query.prefix) === undefined) return send(timeoutMs);
+  const timeLeftMs = startTimeLimit(timeoutMs);
   return sender
     .query('journal.selectStreams', query, options, timeoutMs)
-    .catch((error: unknown) => (isUnknownQuery(error) ? send() : Promise.reject(error)));
+    .catch((error: unknown) =>
+      isUnknownQuery(error) ? send(timeLeftMs()) : Promise.reject(error),
+    );
 }
 
 export const isUnknownQuery = (error: unknown): boolean =>

@@ -16,3 +16,13 @@ export async function waitAtMost<Value>(
     system.clearTimeout(timer);
   }
 }
+
+/** Returns the timeout for a request that must end at a time of `system.now()`. It is at least 1 ms. */
+export const getTimeLeftMs = (endsAtMs: number): number =>
+  Math.max(1, Math.ceil(endsAtMs - system.now()));
+
+/** Starts the time limit that a request shares with its fallbacks. Returns a reader of the time left. */
+export function startTimeLimit(timeoutMs: number): () => number {
+  const endsAtMs = system.now() + timeoutMs;
+  return () => getTimeLeftMs(endsAtMs);
+}

@@ -12,6 +12,7 @@ import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { splitJsonMember } from '../../common/codec/json-member.ts';
 import { ClusterError, isIdempotencyFull } from '../../common/errors/cluster-error.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { mapInSteps, type Steps } from '../../common/steps.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
@@ -45,16 +46,19 @@ const rawFieldReader =
     extractRawMember(text, name, { maxBytes, fieldName: `"${prefix}${name}"` });
 
 /** Reports are safe to repeat, but a cluster below feature level 9 refuses any key once it is full. */
-const settle = (
+function settle(
   ctx: Exchange,
   context: RouteContext,
   operation: Extract<Operation, { readonly op: 'jobs.settle' }>,
   options: WriteOptions,
-) =>
-  runOperation(ctx, context, operation, options).catch((error: unknown) => {
+) {
+  const timeLeftMs = startTimeLimit(options.deadlineMs);
+  return runOperation(ctx, context, operation, options).catch((error: unknown) => {
     if (!isIdempotencyFull(error)) throw error;
-    return runOperation(ctx, context, operation, { ...options, idempotency: undefined });
+    const withoutKey = { ...options, deadlineMs: timeLeftMs(), idempotency: undefined };
+    return runOperation(ctx, context, operation, withoutKey);
   });
+}
 
 const createJobActionRoute = (action: WorkerAction): Route =>
   route(

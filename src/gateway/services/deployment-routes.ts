@@ -45,14 +45,24 @@ export const deploymentRoutes: readonly Route[] = [
         await collectLoadReports(client, workloads, options.deadlineMs);
         const target = { client, timeoutMs: options.deadlineMs };
         if (plan) {
-          const { result, warnings } = await submitDeployment(request, target, desired =>
-            planDeployment(client, desired, options.deadlineMs),
+          const { result, warnings } = await submitDeployment(
+            request,
+            target,
+            (desired, timeoutMs) => planDeployment(client, desired, timeoutMs),
           );
           ctx.body = { ...toPlanBody(result), warnings };
           return;
         }
-        const { result, warnings } = await submitDeployment(request, target, desired =>
-          runOperation(ctx, context, { op: 'services.deploy', ...desired }, options),
+        const { result, warnings } = await submitDeployment(
+          request,
+          target,
+          (desired, deadlineMs) =>
+            runOperation(
+              ctx,
+              context,
+              { op: 'services.deploy', ...desired },
+              { deadlineMs, idempotency },
+            ),
         );
         const [{ desired }, { answer, leader }] = [request, result];
         const instances = listPlacedServices(desired.units, answer.placed);

@@ -1,12 +1,15 @@
 import type { DeploymentRequest, DesiredDeployment } from '../../api/services/parse-deployment.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import { getSpecLevel } from '../../machines/services/spec-level.ts';
 import { hasPolicies, withoutPolicies } from '../../machines/services/updates/policy.ts';
 import { downgradeUnits } from '../../orchestrator/compose/translate/old-servers.ts';
 import { listVolumeWarnings } from './volume-warnings.ts';
 
 type Target = { readonly client: Pick<ClusterClient, 'query'>; readonly timeoutMs: number };
+type TimedTarget = Pick<Target, 'client'> & { readonly timeLeftMs: () => number };
+type Send<Result> = (desired: DesiredDeployment, timeoutMs: number) => Promise<Result>;
 
 const downgradeWarning =
   'settings that are new since 0.3.0 are ignored, because some servers do not support them; deploy again after the upgrade';
@@ -19,10 +22,11 @@ type Submitted<Result> = { readonly result: Result; readonly warnings: readonly 
 /** Calls `send` with the deployment, and adds the warnings that depend on the cluster. */
 export async function submitDeployment<Result>(
   request: DeploymentRequest,
-  target: Target,
-  send: (desired: DesiredDeployment) => Promise<Result>,
+  { client, timeoutMs }: Target,
+  send: Send<Result>,
 ): Promise<Submitted<Result>> {
-  const volumeWarnings = await listVolumeWarnings(target.client, request.desired, target.timeoutMs);
+  const volumeWarnings = await listVolumeWarnings(client, request.desired, timeoutMs);
+  const target = { client, timeLeftMs: startTimeLimit(timeoutMs) };
   const warnings = [...request.warnings, ...volumeWarnings];
   return await submitAtAnyLevel({ ...request, warnings }, target, send);
 }
@@ -30,14 +34,14 @@ export async function submitDeployment<Result>(
 /** Calls `send` with the deployment. Below feature level 11, its update policies are left out. */
 async function submitAtAnyLevel<Result>(
   request: DeploymentRequest,
-  target: Target,
-  send: (desired: DesiredDeployment) => Promise<Result>,
+  target: TimedTarget,
+  send: Send<Result>,
 ): Promise<Submitted<Result>> {
   const { desired, warnings } = request;
   if (!desired.units.some(hasPolicies)) return await submitToAnyRelease(request, target, send);
   try {
     await requireUpgradedLeader(target, 'services.update', desired.name);
-    return { result: await send(desired), warnings };
+    return { result: await send(desired, target.timeLeftMs()), warnings };
   } catch (error) {
     if (!isTooNew(error)) throw error;
     const units = desired.units.map(withoutPolicies);
@@ -55,28 +59,29 @@ const isTooNew = (error: unknown): boolean =>
  */
 async function submitToAnyRelease<Result>(
   { desired, warnings, runsOnOldServers }: DeploymentRequest,
-  target: Target,
-  send: (desired: DesiredDeployment) => Promise<Result>,
+  target: TimedTarget,
+  send: Send<Result>,
 ): Promise<Submitted<Result>> {
   try {
     if (getSpecLevel(desired.units) > 0)
       await requireUpgradedLeader(target, 'services.checksSpecLevel', desired.name);
-    return { result: await send(desired), warnings };
+    return { result: await send(desired, target.timeLeftMs()), warnings };
   } catch (error) {
     const units = runsOnOldServers && isTooNew(error) && downgradeUnits(desired.units);
     if (!units || getSpecLevel(units) > 0) throw error;
-    return { result: await send({ ...desired, units }), warnings: [...warnings, downgradeWarning] };
+    const result = await send({ ...desired, units }, target.timeLeftMs());
+    return { result, warnings: [...warnings, downgradeWarning] };
   }
 }
 
 /** An older leader would store keys that its agents refuse. It is recognized by not knowing `query`. */
 async function requireUpgradedLeader(
-  { client, timeoutMs }: Target,
+  { client, timeLeftMs }: TimedTarget,
   query: 'services.checksSpecLevel' | 'services.update',
   name: string,
 ): Promise<void> {
   try {
-    await client.query(query, { name }, { consistency: 'lease' }, timeoutMs);
+    await client.query(query, { name }, { consistency: 'lease' }, timeLeftMs());
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'notUnderstood') throw error;
     throw new ClusterError(

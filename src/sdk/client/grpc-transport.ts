@@ -214,8 +214,11 @@ export class GrpcTransport implements Transport {
     // The client does not know the placement mode, and fresh reports suit every mode.
     await collectLoadReports(client, { placement: 'ballot' }, attempt.timeoutMs);
     const target = { client, timeoutMs: attempt.timeoutMs };
-    const { result: answer, warnings } = await submitDeployment(parsed, target, desired =>
-      this.#run({ op: 'services.deploy', ...desired }, attempt, request),
+    const { result: answer, warnings } = await submitDeployment(
+      parsed,
+      target,
+      (desired, timeoutMs) =>
+        this.#run({ op: 'services.deploy', ...desired }, { ...attempt, timeoutMs }, request),
     );
     const { desired } = parsed;
     const instances = listPlacedServices(desired.units, answer.placed);

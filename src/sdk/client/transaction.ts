@@ -1,4 +1,5 @@
 import { copyOptions } from '../../common/copy-arguments.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import type { PatientOptions } from '../session/patience.ts';
 import { type AddTrace, sendTraced, withoutTrace } from '../trace-context.ts';
 import { type WriteOptions, writeFields } from './call-options.ts';
@@ -131,13 +132,17 @@ export async function sendPrepared(
   options: SendOptions,
 ): Promise<TransactionResponseBody> {
   const { compare, success, failure } = transaction;
+  const timeLeftMs = startTimeLimit(options.timeoutMs ?? session.timeoutMs);
+  const getFallbackOptions = (): SendOptions => ({ ...options, timeoutMs: timeLeftMs() });
+  let sendCount = 0;
   const sendWith = (toJobs: AddTrace, toAppends: AddTrace): Promise<TransactionResponseBody> => {
     const encode = ({ op, body }: PreparedOperation): object => {
       if (op === 'append') return toAppends([body])[0] as object;
       return 'jobs' in body ? { ...body, jobs: toJobs(body.jobs as readonly object[]) } : body;
     };
     const branches = { success: success.map(encode), failure: failure.map(encode) };
-    return sendTransaction(session, { compare, ...branches }, options);
+    const sendOptions = sendCount++ === 0 ? options : getFallbackOptions();
+    return sendTransaction(session, { compare, ...branches }, sendOptions);
   };
   // A gateway that refuses the traces of appends may still accept those of jobs.
   const send = (toJobs: AddTrace): Promise<TransactionResponseBody> =>
@@ -149,8 +154,8 @@ export async function sendPrepared(
     return await (options.idempotencyKey === undefined ? sendTraced(send) : send(withoutTrace));
   } catch (error) {
     // Each fallback removes its own cause, so at most two follow.
-    const fallback = await findFallback(session, transaction, options, error);
-    return await sendPrepared(session, fallback, options);
+    const fallback = await findFallback(session, transaction, getFallbackOptions(), error);
+    return await sendPrepared(session, fallback, getFallbackOptions());
   }
 }
 

@@ -2,6 +2,7 @@ import { RequestProblem } from '../../../api/core/problem.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { onAbort } from '../../../common/platform/abort.ts';
 import { system } from '../../../common/platform/system.ts';
+import { getTimeLeftMs } from '../../../common/platform/time-limit.ts';
 import type { Attempt } from '../../session/attempt.ts';
 import {
   abortedWriteError,
@@ -35,8 +36,6 @@ const unsupportedCodes = ['badParameter', 'level', 'notUnderstood', 'invalidOper
 const commonCodes = ['unauthenticated', 'diskFull', 'staleToken', 'refused'];
 
 const getCode = (error: unknown): string => Object(error).code;
-const getRemainingMs = (endsAtMs: number): number =>
-  Math.max(1, Math.ceil(endsAtMs - system.now()));
 
 /** Sends groups of appends, and ends each call whose outcome is then known. */
 export class GroupSender {
@@ -82,7 +81,7 @@ export class GroupSender {
   #write(group: AppendGroup): Promise<Reply> {
     const [first] = group.calls;
     const { idempotencyKey, deadlineMs } = first;
-    const timeoutMs = getRemainingMs(deadlineMs);
+    const timeoutMs = getTimeLeftMs(deadlineMs);
     const options = { idempotencyKey, timeoutMs, signal: watchSignals(group) };
     // Traces split a group into batches, so it must be one that clusters without streams refuse.
     const canSplit = group.calls.length === 1 || group.link.batchId !== undefined;
@@ -121,7 +120,7 @@ export class GroupSender {
       if (!isTraceRefused(error)) throw error;
       this.#tracesFromMs = system.now() + refusalPauseMs;
       dropTraces(request);
-      return this.#attempt(transport, { ...attempt, timeoutMs: getRemainingMs(endsAtMs) }, request);
+      return this.#attempt(transport, { ...attempt, timeoutMs: getTimeLeftMs(endsAtMs) }, request);
     });
   }
 
@@ -137,7 +136,7 @@ export class GroupSender {
       if (!unsupportedCodes.includes(getCode(error))) throw error;
     }
     this.#pipelinesFromMs = system.now() + refusalPauseMs;
-    const timeoutMs = getRemainingMs(endsAtMs);
+    const timeoutMs = getTimeLeftMs(endsAtMs);
     if (follows === undefined) {
       if (group.calls.length > 1) dropTraces(request);
       return transport.transact(request.body, { ...attempt, timeoutMs });
