@@ -1,12 +1,15 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Metadata } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
+import { ChannelPool } from '../../src/client/connection/channel-pool.ts';
+import { PathSelector } from '../../src/client/connection/path-selector.ts';
 import { connect, createClient } from '../../src/sdk/client.ts';
 import { Worker } from '../../src/sdk/jobs/index.ts';
 import { runCli } from '../fixtures/cli-runner.ts';
 import { EtcdClient } from '../fixtures/etcd-client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
-import { type ClusterOptions, TestCluster } from '../fixtures/test-cluster.ts';
+import { type ClusterOptions, identityWithoutId, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { take } from '../sdk/client/streams.ts';
 
@@ -154,4 +157,18 @@ test.serial('requests pass two relays, and take another path when that one is cu
   cluster.heal('n1', 'n3');
   cluster.partition('n1', 'n2');
   await t.notThrowsAsync(write(clients));
+});
+
+test.serial("a relay's refusal explains why a server cannot be reached", async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const access = {
+    dial: undefined,
+    getCluster: () => identityWithoutId,
+    createMetadata: () => new Metadata(),
+  };
+  const relay = cluster.addressOf('n0');
+  const pool = new ChannelPool({ ...relay, id: 'stranger' }, access);
+  t.teardown(() => pool.close());
+  await new PathSelector(pool, access).tryPath([relay]);
+  t.regex(pool.connectFailure ?? '', /^n0 refused to relay to stranger: only another member/);
 });

@@ -59,13 +59,17 @@ export class ChannelPool {
   #channels: [Channel, ...Channel[]];
   #watchChannels: Channel[] = [];
   #tlsFailure: string | undefined;
+  #relayRefusal: string | undefined;
   /** When a call first failed because the main channel was not connected. */
   #disconnectedSinceMs: number | undefined;
 
   constructor(target: ServerEndpoint, access: ChannelAccess, localServer?: LocalServer) {
     this.#target = target;
     this.#localServer = localServer?.id === target.id ? localServer : undefined;
-    this.#access = access;
+    const onRelayRefusal = (reason: string): void => {
+      this.#relayRefusal = reason;
+    };
+    this.#access = { ...access, onRelayRefusal };
     this.#channels = [this.connect([])];
     this.#unsubscribe = onDialChange(access.dial, () => this.replaceChannels(this.connect()));
   }
@@ -83,11 +87,13 @@ export class ChannelPool {
   }
 
   /**
-   * Why the server's name has no address, or else the last TLS failure. That is cleared when a call
-   * succeeds or a connection is refused.
+   * Why the server's name has no address, or else the last TLS failure or refusal of a relay. A call
+   * that succeeds clears those, and a refused connection clears the TLS failure.
    */
   get connectFailure(): string | undefined {
-    return nameResolver.describeFailure(this.#target.host) ?? this.#tlsFailure;
+    return (
+      nameResolver.describeFailure(this.#target.host) ?? this.#tlsFailure ?? this.#relayRefusal
+    );
   }
 
   /**
@@ -149,6 +155,7 @@ export class ChannelPool {
     this.#channels = [main];
     this.#watchChannels = [];
     this.#tlsFailure = undefined;
+    this.#relayRefusal = undefined;
     this.generation += 1;
   }
 
@@ -174,6 +181,7 @@ export class ChannelPool {
         : (describeTlsFailure(result) ?? this.#tlsFailure);
       if (result.code !== status.OK) return this.#replaceStalledChannel();
       this.#disconnectedSinceMs = undefined;
+      this.#relayRefusal = undefined;
       this.responseCount += 1;
     });
   }

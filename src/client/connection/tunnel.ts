@@ -13,6 +13,7 @@ import type { RelayReply__Output as RelayReply } from '../../transport/generated
 import type { RelayRequest } from '../../transport/generated/gossipraft/RelayRequest.ts';
 import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
 import { type DialCredentials, prepareChannel } from '../../transport/grpc/dialer.ts';
+import { hookConnections } from '../../transport/grpc/internals.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 
@@ -34,6 +35,8 @@ export type ChannelAccess = {
   readonly dial: DialCredentials | undefined;
   readonly getCluster: () => NamedCluster;
   readonly createMetadata: () => Metadata;
+  /** Receives the reason for which a relay has refused a connection. */
+  readonly onRelayRefusal?: (reason: string) => void;
 };
 
 const chunkMaxBytes = 64 * 1024;
@@ -48,11 +51,10 @@ export function openChannel(
   const [credentials, options] = prepareChannel(target.id, access.dial);
   const lastRelay = relays.at(-1);
   if (lastRelay !== undefined)
-    replaceSockets(
-      credentials,
-      () =>
-        new Tunnel(openChannel(lastRelay, relays.slice(0, -1), access).client, target.id, access),
-    );
+    replaceSockets(credentials, () => {
+      const { client } = openChannel(lastRelay, relays.slice(0, -1), access);
+      return new Tunnel(client, { via: lastRelay.id, to: target.id }, access);
+    });
   const client = new ClientToServer(toChannelTarget(relays[0] ?? target), credentials, {
     ...options,
     ...extraOptions,
@@ -63,30 +65,22 @@ export function openChannel(
 
 /** grpc-js always opens a socket itself. It goes to the first relay, and is discarded here. */
 function replaceSockets(credentials: ChannelCredentials, open: () => Tunnel): void {
-  const createConnector = credentials._createSecureConnector.bind(credentials);
-  credentials._createSecureConnector = (...settings) => {
-    const connector = createConnector(...settings);
+  hookConnections(credentials, () => {
     let tunnel: Tunnel | undefined;
-    let isDestroyed = false;
     return {
-      waitForReady: () => connector.waitForReady(),
-      getCallCredentials: () => connector.getCallCredentials(),
-      connect(socket) {
+      connect(socket, secure) {
         socket.destroy();
-        if (isDestroyed) return Promise.reject(new Error('the channel was closed'));
         tunnel?.destroy();
         tunnel = open();
-        return connector.connect(tunnel as Duplex as Socket);
+        return secure(tunnel as Duplex as Socket);
       },
-      destroy() {
-        isDestroyed = true;
-        connector.destroy();
-        // A graceful close would wait for ever if the path is cut, and keep the process alive.
-        tunnel?.destroy();
-      },
+      // A graceful close would wait for ever if the path is cut, and keep the process alive.
+      close: () => tunnel?.destroy(),
     };
-  };
+  });
 }
+
+type Hop = { readonly via: string; readonly to: string };
 
 /** One Relay call, as a socket. It owns the channel to its relay. */
 class Tunnel extends Duplex {
@@ -94,12 +88,16 @@ class Tunnel extends Duplex {
   readonly #call: ClientDuplexStream<RelayRequest, RelayReply>;
   readonly #address: RelayRequest;
 
-  constructor(relay: ClientToServerClient, to: string, access: ChannelAccess) {
+  constructor(relay: ClientToServerClient, { via, to }: Hop, access: ChannelAccess) {
     super();
     this.#relay = relay;
     this.#address = { ...access.getCluster(), to };
     this.#call = relay.relay(access.createMetadata());
-    this.#call.on('data', ({ data }: RelayReply) => this.push(data) || this.#call.pause());
+    this.#call.on('data', ({ data, refused }: RelayReply) => {
+      // The relay ends the call after a refusal.
+      if (refused) access.onRelayRefusal?.(`${via} refused to relay to ${to}: ${refused.detail}`);
+      else if (!this.push(data)) this.#call.pause();
+    });
     for (const event of ['error', 'end']) this.#call.on(event, () => this.destroy());
     this.on('error', () => undefined);
   }

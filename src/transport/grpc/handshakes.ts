@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ChannelCredentials } from '@grpc/grpc-js';
+import { hookConnections } from './internals.ts';
 
 export const handshakeTimeoutMs = 10_000;
 
@@ -20,31 +21,20 @@ export function isHandshaking(credentials: ChannelCredentials | undefined): bool
  * each attempt would leak a socket to a frozen server, and cost a busy server a useless handshake.
  */
 export function superviseHandshakes(credentials: ChannelCredentials): void {
-  const createConnector = credentials._createSecureConnector.bind(credentials);
-  credentials._createSecureConnector = (...settings) => {
-    const connector = createConnector(...settings);
-    const [connect, destroy] = [
-      connector.connect.bind(connector),
-      connector.destroy.bind(connector),
-    ];
+  hookConnections(credentials, () => {
     let pendingSocket: Socket | undefined;
-    let isDestroyed = false;
-    connector.connect = socket => {
-      if (isDestroyed) return Promise.reject(new Error('the channel was closed'));
-      pendingSocket = socket.unref().once('close', () => startTimesMs.delete(credentials));
-      startTimesMs.set(credentials, performance.now());
-      const abort = () => socket.destroy(new Error('the TLS handshake timed out'));
-      const timer = setTimeout(abort, handshakeTimeoutMs).unref();
-      return connect(socket).finally(() => {
-        clearTimeout(timer);
-        pendingSocket = undefined;
-      });
+    return {
+      connect(socket, secure) {
+        pendingSocket = socket.unref().once('close', () => startTimesMs.delete(credentials));
+        startTimesMs.set(credentials, performance.now());
+        const abort = () => socket.destroy(new Error('the TLS handshake timed out'));
+        const timer = setTimeout(abort, handshakeTimeoutMs).unref();
+        return secure(socket).finally(() => {
+          clearTimeout(timer);
+          pendingSocket = undefined;
+        });
+      },
+      close: () => pendingSocket?.destroy(new Error('the channel was closed')),
     };
-    connector.destroy = () => {
-      isDestroyed = true;
-      pendingSocket?.destroy(new Error('the channel was closed'));
-      destroy();
-    };
-    return connector;
-  };
+  });
 }

@@ -1,9 +1,11 @@
 import type { Http2Server, Http2Stream } from 'node:http2';
-import type { Server, ServerInterceptingCall } from '@grpc/grpc-js';
+import type { Socket } from 'node:net';
+import type { ChannelCredentials, Server, ServerInterceptingCall } from '@grpc/grpc-js';
 
 /*
- * The private members of the pinned grpc-js that we use, because it does not expose its streams and
- * buffers. With a version that lacks them, calls still work, without the limits that need them.
+ * The private members of the pinned grpc-js that we use, because it does not expose its sockets,
+ * streams and buffers. With a version that lacks those of the server, calls still work, without the
+ * limits that need them.
  */
 
 export type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendMessage'> & {
@@ -40,4 +42,38 @@ export function findBaseCall(call: object): BaseCall | undefined {
 export function findServerInternals(server: Server): ServerInternals | undefined {
   const found = server as unknown as Partial<ServerInternals>;
   return found.commonServerOptions && found.createHttp2Server && (found as ServerInternals);
+}
+
+/** Supervises the connection attempts of one subchannel. */
+export type ConnectionHooks = {
+  /** Receives each socket that grpc-js has opened. `secure` runs the TLS handshake, if there is one. */
+  connect<Result>(socket: Socket, secure: (socket: Socket) => Promise<Result>): Promise<Result>;
+  /** Runs when the channel closes. `connect` is not called afterwards. */
+  close(): void;
+};
+
+/** Hooks into the channels that use `credentials`. The hooks that are added last see a socket first. */
+export function hookConnections(
+  credentials: ChannelCredentials,
+  createHooks: () => ConnectionHooks,
+): void {
+  const createConnector = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...settings) => {
+    const [connector, hooks] = [createConnector(...settings), createHooks()];
+    let isDestroyed = false;
+    return {
+      waitForReady: () => connector.waitForReady(),
+      getCallCredentials: () => connector.getCallCredentials(),
+      connect(socket) {
+        if (!isDestroyed) return hooks.connect(socket, next => connector.connect(next));
+        socket.destroy();
+        return Promise.reject(new Error('the channel was closed'));
+      },
+      destroy() {
+        isDestroyed = true;
+        connector.destroy();
+        hooks.close();
+      },
+    };
+  };
 }
