@@ -49,7 +49,11 @@ import { createScheduler } from './jobs/scheduler.ts';
 import { Compactor } from './journal/compactor.ts';
 import { LeaseManager } from './leases/lease-manager.ts';
 import { QueryExecutor } from './queries.ts';
-import { createRetention, type RetentionOptions } from './retention/create-retention.ts';
+import {
+  type Compaction,
+  createRetention,
+  type RetentionOptions,
+} from './retention/create-retention.ts';
 import type { JournalRetention } from './retention/journal-retention.ts';
 import { NodeLease } from './services/node-lease.ts';
 import { NodeMonitor } from './services/node-monitor.ts';
@@ -188,7 +192,7 @@ function createTasks(
   context: HostContext,
   options: HostOptions,
   meter: JobMeter,
-  compactor: Compactor,
+  compaction: Compaction,
 ) {
   const { archive, observer, listener } = options;
   watchRetryTables(context);
@@ -212,7 +216,7 @@ function createTasks(
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
   context.conditions.addSource(() => customMachines.listConditions());
   const verifier = new StateVerifier(context, options.hashing);
-  const { retention, proposer, ...journal } = createRetention(context, options, compactor);
+  const { retention, proposer, ...journal } = createRetention(context, options, compaction);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const tasks = [
     // Starts first, because its command must precede all others.
@@ -302,7 +306,7 @@ export function createHost(options: HostOptions): CreatedHost {
   context.conditions.addSource(() => reclaimer.listConditions());
   const snapshotScheduler: SnapshotScheduler = new SnapshotScheduler(context);
   const runEffect = createEffectRunner({ ...options, context, reclaimer });
-  const tasks = createTasks(context, options, jobMeter, compactor);
+  const tasks = createTasks(context, options, jobMeter, { compactor, snapshotScheduler });
   const { backgroundTasks, nodeLease, ...services } = tasks;
   const { customMachines } = services;
   return {

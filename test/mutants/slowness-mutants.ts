@@ -138,6 +138,12 @@ export const slownessMutants: readonly Mutant[] = [
     'turnCount = 1',
   ),
   slownessMutant(
+    'the snapshot of a purge does not wait for its turn',
+    'host/retention/log-purger.ts',
+    'if (!isUrgent()) await this.#waitForTurn(isUrgent);',
+    '',
+  ),
+  slownessMutant(
     'an early snapshot shortens the retained log',
     'host/journal/compactor.ts',
     'if (keepsLog) return;',

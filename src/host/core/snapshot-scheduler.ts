@@ -12,6 +12,13 @@ const pauseSaves = 9;
 /** Servers that are due together start in this many turns. */
 const turnCount = 5;
 
+/** A request to take a snapshot in this server's next turn. */
+type TurnRequest = {
+  readonly start: () => void;
+  /** Whether the snapshot cannot wait for other servers any longer. */
+  readonly isUrgent: () => boolean;
+};
+
 type Context = Pick<HostContext, 'host' | 'timers' | 'applyLoop' | 'snapshotter'>;
 
 /**
@@ -27,6 +34,7 @@ export class SnapshotScheduler {
   #lastSave: { readonly durationMs: number; readonly endedAtMs: number } | undefined;
   /** Set while a snapshot is due. */
   #cancelWait: (() => void) | undefined;
+  #request: TurnRequest | undefined;
   #isStopped = false;
 
   constructor(context: Context) {
@@ -52,6 +60,15 @@ export class SnapshotScheduler {
     host.dispatch({ type: 'savingSnapshot', isSaving });
   }
 
+  /** Makes a snapshot due, which the one caller takes itself. Returns a function that ends the request. */
+  requestTurn(request: TurnRequest): () => void {
+    this.#request = request;
+    if (this.#cancelWait === undefined) this.#waitIfDue(0);
+    return () => {
+      this.#request = undefined;
+    };
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#cancelWait?.();
@@ -61,9 +78,14 @@ export class SnapshotScheduler {
     return this.#context.snapshotter.logShare >= dueLogShare;
   }
 
+  /** Whether a snapshot is needed for more than a short replay. */
+  get #isRequired(): boolean {
+    return this.#isLogLong || this.#request !== undefined;
+  }
+
   get #isDue(): boolean {
     return (
-      this.#isLogLong || this.#applyMs >= Math.max(replayMaxMs, this.#lastSave?.durationMs ?? 0)
+      this.#isRequired || this.#applyMs >= Math.max(replayMaxMs, this.#lastSave?.durationMs ?? 0)
     );
   }
 
@@ -82,7 +104,10 @@ export class SnapshotScheduler {
     const view = host.view();
     const rank = view.config?.members.findIndex(({ id }) => id === view.identity.id) ?? 0;
     const isFree = this.#isDue && this.#mayStart();
-    if (isFree && freeTurns >= rank % turnCount) {
+    const hasTurn = isFree && freeTurns >= rank % turnCount;
+    if (this.#request !== undefined) {
+      if (hasTurn || this.#request.isUrgent()) this.#request.start();
+    } else if (hasTurn) {
       // Followers and backups need the recent log. Its growth before a restart is unknown, so the
       // first snapshot compacts it, or a server that restarts often never would.
       const keepsLog = !this.#isLogLong && this.#lastSave !== undefined;
@@ -100,7 +125,7 @@ export class SnapshotScheduler {
     // An overloaded leader would delay every client, only to shorten its own next start.
     const shouldPause =
       nowMs - endedAtMs < pauseSaves * durationMs || (view.role === 'leader' && view.isOverloaded);
-    if (shouldPause && !this.#isLogLong) return false;
+    if (shouldPause && !this.#isRequired) return false;
     const voterCount = getVoters(view.config).length;
     const savers = view.liveVoters(nowMs).filter(({ isSavingSnapshot }) => isSavingSnapshot);
     return savers.length < Math.max(1, voterCount - quorumSize(voterCount));

@@ -1,8 +1,7 @@
 import type { JournalLimits } from '../../common/journal-limits.ts';
-import { mebibyte } from '../../common/types.ts';
-import { totalMachineBytes } from '../../machines/runtime/quota/memory-usage.ts';
 import type { Archive, CompactableLog, Observer } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
+import type { SnapshotScheduler } from '../core/snapshot-scheduler.ts';
 import type { Compactor } from '../journal/compactor.ts';
 import { listConsumerConditions } from './dropped-entries.ts';
 import { EntryDates } from './entry-dates.ts';
@@ -13,12 +12,6 @@ import { JournalUsage } from './journal-usage.ts';
 import { LogPurger } from './log-purger.ts';
 import { findMajorityLimits } from './majority.ts';
 
-const purgeTurnCount = 3;
-/** All turns fit into the minute between two purges. */
-const turnMaxSeconds = 20;
-/** The speed of a snapshot on a busy server. */
-const snapshotBytesPerSecond = 16 * mebibyte;
-
 export type RetentionOptions = {
   readonly log: CompactableLog;
   readonly archive: Archive;
@@ -28,11 +21,17 @@ export type RetentionOptions = {
   readonly isDiskFull?: () => boolean;
 };
 
+/** The components with which a purge shortens the log. */
+export type Compaction = {
+  readonly compactor: Compactor;
+  readonly snapshotScheduler: SnapshotScheduler;
+};
+
 /** Creates a host's journal retention and subscribes it to the applied state. */
 export function createRetention(
   context: HostContext,
   { log, archive, observer, retention: limits, isDiskFull }: RetentionOptions,
-  compactor: Compactor,
+  { compactor, snapshotScheduler }: Compaction,
 ): {
   retention: JournalRetention;
   dates: EntryDates;
@@ -54,9 +53,8 @@ export function createRetention(
   const retention = new JournalRetention({
     ...shared,
     clock,
-    purger: new LogPurger({ ...context, log }, compactor),
+    purger: new LogPurger({ ...context, log, snapshotScheduler }, compactor),
     isDiskFull: isDiskFull ?? (() => false),
-    getPurgeDelayMs: () => getPurgeDelayMs(context),
   });
   context.requests.onAdvance(() => retention.onTrimmed());
   context.conditions.addSource(() => retention.listConditions(context.host.view().identity.id));
@@ -66,12 +64,4 @@ export function createRetention(
     host.view().role === 'leader' ? groups.listConditions() : [],
   );
   return { retention, dates, groups, proposer: new ExpiryProposer(context, { ...shared, groups }) };
-}
-
-/** A trim makes a purge, and so a snapshot, due on all servers at once. They take turns by rank. */
-function getPurgeDelayMs({ host, applyLoop }: HostContext): number {
-  const { config, identity } = host.view();
-  const rank = config?.members.filter(({ id, isVoter }) => isVoter && id < identity.id).length ?? 0;
-  const seconds = Math.floor(totalMachineBytes(applyLoop.state) / snapshotBytesPerSecond);
-  return (rank % purgeTurnCount) * Math.min(seconds, turnMaxSeconds) * 1000;
 }

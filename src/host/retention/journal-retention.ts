@@ -38,8 +38,6 @@ export type JournalRetentionOptions = {
   readonly clock: Clock;
   readonly purger: Pick<LogPurger, 'purge' | 'stop'>;
   readonly isDiskFull: () => boolean;
-  /** How long a purge that is due waits for those of other servers. Default: not at all. */
-  readonly getPurgeDelayMs?: () => number;
   readonly onFailure: (error: Error) => void;
 };
 
@@ -52,8 +50,6 @@ export class JournalRetention {
   readonly #purger: JournalPurger;
   #groupsPurgedAtMs = Number.NEGATIVE_INFINITY;
   #purgedAtMs = Number.NEGATIVE_INFINITY;
-  /** When the purge that waits for its turn became due. */
-  #dueAtMs: number | undefined;
   #failure: { readonly message: string; readonly sinceMs: number } | undefined;
   #tasks: Promise<unknown> = Promise.resolve();
   #cancelTimer: (() => void) | undefined;
@@ -97,7 +93,7 @@ export class JournalRetention {
       await this.#dropFiles();
       const { sources, purger } = this.#options;
       sources.archive.expireBefore(firstRetainedSeq(sources));
-      await purger.purge();
+      await purger.purge(() => true);
       const purgeLog = (): Promise<void> => Promise.resolve();
       await this.#purger.purge({ purgeLog, onStep: this.#onStep, includesGroups: true });
     });
@@ -175,27 +171,15 @@ export class JournalRetention {
       await this.#dropFiles();
     }
     const includesGroups = this.#areGroupsDue;
-    if (!this.#takePurgeTurn(includesGroups || this.#purger.hasWork)) return;
+    if (!includesGroups && !this.#purger.hasWork) return;
+    this.#purgedAtMs = clock.monotonicNow();
     await this.#purger.purge({
-      purgeLog: () => purger.purge(),
+      purgeLog: () => purger.purge(isDiskFull),
       onStep: this.#onStep,
       includesGroups,
     });
     if (includesGroups) this.#groupsPurgedAtMs = clock.monotonicNow();
     this.#failure = undefined;
-  }
-
-  /** Returns whether a purge is due and may start now. */
-  #takePurgeTurn(isNeeded: boolean): boolean {
-    const { clock, isDiskFull, getPurgeDelayMs } = this.#options;
-    const nowMs = clock.monotonicNow();
-    this.#dueAtMs = isNeeded ? (this.#dueAtMs ?? nowMs) : undefined;
-    if (this.#dueAtMs === undefined) return false;
-    if (!isDiskFull() && nowMs < this.#dueAtMs + (getPurgeDelayMs?.() ?? 0)) return false;
-    // Count the interval without the delay, or the servers' turns would drift into each other.
-    this.#purgedAtMs = this.#dueAtMs;
-    this.#dueAtMs = undefined;
-    return true;
   }
 
   /** Returns the limits by which this server drops entries, and the first entry that it must keep. */

@@ -22,7 +22,11 @@ async function createRetention(
   server.post(2);
   await prepare(server);
   const time = { wallMs: server.wallMs, monotonicMs: 0 };
-  const purges = { count: 0, failure: undefined as string | undefined };
+  const purges = {
+    count: 0,
+    failure: undefined as string | undefined,
+    isUrgent: (): boolean => true,
+  };
   let pendingPass: (() => void) | undefined;
   const after = (_: number, run: () => void) => {
     pendingPass = run;
@@ -39,7 +43,8 @@ async function createRetention(
     usage: new JournalUsage(server.sources),
     clock: { wallNow: () => time.wallMs, monotonicNow: () => time.monotonicMs } as Clock,
     purger: {
-      purge() {
+      purge(isUrgent) {
+        purges.isUrgent = isUrgent;
         purges.count += 1;
         return purges.failure ? Promise.reject(new Error(purges.failure)) : Promise.resolve();
       },
@@ -76,26 +81,21 @@ export const retentionCases: readonly Case[] = [
     },
   },
   {
-    title: 'a purge after a trim waits for the turn of its server, which recurs every minute',
+    title: 'a purge after a trim recurs once a minute, and only a full disk makes it urgent',
     async run() {
+      let isFull = false;
       const { server, retention, purges, passAfter } = await createRetention(
         server => server.trim(2),
-        { getPurgeDelayMs: () => 20_000 },
+        { isDiskFull: () => isFull },
       );
       const countAfter = (elapsedMs: number) => passAfter(elapsedMs).then(() => purges.count);
-      assert.deepEqual([await countAfter(0), await countAfter(20_000)], [0, 1]);
+      assert.equal(await countAfter(0), 1);
       server.trim(3);
       retention.onTrimmed();
-      assert.deepEqual([await countAfter(40_000), await countAfter(20_000)], [1, 2]);
-    },
-  },
-  {
-    title: 'a purge on a full disk does not wait for its turn',
-    async run() {
-      const options = { getPurgeDelayMs: () => 20_000, isDiskFull: () => true };
-      const { purges, passAfter } = await createRetention(server => server.trim(2), options);
-      await passAfter(0);
-      assert.equal(purges.count, 1);
+      assert.deepEqual([await countAfter(59_000), await countAfter(1000)], [1, 2]);
+      assert.equal(purges.isUrgent(), false);
+      isFull = true;
+      assert.equal(purges.isUrgent(), true);
     },
   },
   {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import type { NodeId, RequestResult } from '../../../src/consensus/state/types.ts';
+import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { append } from '../../machines/runtime/log-harness.ts';
 import { type ClusterShape, SimulatedCluster } from '../scale/simulated-cluster.ts';
 import {
   checkSteadySlowness,
@@ -35,6 +37,40 @@ async function startWriting(shape: ClusterShape = { voters: 3 }) {
 }
 
 const isReplaying = ({ replica }: SimulatedServer): boolean => replica?.replay.isReplaying === true;
+
+const countSavers = ({ replicas }: SimulatedCluster): number =>
+  replicas.filter(({ ownFact }) => ownFact.isSavingSnapshot).length;
+
+const hasPurged = ({ replica }: SimulatedServer): boolean => (replica?.log.base.index ?? 0) > 0;
+
+/** Starts a cluster whose servers must all purge their logs, because an entry has been trimmed. */
+async function startPurging() {
+  const cluster = await SimulatedCluster.start({ voters: 3, compactionKeeps: 0 });
+  await cluster.run(4000);
+  const success = [append('batch'), { op: 'journal.trim', before: 2 } as const];
+  const transaction = { compare: [], success, failure: [] };
+  const commands: Command[] = [
+    { type: 'openSession', nonce: 'trim' },
+    {
+      type: 'transact',
+      session: cluster.leader.log.lastIndex + 1,
+      ackedBelow: 0,
+      items: [{ sequence: 1, idempotency: undefined, transaction }],
+    },
+  ];
+  const { process } = cluster.get(cluster.leader.identity.id);
+  for (const command of commands)
+    process?.runIfAlive(() =>
+      process.host.requests.propose([encodeCommand(command)], () => undefined),
+    );
+  // A purge continues from promises, which the simulator runs only on request.
+  const run = (durationMs: number, isDone: () => boolean): Promise<boolean> =>
+    cluster.run(durationMs, () => {
+      cluster.env.flushPromises();
+      return isDone();
+    });
+  return { cluster, run, n1: cluster.get('n1'), n2: cluster.get('n2') };
+}
 
 /** Restarts the server, which then needs several seconds to catch up. */
 async function restartSlowly(cluster: SimulatedCluster, server: SimulatedServer): Promise<void> {
@@ -191,12 +227,29 @@ export const slownessCases: readonly Case[] = [
     run: async () => {
       const { cluster, n0 } = await startWriting({ voters: 3, compactionKeeps: 0 });
       slowDown(cluster.servers, { applyMs: 30, syncMs: 100 });
-      const countSavers = (): number =>
-        cluster.replicas.filter(({ ownFact }) => ownFact.isSavingSnapshot).length;
-      assert.ok(!(await cluster.run(60_000, () => countSavers() > 1)));
+      assert.ok(!(await cluster.run(60_000, () => countSavers(cluster) > 1)));
       for (const { peerData, appliedIndex } of cluster.servers)
         assert.ok(appliedIndex - (peerData?.disk.snapshot?.position.index ?? 0) < 100);
       assert.equal(n0.replica?.log.base.index, 0);
+    },
+  },
+  {
+    title: 'after a trim, one server at a time takes the snapshot of its purge',
+    run: async () => {
+      const { cluster, run } = await startPurging();
+      slowDown(cluster.servers, { syncMs: 100 });
+      assert.ok(!(await run(10_000, () => countSavers(cluster) > 1)));
+      assert.ok(cluster.servers.every(hasPurged));
+    },
+  },
+  {
+    title: "a purge does not wait for ever for another server's snapshot",
+    run: async () => {
+      const { cluster, run, n1, n2 } = await startPurging();
+      assert.ok(await run(10_000, () => hasPurged(cluster.get('n0'))));
+      slowDown([n1], { syncMs: 600_000 });
+      assert.ok(!(await run(30_000, () => hasPurged(n2))));
+      assert.ok(await run(15_000, () => hasPurged(n2)));
     },
   },
 ];
