@@ -45,13 +45,10 @@ export class GroupProposer {
 
   /** Answers the query `journal.usage`. */
   async describe(): Promise<UsageReport> {
-    const { groups, prefixes, isComplete } = await this.#options.usage.measure(measureBudgetMs);
+    const { groups, prefixes, isComplete } = await this.#measure();
     const largest = [...prefixes].sort(([, a], [, b]) => b - a).slice(0, namedPrefixesMax);
     return {
-      groups: this.#listLimits().map(limits => {
-        const { sizeBytes = 0, oldest } = groups.get(limits.prefix) ?? {};
-        return { ...limits, sizeBytes, oldest };
-      }),
+      groups,
       largest: largest.map(([prefix, sizeBytes]) => ({ prefix, sizeBytes })),
       isComplete,
     };
@@ -69,7 +66,7 @@ export class GroupProposer {
     const hasSizes = this.#listLimits().some(({ maxBytes }) => maxBytes !== undefined);
     if (!hasSizes) this.#warning = undefined;
     if (!hasSizes && dueAges.size === 0) return;
-    const { groups: all, isComplete } = await this.describe();
+    const { groups: all, isComplete } = await this.#measure();
     const totalBytes = all[0]?.maxBytes;
     const groups = all.map(group =>
       group.prefix === '' ? { ...group, maxBytes: undefined } : group,
@@ -98,6 +95,16 @@ export class GroupProposer {
 
   get #journal(): JournalState {
     return getJournalState(this.#options.sources.state);
+  }
+
+  /** Returns the journal's usage, with the limits of each group. */
+  async #measure() {
+    const usage = await this.#options.usage.measure(measureBudgetMs);
+    const groups = this.#listLimits().map((limits): Group => {
+      const { sizeBytes = 0, oldest } = usage.groups.get(limits.prefix) ?? {};
+      return { ...limits, sizeBytes, oldest };
+    });
+    return { ...usage, groups };
   }
 
   #findFloor(prefix: string): number {

@@ -13,6 +13,7 @@ import {
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
+import { waitAtMost } from '../core/wait-at-most.ts';
 import {
   firstRetainedSeq,
   getJournalState,
@@ -75,11 +76,11 @@ export async function planTrim(
 async function countEntries(sources: JournalSources, selection: BatchSelection) {
   let [entryCount, batchCount, sizeBytes, isLate] = [0, 0, 0, false];
   const streams = new Set<string | undefined>();
-  /** Returns whether it has stopped early. */
-  async function count(): Promise<boolean> {
+  /** Returns whether it has counted all entries. */
+  async function countAll(): Promise<boolean> {
     for await (const batches of selectBatches(sources, selection))
       for (const { firstSeq, count, data, stream } of batches) {
-        if (isLate || batchCount >= countMaxBatches || sizeBytes >= countMaxBytes) return true;
+        if (isLate || batchCount >= countMaxBatches || sizeBytes >= countMaxBytes) return false;
         entryCount +=
           Math.min(firstSeq + count, selection.lastSeq + 1) -
           Math.max(firstSeq, selection.firstSeq);
@@ -87,15 +88,16 @@ async function countEntries(sources: JournalSources, selection: BatchSelection) 
         batchCount += 1;
         sizeBytes += data.length;
       }
-    return false;
+    return true;
   }
   // One read can outlast the caller's deadline, so the answer does not wait for it.
-  const hasMore = await new Promise<boolean>((resolve, reject) => {
-    const cancel = sources.timers.after(countMaxMs, () => resolve(true));
-    count().catch(ifUnreadable(true)).then(resolve, reject).then(cancel, cancel);
-  });
+  const isWhole = await waitAtMost(
+    sources.timers,
+    countMaxMs,
+    countAll().catch(ifUnreadable(false)),
+  );
   isLate = true;
-  return { entryCount, streamCount: streams.size, hasMore };
+  return { entryCount, streamCount: streams.size, hasMore: isWhole !== true };
 }
 
 async function listNeedingConsumers(
