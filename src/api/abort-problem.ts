@@ -274,8 +274,8 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
   ],
   ruleConflict: prefix => [
     'badParameter',
-    `this rule conflicts with the one for "${prefix}": the shorter prefix would trim entries that the longer one keeps, so those need a separate prefix`,
-    'Give the streams that must be kept for longer a separate prefix.',
+    `this rule conflicts with the one for "${prefix}": one prefix starts with the other, so the longer prefix must not have the greater age`,
+    'Change one of the two ages, or give the streams that must be kept for longer a separate prefix.',
   ],
   nowhereToGo: reasons => [
     'cannotMove',

@@ -3,3 +3,5 @@ export const consumerErrorMaxLength = 300;
 /** The number of consumers in one request that waits for work. */
 export const awaitedConsumersMax = 256;
 export const consumerWaitMaxMs = 30_000;
+/** Counting reads the entries, so a lag above this is only an upper bound. */
+export const exactLagMax = 100;

@@ -1,4 +1,5 @@
 import { formatTimeSpan } from '../../common/clock-skew.ts';
+import { exactLagMax } from '../../common/consumer-limits.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { decodeHolder } from '../../sdk/client/lock-holders.ts';
 import type { ConsumerStatus } from '../../sdk/client/transport.ts';
@@ -27,7 +28,7 @@ function toRow(consumer: ConsumerStatus): string[] {
     name,
     streams,
     String(next || 'oldest'),
-    String(lag),
+    lag > exactLagMax ? `up to ${lag}` : String(lag),
     describeState(consumer),
     age,
     error,

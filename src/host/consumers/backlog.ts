@@ -1,12 +1,10 @@
+import { exactLagMax } from '../../common/consumer-limits.ts';
 import { isFiltered } from '../../common/journal-filter.ts';
 import { isHole } from '../../formats/journal-batch.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import { readPage } from '../journal/journal-page.ts';
 import { getJournalState, type JournalSources } from '../journal/journal-reader.ts';
 import { maySelectAny, narrowToStream } from '../journal/journal-selection.ts';
-
-/** Counting reads the entries. Beyond this many, the lag includes the entries of other streams. */
-const countedEntriesMax = 100;
 
 /** The entries that wait for a consumer at one position. */
 export type Backlog = {
@@ -42,7 +40,7 @@ export async function countFurther(
   consumer: Consumer,
   known: Backlog,
 ): Promise<Backlog> {
-  const limit = countedEntriesMax - known.count;
+  const limit = exactLagMax - known.count;
   if (known.first === undefined || limit === 0 || !isFiltered(consumer)) return known;
   const { entries, next } = await readEntries(sources, consumer, known.countedBefore, limit);
   return { ...known, count: known.count + entries.length, countedBefore: next };

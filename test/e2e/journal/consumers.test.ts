@@ -146,6 +146,8 @@ test.serial(
     );
     const { stdout } = await runCli(['consumer', 'list', '--url', url]);
     t.regex(stdout, /^slow .* 20 +1 .* [\d.]+ s +Error: no.+currency$/m);
+    await log.append(range(200).map(() => ({})));
+    t.regex((await runCli(['consumer', 'list', '--url', url])).stdout, /^slow .* 20 +up to 201 /m);
     t.regex(
       await (await fetch(`${url}/metrics`)).text(),
       /consumer_lag_seconds{consumer="slow"} [1-9]/,

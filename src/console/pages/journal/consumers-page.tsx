@@ -1,6 +1,7 @@
 import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
+import { exactLagMax } from '../../../common/consumer-limits.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { formatDuration, none } from '../../model/format.ts';
+import { formatCount, formatDuration, none } from '../../model/format.ts';
 import { linkTo } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
@@ -34,7 +35,12 @@ const consumerColumns: Column<Consumer>[] = [
   },
   { title: 'State', cell: consumer => <StateBadge state={describeState(consumer)} /> },
   { title: 'Next entry', kind: 'number', isOptional: true, cell: ({ next }) => next || 'oldest' },
-  { title: 'Lag', kind: 'number', isOptional: true, cell: ({ lag }) => <Count value={lag} /> },
+  {
+    title: 'Lag',
+    kind: 'number',
+    isOptional: true,
+    cell: ({ lag }) => (lag > exactLagMax ? `up to ${formatCount(lag)}` : <Count value={lag} />),
+  },
   { title: 'Age', kind: 'number', cell: ({ age_ms: ageMs }) => formatDuration(ageMs) },
   { title: 'Last error', kind: 'text', cell: ({ error = none }) => <Name text={error} /> },
 ];
