@@ -15,7 +15,7 @@ export const statefulSetMutants: readonly Mutant[] = [
   podMutant(
     'a surplus pod stops before its removal',
     plan,
-    'isSurplus(pods, identity.id) && isMember(config, identity)',
+    'isSurplus(pods, identity.id) && config !== undefined',
     'false',
   ),
   podMutant('a size of zero makes every pod surplus', plan, 'pods.replicas > 0 && ', ''),

@@ -14,6 +14,7 @@ const scaleSchema = z.object({
   kind: z.literal('Scale'),
   // Kubernetes omits a count of zero.
   spec: z.object({ replicas: z.int().nonnegative().default(0) }),
+  status: z.object({ selector: z.string() }),
 });
 const claimsSchema = z.object({
   items: z.array(
@@ -46,18 +47,23 @@ export class KubernetesApi {
   }
 
   async fetchReplicas(): Promise<number> {
-    const resource = `statefulsets/${this.#settings.name}/scale`;
-    return (await this.#fetch('/apis/apps/v1', resource, scaleSchema)).spec.replicas;
+    return (await this.#fetchScale()).spec.replicas;
   }
 
   /** Lists the pods that have a volume, whether or not they run. A claim is named `TEMPLATE-POD`. */
   async fetchPodsWithVolumes(): Promise<string[]> {
-    // Claims that were created by hand have no labels, so no selector can narrow the list.
-    const { items } = await this.#fetch('/api/v1', 'persistentvolumeclaims', claimsSchema);
+    // Names alone are ambiguous: `data-my-raft-7` could belong to `my-raft` or to `raft`.
+    const selector = encodeURIComponent((await this.#fetchScale()).status.selector);
+    const resource = `persistentvolumeclaims?labelSelector=${selector}`;
+    const { items } = await this.#fetch('/api/v1', resource, claimsSchema);
     const infix = `-${this.#settings.name}-`;
     return items
       .filter(({ metadata, spec }) => spec.volumeName && metadata.name.includes(infix))
       .map(({ metadata: { name } }) => name.slice(name.lastIndexOf(infix) + 1));
+  }
+
+  #fetchScale(): Promise<z.infer<typeof scaleSchema>> {
+    return this.#fetch('/apis/apps/v1', `statefulsets/${this.#settings.name}/scale`, scaleSchema);
   }
 
   async #fetch<Body>(group: string, resource: string, schema: z.ZodType<Body>): Promise<Body> {
@@ -81,7 +87,10 @@ export class KubernetesApi {
       return data;
     } catch (cause) {
       const reason = signal.aborted ? 'the request timed out' : (cause as Error).message;
-      throw new KubernetesError(`cannot read ${resource} from Kubernetes: ${reason}`, { cause });
+      throw new KubernetesError(
+        `cannot read ${resource.split('?')[0]} from Kubernetes: ${reason}`,
+        { cause },
+      );
     }
   }
 }

@@ -2,7 +2,7 @@ import { encodeAddress } from '../../common/addresses.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { findOrdinal, listPods, type PodNaming } from '../../config/stateful-set-settings.ts';
 import type { View } from '../../consensus/index.ts';
-import { findMember, isMember } from '../../consensus/state/quorum.ts';
+import { findMember } from '../../consensus/state/quorum.ts';
 import type { Config, MonotonicMs } from '../../consensus/state/types.ts';
 
 /*
@@ -37,9 +37,12 @@ export const isAwaitingBootstrap = ({ newestConfig, cluster }: View): boolean =>
 export const isSurplus = (pods: Pods, name: string): boolean =>
   pods.replicas > 0 && (findOrdinal(pods, name) ?? 0) >= pods.replicas;
 
-/** Whether a terminating pod must keep serving, because its own removal may need its vote. */
+/**
+ * Whether a terminating pod must keep serving, because its own removal may need its vote. It exits
+ * by itself once the other members have confirmed that removal.
+ */
 export const mustAwaitRemoval = (pods: Pods, { config, identity }: View): boolean =>
-  isSurplus(pods, identity.id) && isMember(config, identity);
+  isSurplus(pods, identity.id) && config !== undefined;
 
 /**
  * Returns the leader's next request, which is empty if the members are the pods. Stored addresses
