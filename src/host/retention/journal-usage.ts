@@ -3,6 +3,7 @@ import { findGroupFloor, listPrefixes } from '../../machines/journal/groups.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
+import { waitAtMost } from '../core/wait-at-most.ts';
 import {
   firstRetainedSeq,
   getJournalState,
@@ -49,16 +50,12 @@ export class JournalUsage {
   }
 
   /** Measures the whole journal. After `budgetMs`, it returns what it has, and goes on. */
-  measure(budgetMs: number): Promise<Usage> {
+  async measure(budgetMs: number): Promise<Usage> {
     this.#running ??= this.#measure().finally(() => {
       this.#running = undefined;
     });
-    const running = this.#running;
-    return new Promise((resolve, reject) => {
-      const giveUp = (): void => resolve({ ...addTallies(this.#measured), isComplete: false });
-      const cancel = this.#sources.timers.after(budgetMs, giveUp);
-      running.then(resolve, reject).then(cancel, cancel);
-    });
+    const usage = await waitAtMost(this.#sources.timers, budgetMs, this.#running);
+    return usage ?? { ...addTallies(this.#measured), isComplete: false };
   }
 
   /** Rejects if the part cannot be read. */
