@@ -6,7 +6,7 @@ export type Duration = { readonly seconds: number; readonly cpuSeconds: number }
 const path = 'test/stages/durations.tsv';
 export const isRecording = process.env['RECORD_DURATIONS'] === '1';
 
-/** The recorded duration of each test file. A new file has none until the next recording. */
+/** The recorded duration of each test file. It only orders the queue, and a file may lack one. */
 export function readDurations(): ReadonlyMap<string, Duration> {
   const [, ...rows] = readFileSync(path, 'utf8').trimEnd().split('\n');
   return new Map(

@@ -2,8 +2,8 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 /**
- * Remembers in a file which steps have passed, so that an interrupted or failed run can continue.
- * The file must belong to one version of the code. Without a file, every step runs.
+ * Remembers in a file what has passed, one line each, so that an interrupted or failed run can
+ * continue. The file must belong to one version of the product. Without a file, every step runs.
  */
 export class PassedSteps {
   readonly #path: string | undefined;
@@ -12,14 +12,14 @@ export class PassedSteps {
     this.#path = path;
   }
 
-  has(name: string): boolean {
+  has(record: string): boolean {
     if (this.#path === undefined || !existsSync(this.#path)) return false;
-    return readFileSync(this.#path, 'utf8').split('\n').includes(name);
+    return readFileSync(this.#path, 'utf8').split('\n').includes(record);
   }
 
-  add(name: string): void {
+  add(record: string): void {
     if (this.#path === undefined) return;
     mkdirSync(dirname(this.#path), { recursive: true });
-    appendFileSync(this.#path, `${name}\n`);
+    appendFileSync(this.#path, `${record}\n`);
   }
 }

@@ -1,13 +1,14 @@
 /*
  * Runs tests against the current build. `.ci/run` installs their prerequisites.
  *
- *   npm test                            the quick files of the fast stage, which need only Node.js
+ *   npm test                            the unit and integration tests, which need only Node.js
  *   npm test -- STAGE...                the named stages, from one queue
  *   npm test -- FILE...                 the named test files
  *   npm run test:extended               every stage but `fast`
  *   npm run test:extended -- gate       what the gate runs after `npm test`
  *
- * With PASSED_STEPS=FILE, a run skips the steps that an earlier one has recorded there.
+ * With PASSED_STEPS=FILE, a run skips the tests that an earlier one has recorded there as passed,
+ * unless they have been edited since.
  */
 
 import { spawn } from 'node:child_process';
@@ -30,11 +31,12 @@ import {
 import { type Step, StepRunner } from './step-runner.ts';
 import {
   ava,
-  createFileStep,
+  createGateMutantsStep,
   generateSeedSteps,
   listFileSteps,
+  listFolderSteps,
+  listLenientSteps,
   listStageSteps,
-  mutantsFile,
 } from './steps.ts';
 
 const unitConcurrency = 3;
@@ -60,8 +62,11 @@ async function runFiles(files: readonly string[], ...flags: string[]): Promise<v
   if (status !== 0) process.exitCode = 1;
 }
 
+/** Only the queue can resume. */
 const runUnitFiles = (files: readonly string[]): Promise<void> =>
-  runFiles(files, '--concurrency', `${unitConcurrency}`);
+  record === undefined
+    ? runFiles(files, '--concurrency', `${unitConcurrency}`)
+    : run(listFolderSteps(files, 'the default', process.execPath));
 
 function runStages(selected: readonly Stage[]): Promise<void> {
   const steps = selected.flatMap(listStageSteps);
@@ -79,16 +84,15 @@ function runStages(selected: readonly Stage[]): Promise<void> {
 
 async function runGate(): Promise<void> {
   const files = listTestFiles().filter(isInGate);
-  await runUnitFiles(files.filter(file => findStage(file) === 'fast'));
-  await run([
-    { ...createFileStep(mutantsFile), mode: 'exclusive', env: { MUTANTS: 'gate' } },
+  // The steps hash their sources, which must happen before anyone can edit them.
+  const slowSteps = [
+    createGateMutantsStep(),
     ...listFileSteps(files.filter(file => findStage(file) !== 'fast')),
     // The gate does not install the prerequisites of these files.
-    ...listFileSteps(listEditedTests(readChange()?.files ?? [])).map(step => ({
-      ...step,
-      env: { SKIP_UNAVAILABLE: '1' },
-    })),
-  ]);
+    ...listLenientSteps(listEditedTests(readChange()?.files ?? [])),
+  ];
+  await runUnitFiles(files.filter(file => findStage(file) === 'fast'));
+  await run(slowSteps);
 }
 
 function runCommand(args: readonly string[]): Promise<void> {

@@ -1,18 +1,25 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { getPriority, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
 import { until } from '../fixtures/until.ts';
 import { mutants } from '../mutants/mutants.ts';
 import { gateMutantsMax, groupMutants, selectForGate } from '../mutants/select-mutants.ts';
-import { readDurations } from './durations.ts';
 import { PassedSteps } from './passed-steps.ts';
 import { runQueue } from './queue.ts';
+import { SourceHasher } from './source-hash.ts';
 import {
   findStage,
   hasPrefix,
-  isExclusive,
   isInGate,
   isQuick,
   listEditedTests,
@@ -21,7 +28,7 @@ import {
   stages,
 } from './stages.ts';
 import { type Step, StepRunner } from './step-runner.ts';
-import { listStageSteps } from './steps.ts';
+import { createGateMutantsStep, listLenientSteps, listStageSteps } from './steps.ts';
 
 test('every listed path matches a test file, and every stage has one', t => {
   const files = listTestFiles();
@@ -30,24 +37,6 @@ test('every listed path matches a test file, and every stage has one', t => {
     [],
   );
   t.is(new Set(files.map(findStage)).size, stages.length);
-});
-
-test('the recorded durations of npm test and of the gate fit their budgets', t => {
-  const durations = readDurations();
-  // Two cores share the unit tests and the cluster tests that need not run alone.
-  const estimateSeconds = (file: string): number => {
-    const { seconds = 0, cpuSeconds = 0 } = durations.get(file) ?? {};
-    if (findStage(file) === 'fast') return cpuSeconds / 2;
-    return isExclusive(file) ? seconds : seconds / 2;
-  };
-  const sumSeconds = (files: string[]) =>
-    files.reduce((sum, file) => sum + estimateSeconds(file), 0);
-  const files = listTestFiles();
-  const [quick, gate] = [files.filter(isQuick), files.filter(isInGate)];
-  t.true(sumSeconds(quick) < 270, `npm test: ${sumSeconds(quick)} s; lower quickMaxCpuSeconds`);
-  t.true(sumSeconds(gate) < 1080, `the gate: ${sumSeconds(gate)} s; make its tests quicker`);
-  const unrecorded = [...quick, ...gate].filter(file => !durations.has(file));
-  t.true(unrecorded.length <= 30, 'record the durations again; see docs/internals/testing.md');
 });
 
 test('the gate runs every unit test, and every edited test file once', t => {
@@ -101,6 +90,63 @@ test('a second run with the same record repeats only the steps that failed', asy
   t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'true\nfalse\nfalse\ntrue\nfalse\n');
 });
 
+test('a step with several files repeats only those whose record has changed', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const runner = new StepRunner(folder, () => undefined, new PassedSteps(join(folder, 'record')));
+  const command = ['sh', '-c', 'echo "$@" >> "$0"', join(folder, 'runs')] as const;
+  for (const version of [1, 1, 2]) {
+    const files = [
+      { path: 'same', record: 'same' },
+      { path: 'edited', record: `edited ${version}` },
+    ];
+    await runner.run({ name: 'folder', mode: 'shared', command, files });
+  }
+  t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'same edited\nedited\n');
+});
+
+test("a test's hash changes with the file and its helpers, but not with other files or its location", t => {
+  const files = {
+    'test/a/a.test.ts': `import '../fixtures/direct.ts'; import '../../src/code.ts'; ['docs/page.md', 'test/b.test.ts', 'test/data.txt']`,
+    'test/fixtures/direct.ts': `import('./indirect.ts'); new URL('child.js', import.meta.url)`,
+    'test/fixtures/indirect.ts': `import './direct.ts'; 'dist/test/script.js'`,
+    'test/fixtures/child.ts': '',
+    'test/script.ts': '',
+    'test/data.txt': '',
+  };
+  const others = ['test/fixtures/unused.ts', 'test/b.test.ts', 'docs/page.md', 'src/code.ts'];
+  function hashAfterEdit(edited?: string): string {
+    const root = mkdtempSync(join(tmpdir(), 'gossip-raft-sources-'));
+    t.teardown(() => rmSync(root, { recursive: true }));
+    for (const [path, text = ''] of [
+      ...Object.entries(files),
+      ...others.map(path => [path] as const),
+    ]) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), text);
+    }
+    if (edited !== undefined) appendFileSync(join(root, edited), '\n');
+    return new SourceHasher(root).hash(['test/a/a.test.ts']);
+  }
+  const original = hashAfterEdit();
+  t.deepEqual(
+    [...Object.keys(files), ...others].filter(path => hashAfterEdit(path) !== original),
+    Object.keys(files),
+  );
+});
+
+test('no two steps share a record, and no record names a path of this machine', t => {
+  const gateSteps = [createGateMutantsStep(), ...listLenientSteps(['test/e2e/failover.test.ts'])];
+  const records = [...stages.flatMap(listStageSteps), ...gateSteps].flatMap(({ files = [] }) =>
+    files.map(({ record }) => record),
+  );
+  t.is(new Set(records).size, records.length);
+  t.deepEqual(
+    records.filter(record => !/^[\da-f]{12} test\/[\w./-]+[\w. ]*$/.test(record)),
+    [],
+  );
+});
+
 test('StepRunner counts the CPU time of the processes that a step starts', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
@@ -114,7 +160,7 @@ test('StepRunner counts the CPU time of the processes that a step starts', async
 test('the steps of all stages have distinct names, and cover every test file and mutant', t => {
   const steps = stages.flatMap(listStageSteps);
   t.is(new Set(steps.map(({ name }) => name)).size, steps.length);
-  const words = new Set(steps.flatMap(({ command }) => command));
+  const words = new Set(steps.flatMap(({ files = [] }) => files.map(({ path }) => path)));
   t.deepEqual(
     listTestFiles().filter(file => !words.has(file)),
     [],

@@ -1,5 +1,4 @@
 import { readdirSync } from 'node:fs';
-import { readDurations } from './durations.ts';
 
 /* Assigns each test file to one stage. The lists hold path prefixes, relative to `test`. */
 
@@ -83,8 +82,8 @@ const exclusive = [
 const concurrent = ['sdk/endpoints/'];
 
 /**
- * The slow tests that the gate runs: one for each feature, usually its quickest. They must fit the
- * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
+ * The slow tests that the gate runs: one for each feature, usually its quickest. They must need
+ * only the packages that `.ci/run` installs for the gate.
  * `test/smoke` covers backups, locks and membership on a real cluster.
  */
 const gate: Readonly<Record<string, readonly string[]>> = {
@@ -106,15 +105,21 @@ const gate: Readonly<Record<string, readonly string[]>> = {
   console: ['e2e/console/security.'],
 };
 
-/** `npm test` leaves out the files of the fast stage that need more CPU time than this. */
-const quickMaxCpuSeconds = 3;
-const durations = readDurations();
+/** Tests of the fast stage that run whole clusters, simulated or real, or the programs of the manual. */
+const systemTests = [
+  'compatibility/',
+  'docs/bullmq-example.',
+  'docs/readme.',
+  'simulation/',
+  'smoke/',
+];
 
 /** Every prefix above, so that a test can find those that match no file. */
 export const listedPrefixes: readonly string[] = [
   ...containers,
   ...exclusive,
   ...concurrent,
+  ...systemTests,
   ...Object.values(gate).flat(),
 ];
 
@@ -140,9 +145,11 @@ export const isExclusive = (file: string): boolean => hasPrefix(file, exclusive)
 export const isConcurrent = (file: string): boolean =>
   findStage(file) === 'fast' || hasPrefix(file, concurrent);
 
-/** Whether `npm test` runs the file. A new file counts as quick until its duration is recorded. */
+export const isPropertyTest = (file: string): boolean => file.endsWith('.property.test.ts');
+
+/** Whether `npm test` runs the file. The gate runs the property and system tests too. */
 export const isQuick = (file: string): boolean =>
-  findStage(file) === 'fast' && (durations.get(file)?.cpuSeconds ?? 0) <= quickMaxCpuSeconds;
+  findStage(file) === 'fast' && !isPropertyTest(file) && !hasPrefix(file, systemTests);
 
 /** Whether the gate runs the file in addition to `npm test`. */
 export const isInGate = (file: string): boolean =>

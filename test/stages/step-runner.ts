@@ -13,6 +13,11 @@ export type Step = {
   /** An exclusive step runs beside idle steps only. Those must not depend on the real clock. */
   readonly mode: 'shared' | 'exclusive' | 'idle';
   readonly command: readonly [program: string, ...args: string[]];
+  /**
+   * The test files that follow the command. Each is left out once its `record` has passed. A step
+   * without files is recorded by its name.
+   */
+  readonly files?: readonly { readonly path: string; readonly record: string }[] | undefined;
   readonly env?: Readonly<Record<string, string>>;
 };
 
@@ -55,8 +60,11 @@ export class StepRunner {
     for (const { pid } of this.#idleProcesses) if (pid !== undefined) process.kill(-pid);
   }
 
-  async run({ name, mode, command, env }: Step): Promise<void> {
-    if (this.#passed.has(name)) {
+  async run({ name, mode, command, files, env }: Step): Promise<void> {
+    const pending = (files ?? [{ path: undefined, record: name }]).filter(
+      ({ record }) => !this.#passed.has(record),
+    );
+    if (pending.length === 0) {
       this.#print(`passed   before  ${name}\n`);
       return;
     }
@@ -67,7 +75,8 @@ export class StepRunner {
     const startedAt = performance.now();
     const isIdle = mode === 'idle';
     const script = isIdle ? `${idleScript}; ${timingScript}` : timingScript;
-    const child = spawn('sh', ['-c', script, 'sh', ...command], {
+    const paths = pending.flatMap(file => file.path ?? []);
+    const child = spawn('sh', ['-c', script, 'sh', ...command, ...paths], {
       detached: isIdle,
       stdio: ['ignore', log, log, 'pipe'],
       env: { ...process.env, ...env },
@@ -83,7 +92,7 @@ export class StepRunner {
       const counts = output.match(/\d+ tests? (passed|skipped)/g)?.join(', ');
       this.#print(`passed ${seconds}  ${name}${counts === undefined ? '' : ` (${counts})`}\n`);
       rmSync(path);
-      this.#passed.add(name);
+      for (const { record } of pending) this.#passed.add(record);
       const cpuSeconds = sumTimes(await times);
       // The elapsed time of an idle step depends on the other lane.
       this.durations.set(name, { seconds: isIdle ? cpuSeconds : elapsedSeconds, cpuSeconds });
