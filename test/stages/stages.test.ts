@@ -107,14 +107,14 @@ test('a step with several files repeats only those whose record has changed', as
 
 test("a test's hash changes with the file and its helpers, but not with other files or its location", t => {
   const files = {
-    'test/a/a.test.ts': `import '../fixtures/direct.ts'; import '../../src/code.ts'; ['docs/page.md', 'test/b.test.ts', 'test/data.txt']`,
+    'test/a/a.test.ts': `import '../fixtures/direct.ts'; import '../../src/code.ts'; ['docs/README.md', 'test/b.test.ts', 'test/data.txt']`,
     'test/fixtures/direct.ts': `import('./indirect.ts'); new URL('child.js', import.meta.url)`,
     'test/fixtures/indirect.ts': `import './direct.ts'; 'dist/test/script.js'`,
     'test/fixtures/child.ts': '',
     'test/script.ts': '',
     'test/data.txt': '',
   };
-  const others = ['test/fixtures/unused.ts', 'test/b.test.ts', 'docs/page.md', 'src/code.ts'];
+  const others = ['test/fixtures/unused.ts', 'test/b.test.ts', 'docs/README.md', 'src/code.ts'];
   function hashAfterEdit(edited?: string): string {
     const root = mkdtempSync(join(tmpdir(), 'gossip-raft-sources-'));
     t.teardown(() => rmSync(root, { recursive: true }));
