@@ -3,7 +3,7 @@ import { type Exchange, RecordingClient } from './scenario.ts';
 
 /*
  * The requests for feature level 16: trims of streams, retention rules, ordered groups of appends,
- * a consumer's error and comparisons with a number. `level-16-retention.ts` causes the leader's own
+ * a consumer's error and comparisons with a number. `record-retention.ts` causes the leader's own
  * operations. Recorded responses are matched by position, so append new requests at the end of
  * `probeLevel16`.
  */
@@ -12,7 +12,7 @@ const rounds = ['snapshot', 'tail', 'new'] as const;
 type Round = (typeof rounds)[number];
 
 /** No entry may reach this age while the recorded data is in use. */
-const centuryMs = 100 * 365 * 86_400_000;
+export const centuryMs = 100 * 365 * 86_400_000;
 const toBatchId = (name: Round, index: number): string =>
   `00000000-0000-4000-8000-0000000000${rounds.indexOf(name)}${index}`;
 

@@ -19,16 +19,19 @@ import {
 } from './level-13-scenario.ts';
 import { writeLevel14 } from './level-14-scenario.ts';
 import { writeLevel15 } from './level-15-scenario.ts';
-import {
-  checkLevel16,
-  openQuietConsumer,
-  redateEntry,
-  retentionSettings,
-  writeOldEntries,
-} from './level-16-retention.ts';
 import { writeLevel16 } from './level-16-scenario.ts';
 import { writeLevel17 } from './level-17-scenario.ts';
 import { createPattern } from './patterns.ts';
+import {
+  checkRecordedLog,
+  openQuietConsumer,
+  redateEntry,
+  retentionSettings,
+  suspendRules,
+  waitForExpiry,
+  waitForTrimOfRest,
+  writeOldEntries,
+} from './record-retention.ts';
 import type { ReleaseFiles } from './release-files.ts';
 import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
 import {
@@ -71,6 +74,7 @@ function volatilePaths({ request, status }: Exchange): RegExp {
   if (request === 'GET /v1/cluster') return /^\.body/;
   if (status >= 400) return /\.(title|detail|hint|msg)$/;
   if (request.startsWith('POST /v3/')) return /(raft_term|cluster_id|member_id|body\.(TTL|token))$/;
+  if (request === 'GET /v1/retention') return /(size_bytes|largest\.\d+\.prefix)$/;
   if (request.startsWith('GET /v1/consumers')) return /\.(stuck|age_ms)$/;
   if (/^GET \/v1\/(entries|batches)/.test(request)) return /(applied|commit)_index$/;
   return /(body\.term|index|remaining_?ms|in_?ms|left_?ms)$/i;
@@ -117,15 +121,16 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   };
   const tokens = { admin: cluster.security.adminToken };
   const clock = new SteppedClock(join(cluster.folder, 'clock'));
-  const runServer = async (settings: object, write: () => Promise<void>): Promise<void> => {
+  const runServer = async <Result>(settings: object, write: () => Promise<Result>) => {
     writeFileSync(config, JSON.stringify({ ...base, ...settings }));
     cluster.startServer('n0', clock.execArgv);
     await sleep(settleMs);
     await cluster.leader();
-    await write();
+    const result = await write();
     await sleep(settleMs);
     cluster.signal('n0', 'SIGTERM');
     await cluster.waitForExit('n0');
+    return result;
   };
   const writeAll = async (name: Round): Promise<void> => {
     await redateEntry(cluster, clock);
@@ -134,16 +139,26 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   writeFileSync(join(cluster.folder, 'client.json'), JSON.stringify({ ...base, workloads }));
   cluster.startGateway();
   await runServer({}, () => writeOldEntries(http));
-  await runServer({ workloads, retention: retentionSettings.snapshot }, async () => {
-    await writeAll('snapshot');
-    await openQuietConsumer(http, 'tail', 2);
-    await http.send('POST /v1/snapshots', {});
-  });
+  const resumeRules = await runServer(
+    { workloads, retention: retentionSettings.snapshot },
+    async () => {
+      await waitForExpiry(cluster, 1);
+      await writeAll('snapshot');
+      await openQuietConsumer(http, 'tail', 2);
+      await http.send('POST /v1/snapshots', {});
+      return await suspendRules(http);
+    },
+  );
   const limits = { historyMaxRevisions: 5000, jobsMaxBytes: 50_000_000 };
-  await runServer({ workloads, limits, retention: retentionSettings.tail }, () => writeAll('tail'));
+  await runServer({ workloads, limits, retention: retentionSettings.tail }, async () => {
+    await waitForExpiry(cluster, 2);
+    await resumeRules();
+    await writeAll('tail');
+  });
   // Run the server without an agent, so that the state of the services stops changing.
   killAgent(join(cluster.folder, 'data', 'services', 'n0'));
-  await runServer({}, async () => {
+  await runServer({ retention: retentionSettings.groups }, async () => {
+    await waitForTrimOfRest(cluster);
     // The replicas of a stopped server stay assigned for two minutes.
     const isLost = async () =>
       JSON.stringify(await http.send('GET /v1/nodes')).includes('"state":"lost"') ||
@@ -158,7 +173,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
       cluster.security.tokenFile,
     );
   });
-  await checkLevel16(cluster);
+  await checkRecordedLog(cluster);
   release.writeJsonLines('tokens.jsonl', [tokens]);
   const directory = dataDirectory(cluster);
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });

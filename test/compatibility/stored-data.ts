@@ -9,7 +9,7 @@ import { probeLevel13 } from './level-13-scenario.ts';
 import { probeLevel14 } from './level-14-scenario.ts';
 import { probeLevel15 } from './level-15-scenario.ts';
 import { probeLevel16 } from './level-16-scenario.ts';
-import { probeLevel17 } from './level-17-scenario.ts';
+import { probeLevel17, waitForGroupSizes } from './level-17-scenario.ts';
 import { programPath, type ReleaseFiles } from './release-files.ts';
 import { type Exchange, probe } from './scenario.ts';
 
@@ -58,6 +58,7 @@ export async function probeRelease(
   cluster: TestCluster,
   release: ReleaseFiles,
 ): Promise<Exchange[]> {
+  if (release.featureLevel >= 17) await waitForGroupSizes(cluster);
   const exchanges = await probe(cluster);
   if (release.hasExtensions)
     exchanges.push(...(await probeExtensions(cluster, release.readTokens())));
