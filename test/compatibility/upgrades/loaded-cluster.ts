@@ -20,6 +20,7 @@ import {
   startCounter,
   startDeposits,
 } from './clients.ts';
+import { journalBytes, StoredJournal } from './stored-journal.ts';
 import { checkStoredKeys, storedPrefix, writeStoredKeys } from './stored-keys.ts';
 
 const readLedger = 'GET /v1/machines/ledger/queries/read';
@@ -35,6 +36,9 @@ export class LoadedCluster {
   readonly #clients: LoadClient[] = [];
   readonly #expected = { keys: 0, jobs: 0, notes: 0 };
   #writers: Writers | undefined;
+  #journal: StoredJournal | undefined;
+  /** The reads from the server that started last. They end when it has indexed its journal. */
+  #indexBuild: Promise<unknown> | undefined;
   /** The level whose features the clients use. */
   #level = 0;
 
@@ -53,7 +57,8 @@ export class LoadedCluster {
   static async start(t: ExecutionContext, release: Release): Promise<LoadedCluster> {
     const hasExtensions = releases[release].featureLevel >= featureLevels.nonVoters;
     const { main } = buildRelease(release);
-    const limits = { snapshotIntervalBytes: 20_000 };
+    // Each snapshot ends an archive file.
+    const limits = { snapshotIntervalBytes: Math.max(20_000, journalBytes / 256) };
     const cluster = await TestCluster.create(t, {
       timing: 'default',
       limits,
@@ -101,6 +106,7 @@ export class LoadedCluster {
     await this.#stop(id);
     await this.#expectProgress(`${id} is down`);
     const { length } = this.cluster.output(id);
+    const readDuringBuild = release ? undefined : this.#journal?.watchIndexBuild(id);
     this.cluster.startServer(id, [], release && buildRelease(release).main);
     // A server joins the cluster before it has started its APIs, but handles SIGTERM only after that.
     const lastMessage = this.hasExtensions ? 'serves the etcd API' : 'listens on';
@@ -111,6 +117,7 @@ export class LoadedCluster {
     );
     await this.cluster.waitForHealth('GREEN');
     await this.#waitForReplay(id);
+    if (readDuringBuild) this.#indexBuild = this.#t.notThrowsAsync(readDuringBuild);
     await this.#expectProgress(`${id} is back`);
   }
 
@@ -149,10 +156,12 @@ export class LoadedCluster {
 
   /** Stops the clients, and checks that every server has every acknowledged write once. */
   async check(): Promise<void> {
+    await this.#indexBuild;
     await this.#writers?.stop();
     for (const client of this.#clients) await client.stop();
     this.#t.log(`calls per client: ${this.#countCalls().join(', ')}`);
-    await this.#writers?.check(this.#t);
+    await this.#journal?.check();
+    await this.#writers?.check(this.#t, this.#journal?.endSeq, this.#journal?.trimmedSeqs);
     const { commit_index: index } = await this.cluster.view();
     const queries = this.cluster.ids.map(id => `consistency=local&server=${id}&minIndex=${index}`);
     const [first, ...others] = await Promise.all(queries.map(query => this.#readAll(query)));
@@ -170,7 +179,13 @@ export class LoadedCluster {
 
   async #startLoad(release: Release): Promise<void> {
     await writeStoredKeys(this.#http);
+    if (releases[release].featureLevel >= featureLevels.streamTrims) {
+      await until('retention rules', () => this.hasLevel(releases[release].featureLevel));
+      this.#journal = new StoredJournal(this.#t, this.cluster, this.#pace);
+      await this.#journal.write();
+    }
     await this.useRelease(release);
+    this.#clients.push(...(this.#journal?.startClients() ?? []));
     this.#writers = new Writers(this.cluster, 2, this.#pace.pause);
     this.#startCounter(currentSdk, 'current-sdk');
     if (this.hasExtensions) this.#clients.push(startDeposits(this.#t, this.cluster, this.#pace));
@@ -202,6 +217,7 @@ export class LoadedCluster {
   }
 
   async #stop(id: string): Promise<void> {
+    await this.#indexBuild;
     this.cluster.signal(id, 'SIGTERM');
     this.#t.is(await this.cluster.waitForExit(id), 0, this.cluster.output(id));
   }
