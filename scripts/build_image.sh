@@ -35,8 +35,13 @@ if [ "$base" = local ]; then
     while read -r library; do
       # Some of the installed addons are built for other platforms.
       [ -f "$library" ] || continue
-      mkdir -p "$work/base$(dirname "$library")"
-      cp -L "$library" "$work/base$library"
+      # Some builds, such as conda-forge's, find their libraries relative to the program.
+      case $library in
+        "${node%/*}"/*) target=$work/base/usr/bin/${library#"${node%/*}"/} ;;
+        *) target=$work/base$library ;;
+      esac
+      mkdir -p "$(dirname "$target")"
+      cp -L "$library" "$target"
     done
   tar -C "$work/base" -c . | "$engine" import - "$base"
 fi

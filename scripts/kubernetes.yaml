@@ -1,5 +1,5 @@
-# Three secured servers. Create the Secret "gossip-raft" and set the image first, as described in
-# docs/operations/deployment.md.
+# Three secured servers with a fixed membership. Create the Secret "gossip-raft" and set the image
+# first, as described in docs/operations/kubernetes.md. The chart in helm/ can also be resized.
 apiVersion: v1
 kind: Service
 metadata:
@@ -98,6 +98,9 @@ spec:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
+            # For commands under "kubectl exec".
+            - name: GOSSIP_RAFT_CONFIG
+              value: /etc/gossip-raft/cluster-configuration.json
           ports:
             - { name: grpc, containerPort: 7051 }
             - { name: https, containerPort: 8081 }

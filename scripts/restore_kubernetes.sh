@@ -1,46 +1,133 @@
 #!/bin/sh
-# Creates the cluster of kubernetes.yaml from a backup: scripts/restore_kubernetes.sh FILE
-# The Secret must exist, and the volumes must be absent or empty. See docs/operations/backup-and-restore.md.
+# Restores a backup on Kubernetes, in the current namespace of kubectl. See
+# docs/operations/kubernetes.md.
+#
+#   restore_kubernetes.sh FILE
+#       Creates the cluster of kubernetes.yaml. Its Secret must exist, and its volumes must be absent
+#       or empty.
+#   restore_kubernetes.sh --replace STATEFULSET [--replicas COUNT] FILE
+#       Verifies the file, and then DELETES THE VOLUMES of an installed cluster and restores it.
 set -eu
-manifest=$(dirname "$0")/kubernetes.yaml
+scripts=$(dirname "$0")
+timeout_seconds=600
+
 fail() {
   echo "restore_kubernetes.sh: $1" >&2
   exit 1
 }
-[ $# = 1 ] && [ -f "$1" ] || fail 'expected a backup file; usage: restore_kubernetes.sh FILE'
+usage='usage: restore_kubernetes.sh [--replace STATEFULSET [--replicas COUNT]] FILE'
+name=
+replicas=
+while [ $# -gt 1 ]; do
+  case $1 in
+    --replace) name=$2 ;;
+    --replicas) replicas=$2 ;;
+    *) fail "unknown argument \"$1\"; $usage" ;;
+  esac
+  shift 2
+done
+[ $# = 1 ] && [ -f "$1" ] || fail "expected a backup file; $usage"
 backup=$1
-replicas=$(sed -n 's/^  replicas: \([0-9]*\).*/\1/p' "$manifest")
-[ -n "$replicas" ] || fail "$manifest has no line \"  replicas: COUNT\""
-kubectl get secret/gossip-raft > /dev/null
-existing=$(kubectl get statefulset/gossip-raft --ignore-not-found --output name)
-[ -z "$existing" ] || fail 'the StatefulSet gossip-raft exists; nothing was changed. Delete it and its volume claims first'
 
-# The pods first run without a server, so that no empty cluster forms. They have the manifest's
-# image, user, volumes and placement.
-trap 'fail "no server was started; fix the cause, delete the StatefulSet and its volume claims, and try again"' EXIT
-sed 's/^  replicas: .*/  replicas: 0/' "$manifest" | kubectl apply --filename -
-kubectl patch statefulset/gossip-raft --patch "
-spec:
-  replicas: $replicas
-  persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain }
-  template:
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers:
-        - name: server
-          command: [node, -e, 'setInterval(() => {}, 1e9)']
-          args: null
-          startupProbe: null
-          livenessProbe: null
-          readinessProbe: null"
-kubectl rollout status statefulset/gossip-raft --timeout 10m
-for pod in $(seq -f gossip-raft-%g 0 $((replicas - 1))); do
-  kubectl exec --stdin "$pod" --container server -- node dist/main.js restore - --server "$pod" \
-    --config /etc/gossip-raft/cluster-configuration.json --data-dir /data < "$backup"
+read_field() {
+  kubectl get "statefulset/$name" --output "jsonpath={$1}"
+}
+
+verify_backup() (
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  echo '{"nodes": {"check": "localhost:7051"}, "security": {"mode": "off"}}' > "$work/check.json"
+  node "$scripts/../dist/main.js" restore - --config "$work/check.json" --data-dir "$work/data" \
+    < "$backup" > /dev/null
+)
+
+# Adds a copy of the server's container as an init container that never finishes. No server starts in
+# such a pod, so no empty cluster forms. Unlike an edit, an addition can be undone without a trace,
+# and takes no field away from Helm.
+hold_new_pods() {
+  release_new_pods
+  index=$(read_field '.spec.template.spec.containers[*].name' | tr ' ' '\n' | awk '$0 == "server" { print NR - 1 }')
+  pod=/spec/template/spec
+  copy=$pod/initContainers/0
+  {
+    [ -n "$(read_field .spec.template.spec.initContainers)" ] ||
+      echo "- { op: add, path: $pod/initContainers, value: [] }"
+    echo "- { op: copy, from: $pod/containers/$index, path: $copy }"
+    echo "- { op: add, path: $copy/name, value: restore }"
+    echo "- { op: add, path: $copy/command, value: [node, -e, 'process.on(\"SIGTERM\", () => process.exit(1)); setInterval(() => {}, 1e9)'] }"
+    for field in args ports lifecycle startupProbe livenessProbe readinessProbe; do
+      echo "- { op: add, path: $copy/$field, value: null }"
+    done
+  } | kubectl patch "statefulset/$name" --type json --patch-file /dev/stdin
+  await is_template_observed
+}
+
+release_new_pods() {
+  # shellcheck disable=SC2016
+  kubectl patch "statefulset/$name" \
+    --patch '{spec: {template: {spec: {initContainers: [{name: restore, $patch: delete}]}}}}' > /dev/null
+  await is_template_observed
+}
+
+is_template_observed() {
+  [ "$(read_field .status.observedGeneration)" = "$(read_field .metadata.generation)" ]
+}
+
+is_held() {
+  [ -n "$(kubectl get "pod/$1" --ignore-not-found \
+    --output 'jsonpath={.status.initContainerStatuses[?(@.name=="restore")].state.running}')" ]
+}
+
+await() {
+  deadline=$(($(date +%s) + timeout_seconds))
+  until "$@"; do
+    [ "$(date +%s)" -lt $deadline ] || fail "waited $timeout_seconds s for $*; see \"kubectl get pods\""
+    sleep 1
+  done
+}
+
+if [ -z "$name" ]; then
+  [ -z "$replicas" ] || fail "--replicas needs --replace; $usage"
+  name=gossip-raft
+  manifest=$scripts/kubernetes.yaml
+  replicas=$(sed -n 's/^  replicas: \([0-9]*\).*/\1/p' "$manifest")
+  [ -n "$replicas" ] || fail "$manifest has no line \"  replicas: COUNT\""
+  kubectl get secret/gossip-raft > /dev/null
+  existing=$(kubectl get statefulset/gossip-raft --ignore-not-found --output name)
+  [ -z "$existing" ] || fail 'the StatefulSet gossip-raft exists; nothing was changed. Delete it and its volume claims first, or pass --replace gossip-raft'
+  trap 'fail "no server was started; fix the cause, delete the StatefulSet and its volume claims, and try again"' EXIT
+  sed 's/^  replicas: .*/  replicas: 0/' "$manifest" | kubectl apply --filename -
+  hold_new_pods
+else
+  manifest=
+  identity=$(kubectl get "statefulset/$name" --output \
+    'jsonpath={.spec.selector.matchLabels} {.spec.template.spec.containers[?(@.name=="server")].args[0]}')
+  [ "$identity" = "{\"app.kubernetes.io/name\":\"$name\"} server" ] ||
+    fail "the StatefulSet $name comes from neither the chart nor kubernetes.yaml; nothing was changed"
+  replicas=${replicas:-$(read_field .spec.replicas)}
+  case $replicas in
+    0* | *[!0-9]*) fail "expected at least one replica, got \"$replicas\"; nothing was changed. Pass --replicas COUNT" ;;
+  esac
+  verify_backup || fail "$backup cannot be restored; nothing was changed"
+  trap 'fail "the restore is incomplete; fix the cause, and run the same command again"' EXIT
+  hold_new_pods
+  # Kubernetes deletes a claim once its pod is gone, and then creates both again.
+  kubectl delete persistentvolumeclaims --selector "app.kubernetes.io/name=$name" --wait=false
+  kubectl delete pods --selector "app.kubernetes.io/name=$name"
+fi
+
+kubectl scale "statefulset/$name" --replicas "$replicas"
+for pod in $(seq -f "$name-%g" 0 $((replicas - 1))); do
+  await is_held "$pod"
+  # The chart names its configuration in the environment.
+  config=$(read_field '.spec.template.spec.initContainers[0].env[?(@.name=="GOSSIP_RAFT_CONFIG")].value')
+  kubectl exec --stdin "$pod" --container restore -- node dist/main.js restore - --server "$pod" \
+    --config "${config:-/etc/gossip-raft/cluster-configuration.json}" --data-dir /data < "$backup"
 done
 
 # A rolling update would stall, because the first server is not ready without the others.
-kubectl delete statefulset/gossip-raft --cascade=foreground
+release_new_pods
+kubectl delete pods --selector "app.kubernetes.io/name=$name"
 trap - EXIT
-kubectl apply --filename "$manifest"
-kubectl rollout status statefulset/gossip-raft --timeout 10m
+[ -z "$manifest" ] || kubectl apply --filename "$manifest"
+kubectl rollout status "statefulset/$name" --timeout "${timeout_seconds}s"

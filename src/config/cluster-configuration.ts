@@ -242,7 +242,7 @@ const retentionSchema = z.strictObject(
   { error: formatObjectError },
 );
 
-const configurationSchema = z
+export const configurationSchema = z
   .strictObject(
     {
       /** Makes the pods of a Kubernetes StatefulSet the members, in place of `nodes`. */

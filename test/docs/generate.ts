@@ -1,5 +1,6 @@
-/* `npm run docs`: updates the generated sections of the reference pages, and the alert rules. */
+/* `npm run docs`: updates the generated sections of the reference pages, the alert rules and the chart's schema. */
 import { writeFileSync } from 'node:fs';
+import { renderValuesSchema, valuesSchemaFile } from '../chart/values-schema.ts';
 import { alertsFile, renderAlertsFile } from './condition-reference.ts';
 import { references, renderPage } from './references.ts';
 
@@ -7,3 +8,4 @@ for (const [path, render] of Object.entries(references)) {
   writeFileSync(path, renderPage(path, render()));
 }
 writeFileSync(alertsFile, renderAlertsFile());
+writeFileSync(valuesSchemaFile, renderValuesSchema());

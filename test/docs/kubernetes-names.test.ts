@@ -5,16 +5,18 @@ import test from 'ava';
 import { createCheckout, runIn } from '../e2e/deployment/support.ts';
 import { readCodeBlocks, readPage } from './pages.ts';
 
-test("the manual's Kubernetes steps create certificates for every name of the Service", async t => {
+test("the manual's Kubernetes steps create certificates for every name of the Service and the pods", async t => {
   const checkout = createCheckout();
   t.teardown(() => rmSync(checkout, { recursive: true }));
-  const [steps] = readCodeBlocks('docs/operations/deployment.md', 'Kubernetes');
+  const [steps] = readCodeBlocks('docs/operations/kubernetes.md', 'The fixed manifest');
   await runIn(checkout, steps.slice(0, steps.indexOf('kubectl')));
   for (const index of [0, 1, 2]) {
     const certificate = new X509Certificate(
       readPage(join(checkout, `data/k8s/tls/servers/gossip-raft-${index}.pem`)),
     );
-    for (const suffix of ['', '.default', '.default.svc', '.default.svc.cluster.local'])
-      t.truthy(certificate.checkHost(`gossip-raft-api${suffix}`), suffix);
+    for (const suffix of ['', '.default', '.default.svc', '.default.svc.cluster.local']) {
+      for (const name of ['gossip-raft-api', `gossip-raft-${index}.gossip-raft`])
+        t.truthy(certificate.checkHost(name + suffix), name + suffix);
+    }
   }
 });

@@ -6,6 +6,9 @@ import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 import { createDirectory, run } from './support.ts';
 
+const controllersWithoutNode =
+  'deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection';
+
 /**
  * A Kubernetes control plane for an isolated network. Without a node, tests write the status of
  * pods themselves, and `kubectl logs` prints the file `POD.log` in `directory`.
@@ -13,14 +16,11 @@ import { createDirectory, run } from './support.ts';
 export class ControlPlane {
   readonly directory = createDirectory();
   readonly #scope = new TeardownScope();
+  readonly #nodeAddress: string | undefined;
 
-  readonly #controllers: string;
-
-  /** `controllers` is the list for kube-controller-manager. */
-  constructor(
-    controllers = 'deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection',
-  ) {
-    this.#controllers = controllers;
+  /** `nodeAddress` is where the pods of a node reach the API server. */
+  constructor(nodeAddress?: string) {
+    this.#nodeAddress = nodeAddress;
   }
 
   readonly kubectl = (...args: string[]): Promise<string> =>
@@ -29,10 +29,16 @@ export class ControlPlane {
   /** Starts the programs, and points every `kubectl` of this process at them. */
   async open(): Promise<void> {
     this.#start('etcd');
+    const hasNode = this.#nodeAddress !== undefined;
+    const nodeFlags = [
+      '--endpoint-reconciler-type=lease',
+      '--kubelet-preferred-address-types=InternalIP',
+    ];
     const { url, token, caFile } = await startKubeApiServer(
       this.#scope,
       ['127.0.0.1:2379'],
-      ['--allow-privileged', '--kubelet-preferred-address-types=InternalIP'],
+      ['--allow-privileged', ...(hasNode ? nodeFlags : [])],
+      this.#nodeAddress,
     );
     const kubeconfig = {
       clusters: [{ name: 'test', cluster: { server: url, 'certificate-authority': caFile } }],
@@ -42,7 +48,7 @@ export class ControlPlane {
     };
     const realKubectl = await run('sh', '-c', 'command -v kubectl');
     const printLogs = `[ "$1" = logs ] && exec cat "${this.directory}/$2.log"`;
-    this.#write('kubectl', `#!/bin/sh\n${printLogs}\nexec "${realKubectl}" "$@"\n`);
+    if (!hasNode) this.#write('kubectl', `#!/bin/sh\n${printLogs}\nexec "${realKubectl}" "$@"\n`);
     Object.assign(process.env, {
       KUBECONFIG: this.#write('kubeconfig', JSON.stringify(kubeconfig)),
       KUBECACHEDIR: this.directory,
@@ -51,7 +57,8 @@ export class ControlPlane {
     this.#start(
       'kube-controller-manager',
       ...['--kubeconfig=kubeconfig', '--leader-elect=false', '--secure-port=0'],
-      `--controllers=${this.#controllers}`,
+      `--controllers=${hasNode ? '*' : controllersWithoutNode}`,
+      `--root-ca-file=${caFile}`,
     );
     const hasAccount = () => this.kubectl('get', 'serviceaccount/default').catch(() => false);
     await until('the default service account', hasAccount, 120_000);

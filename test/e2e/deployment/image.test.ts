@@ -63,6 +63,19 @@ if (isIsolated) {
     },
   );
 
+  test.serial('the container image has the CLI on its PATH', async t => {
+    t.is(
+      await podman.run(
+        'run',
+        '--network=none',
+        '--entrypoint=gossip-raft',
+        'gossip-raft',
+        '--version',
+      ),
+      await run(process.execPath, 'dist/main.js', '--version'),
+    );
+  });
+
   for (const owner of [1234, 0]) {
     test.serial(
       `run.sh starts containers when the data directory is owned by user ${owner}`,

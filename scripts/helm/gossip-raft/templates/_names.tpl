@@ -1,0 +1,65 @@
+{{/*
+The name of the StatefulSet. It has at most 40 characters, which leaves room for the suffixes of
+the chart and of Kubernetes. A shortened name ends in a hash, so that it stays unique.
+*/}}
+{{- define "gossip-raft.name" -}}
+{{- $name := .Release.Name -}}
+{{- if not (contains "gossip-raft" $name) }}{{ $name = printf "%s-gossip-raft" $name }}{{ end -}}
+{{- if gt (len $name) 40 -}}
+{{- $name = printf "%s-%s" (trunc 31 $name | trimSuffix "-") (sha256sum $name | trunc 8) -}}
+{{- end -}}
+{{- $name = .Values.fullnameOverride | default $name -}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" $name) -}}
+{{- fail (printf "%q cannot name a Service, which must start with a letter and have no dot; choose another release name, or set fullnameOverride" $name) -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
+{{/* The names of a Service of this release, as a JSON list. Takes the root context and the name. */}}
+{{- define "gossip-raft.dnsNames" -}}
+{{- $root := first . -}}
+{{- $name := last . -}}
+{{- $qualified := printf "%s.%s" $name $root.Release.Namespace -}}
+{{- list $name $qualified (printf "%s.svc" $qualified) (printf "%s.svc.%s" $qualified $root.Values.clusterDomain) | toJson -}}
+{{- end -}}
+
+{{/* The names of the API's Service, and those from the settings, as a JSON list. */}}
+{{- define "gossip-raft.apiHosts" -}}
+{{- $service := include "gossip-raft.dnsNames" (list . (printf "%s-api" (include "gossip-raft.name" .))) | fromJsonArray -}}
+{{- concat $service (.Values.settings.allowedHosts | default list) | uniq | toJson -}}
+{{- end -}}
+
+{{/* The hosts of the certificate, as a JSON list. Clients refuse a wildcard before a single label. */}}
+{{- define "gossip-raft.certificateHosts" -}}
+{{- $pods := include "gossip-raft.dnsNames" (list . (printf "*.%s" (include "gossip-raft.name" .))) | fromJsonArray -}}
+{{- concat (include "gossip-raft.apiHosts" . | fromJsonArray) (rest $pods) | toJson -}}
+{{- end -}}
+
+{{/* Not empty if the Job issues the certificate. */}}
+{{- define "gossip-raft.hasOwnCa" -}}
+{{- if and .Values.tls.existingSecret .Values.tls.issuerRef -}}
+{{- fail "set either tls.existingSecret or tls.issuerRef, not both" -}}
+{{- end -}}
+{{- if not (or .Values.tls.existingSecret .Values.tls.issuerRef) }}true{{ end -}}
+{{- end -}}
+
+{{/*
+The Secret with the servers' certificate. The Job cannot change a Secret, so each of its
+certificates has a name of its own.
+*/}}
+{{- define "gossip-raft.tlsSecret" -}}
+{{- if include "gossip-raft.hasOwnCa" . -}}
+{{- include "gossip-raft.name" . }}-tls-{{ int .Values.tls.revision }}-{{ include "gossip-raft.certificateHosts" . | sha256sum | trunc 8 -}}
+{{- else -}}
+{{- .Values.tls.existingSecret | default (printf "%s-tls" (include "gossip-raft.name" .)) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The Secret from which clients read ca.crt. */}}
+{{- define "gossip-raft.caSecret" -}}
+{{- if include "gossip-raft.hasOwnCa" . }}{{ include "gossip-raft.name" . }}-ca{{ else }}{{ include "gossip-raft.tlsSecret" . }}{{ end -}}
+{{- end -}}
+
+{{- define "gossip-raft.adminSecret" -}}
+{{- .Values.adminToken.existingSecret | default (printf "%s-admin" (include "gossip-raft.name" .)) -}}
+{{- end -}}
