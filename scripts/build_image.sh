@@ -27,11 +27,13 @@ if [ "$base" = local ]; then
   base=localhost/$image-base
   platform=
   node=$(node -p process.execPath)
-  mkdir -p "$work/base/usr/bin"
+  mkdir -p "$work/base/usr/bin" "$work/base/bin"
   mkdir -m 1777 "$work/base/tmp"
   cp "$node" "$work/base/usr/bin/node"
+  # The watchdog of the services runs in a shell.
+  cp /bin/sh "$work/base/bin/sh"
   # libsql, which writes raft.db, is a native addon and needs its shared libraries too.
-  ldd "$node" node_modules/@libsql/*/*.node 2> /dev/null | grep -o '[[:space:]]/[^ ]*' |
+  ldd "$node" /bin/sh node_modules/@libsql/*/*.node 2> /dev/null | grep -o '[[:space:]]/[^ ]*' |
     while read -r library; do
       # Some of the installed addons are built for other platforms.
       [ -f "$library" ] || continue

@@ -37,8 +37,9 @@ verify_backup() (
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   echo '{"nodes": {"check": "localhost:7051"}, "security": {"mode": "off"}}' > "$work/check.json"
+  # The warnings of a successful trial would describe that configuration, not the cluster's.
   node "$scripts/../dist/main.js" restore - --config "$work/check.json" --data-dir "$work/data" \
-    < "$backup" > /dev/null
+    < "$backup" > /dev/null 2> "$work/errors" || { cat "$work/errors" >&2; exit 1; }
 )
 
 # Adds a copy of the server's container as an init container that never finishes. No server starts in
@@ -65,8 +66,23 @@ hold_new_pods() {
 release_new_pods() {
   # shellcheck disable=SC2016
   kubectl patch "statefulset/$name" \
-    --patch '{spec: {template: {spec: {initContainers: [{name: restore, $patch: delete}]}}}}' > /dev/null
+    --patch '{"spec": {"template": {"spec": {"initContainers": [{"name": "restore", "$patch": "delete"}]}}}}' > /dev/null
   await is_template_observed
+}
+
+# The wait of "kubectl delete" never ends if the StatefulSet replaces a pod at the same moment.
+replace_pods() {
+  old_pods=$(list_pod_ids)
+  kubectl delete pods --selector "app.kubernetes.io/name=$name" --wait=false
+  [ -z "$old_pods" ] || await are_old_pods_gone
+}
+
+list_pod_ids() {
+  kubectl get pods --selector "app.kubernetes.io/name=$name" --no-headers --output custom-columns=:metadata.uid
+}
+
+are_old_pods_gone() {
+  pods=$(list_pod_ids) && ! echo "$pods" | grep -qF "$old_pods"
 }
 
 is_template_observed() {
@@ -113,7 +129,7 @@ else
   hold_new_pods
   # Kubernetes deletes a claim once its pod is gone, and then creates both again.
   kubectl delete persistentvolumeclaims --selector "app.kubernetes.io/name=$name" --wait=false
-  kubectl delete pods --selector "app.kubernetes.io/name=$name"
+  replace_pods
 fi
 
 kubectl scale "statefulset/$name" --replicas "$replicas"
@@ -127,7 +143,7 @@ done
 
 # A rolling update would stall, because the first server is not ready without the others.
 release_new_pods
-kubectl delete pods --selector "app.kubernetes.io/name=$name"
+replace_pods
 trap - EXIT
 [ -z "$manifest" ] || kubectl apply --filename "$manifest"
 kubectl rollout status "statefulset/$name" --timeout "${timeout_seconds}s"

@@ -167,7 +167,11 @@ testWithHelm(
     const monitoring = { ...everyOption.monitoring, labels: { release: 'prometheus' } };
     const objects = await render({ monitoring });
     const [rules, monitor] = [find(objects, 'PrometheusRule'), find(objects, 'PodMonitor')];
-    t.deepEqual(rules?.['spec'], parse(readPage('scripts/monitoring/alerts.yaml')));
+    t.deepEqual(
+      rules?.['spec'],
+      parse(readPage('scripts/monitoring/alerts.yaml')),
+      'run "npm run docs"',
+    );
     t.like(monitor?.['spec'].podMetricsEndpoints[0], {
       tlsConfig: { serverName: 'gossip-raft-api', ca: { secret: { name: 'gossip-raft-ca' } } },
       relabelings: [{ targetLabel: 'job', replacement: 'gossip-raft/shop/gossip-raft' }],

@@ -7,5 +7,8 @@ import { references, renderPage } from './references.ts';
 for (const [path, render] of Object.entries(references)) {
   writeFileSync(path, renderPage(path, render()));
 }
-writeFileSync(alertsFile, renderAlertsFile());
+const alerts = renderAlertsFile();
+writeFileSync(alertsFile, alerts);
+// A chart can read only its own files.
+writeFileSync('scripts/helm/gossip-raft/files/alerts.yaml', alerts);
 writeFileSync(valuesSchemaFile, renderValuesSchema());

@@ -222,12 +222,16 @@ if (isIsolated) {
     await operator.shell('mv point.backup cluster.backup');
     await data.assertRestoredBy(() => operator.follow('Restore'));
     await traffic.assertComplete();
+    t.notRegex(
+      await kubectl('logs', '--selector=app.kubernetes.io/name=gossip-raft', '--tail=-1'),
+      /watchdog/,
+    );
     t.is(await readTemplate(), template);
     await upgrade();
   });
 
   step("a second release with a long name uses a Secret in cert-manager's form", async t => {
-    const release = 'a-release-whose-name-is-as-long-as-helm-allows-it-to-be'.slice(0, 53);
+    const release = 'a-release-with-the-longest-name-'.padEnd(53, 'x');
     const request = 'openssl req -x509 -newkey rsa:2048 -nodes -days 90';
     await operator.shell(`
       ${request} -keyout other-ca.key -out other-ca.crt -subj /CN=other
