@@ -12,7 +12,9 @@ export function listWaitConditions(pods: Pods, view: View): ConditionReport[] {
   return report === undefined ? [] : [{ code: 'tooFewReplicas', servers: [], ...report }];
 }
 
-function describeOtherVolumes(pods: Pods, { identity }: View) {
+function describeOtherVolumes(pods: Pods, { identity, isAwaitingFirstLeader }: View) {
+  // A pod that has found the cluster waits for it, whatever other volumes there are.
+  if (!isAwaitingFirstLeader) return undefined;
   const listedIds = identity.listedServers.map(({ id }) => id);
   const surplusIds = listedIds.filter(id => isSurplus(pods, id));
   if (surplusIds.length === 0) return undefined;

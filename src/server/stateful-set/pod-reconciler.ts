@@ -22,6 +22,8 @@ const pollIntervalMs = 1000;
 const followerPollPeriod = 5;
 /** Kubernetes must be unreadable for this many polls in a row before that is reported. */
 const toleratedFailureCount = 3;
+/** A new pod has this many polls to find its peers before it says that there are too few. */
+const startupPollCount = 10;
 
 export type PodListener = {
   say(level: EventLevel, text: string): void;
@@ -39,6 +41,7 @@ export class PodReconciler {
   /** The last size that was read. */
   #pods: Pods | undefined;
   #failure: { readonly message: string; readonly count: number } | undefined;
+  #pollCount = 0;
   #isRequestPending = false;
   #mayMove = false;
   #isStopped = false;
@@ -74,9 +77,9 @@ export class PodReconciler {
   }
 
   async #run(): Promise<void> {
-    for (let turn = 0; !this.#isStopped; turn += 1) {
+    for (; !this.#isStopped; this.#pollCount += 1) {
       const { role, leader } = this.#context.host.view();
-      if (role === 'leader' || leader === undefined || turn % followerPollPeriod === 0)
+      if (role === 'leader' || leader === undefined || this.#pollCount % followerPollPeriod === 0)
         await this.#reconcile();
       await wait(pollIntervalMs, undefined, { ref: false });
     }
@@ -163,7 +166,7 @@ export class PodReconciler {
     const { message, count = 0 } = this.#failure ?? {};
     if (count >= toleratedFailureCount)
       return [{ code: 'kubernetesUnreadable', cause: `${this.#context.nodeId} ${message}` }];
-    return this.#pods === undefined
+    return this.#pods === undefined || this.#pollCount < startupPollCount
       ? []
       : listWaitConditions(this.#pods, this.#context.host.view());
   }

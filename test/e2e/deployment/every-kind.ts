@@ -29,6 +29,7 @@ export class EveryKind {
   readonly #url: string;
   readonly #client: ReturnType<typeof createAdminClient>;
   readonly #access: { ca: string; token: string };
+  #firstEntry = 0;
   #lease = '';
   #order = '';
   #chargeCount = 0;
@@ -53,7 +54,8 @@ export class EveryKind {
 
   /** `command` is a program on the servers that keeps running. */
   async write(command: readonly string[]): Promise<void> {
-    await this.#send('POST /put_all', [{ hello: 'world' }, { large: 'x'.repeat(3_000_000) }]);
+    const entries = [{ hello: 'world' }, { large: 'x'.repeat(3_000_000) }];
+    this.#firstEntry = JSON.parse(await this.#send('POST /put_all', entries)).first;
     this.#lease = JSON.parse(await this.#send('POST /v1/leases', { ttlMs: hourMs })).lease;
     await this.#send('PUT /v1/kv/greeting', 'hello');
     await this.#send(`PUT /v1/kv/leased?lease=${this.#lease}`, 1);
@@ -91,8 +93,8 @@ export class EveryKind {
     assert.ok(!statuses.has(404), 'an empty cluster has served a read');
     for (const [path, pattern] of Object.entries({
       '/v1/kv/greeting': /^"hello"$/,
-      '/v1/entries?limit=1': /"hello":"world"/,
-      '/v1/entries?from=2': /"large":"x{3000000}"/,
+      [`/v1/entries?from=${this.#firstEntry}&limit=1`]: /"hello":"world"/,
+      [`/v1/entries?from=${this.#firstEntry + 1}`]: /"large":"x{3000000}"/,
       [`/v1/leases/${this.#lease}`]: /"leased"/,
       '/v1/locks/door': /"ada"/,
       '/v1/schedules/report': /0 8 29 2/,

@@ -25,7 +25,7 @@ import { rerunIsolated, run } from './support.ts';
 
 const stepTimeoutMs = 10 * 60_000;
 /** Five servers must fit on a small machine. */
-const resources = { requests: { cpu: '100m', memory: '256Mi' } };
+const resources = { requests: { cpu: '300m', memory: '256Mi' } };
 const chart = 'scripts/helm/gossip-raft';
 
 const scale = (count: number) => kubectl('scale', 'statefulset/gossip-raft', `--replicas=${count}`);

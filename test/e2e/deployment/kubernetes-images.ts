@@ -1,4 +1,4 @@
-import { cpSync, writeFileSync } from 'node:fs';
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { Podman } from '../../fixtures/podman.ts';
 import type { ReleaseBuild } from '../../fixtures/release-build.ts';
@@ -32,8 +32,10 @@ export async function buildImages(release?: ReleaseBuild): Promise<string> {
   if (release !== undefined) {
     cpSync(release.root, join(directory, 'release'), { recursive: true });
     await run('chmod', '-R', 'a+rX', join(directory, 'release'));
-    const main = join('/app/release', relative(release.root, release.main));
-    await derive(releasedImage, `COPY release /app/release\nENTRYPOINT ["node", "${main}"]`);
+    // A server starts its agent from this path.
+    const main = 'release/dist/main.js';
+    symlinkSync(relative(join(release.root, 'dist'), release.main), join(directory, main));
+    await derive(releasedImage, `COPY release /app/release\nENTRYPOINT ["node", "/app/${main}"]`);
   }
   const archive = join(createDirectory(), 'images.tar');
   const images = [pauseImage, currentImage, ...(release === undefined ? [] : [releasedImage])];

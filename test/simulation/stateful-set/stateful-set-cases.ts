@@ -84,6 +84,18 @@ export const statefulSetCases = [
     },
   },
   {
+    title: 'an empty pod that has found the cluster does not blame the volumes of removed members',
+    async run() {
+      const set = await start(5);
+      await set.settle(3);
+      set.hold('n2');
+      set.cluster.get('n1').wipe();
+      await set.cluster.run(20_000);
+      assert.equal(set.cluster.get('n1').replica?.role, 'fresh');
+      assert.deepEqual(set.listConditions('n1'), []);
+    },
+  },
+  {
     title: 'an empty first pod replaces itself when the cluster shrinks to it',
     async run() {
       const set = await start(3);
