@@ -1,33 +1,48 @@
 #!/bin/sh
-# Restores a backup on Kubernetes, in the current namespace of kubectl. See
-# docs/operations/kubernetes.md.
-#
-#   restore_kubernetes.sh FILE
-#       Creates the cluster of kubernetes.yaml. Its Secret must exist, and its volumes must be absent
-#       or empty.
-#   restore_kubernetes.sh --replace STATEFULSET [--replicas COUNT] FILE
-#       Verifies the file, and then DELETES THE VOLUMES of an installed cluster and restores it.
+# Restores a backup on Kubernetes. See docs/operations/kubernetes.md.
 set -eu
 scripts=$(dirname "$0")
 timeout_seconds=600
+usage='usage: restore_kubernetes.sh [--namespace NAME] [--replace STATEFULSET [--replicas COUNT]] FILE
+
+With --replace, verifies the file, and then DELETES THE VOLUMES of an installed cluster and restores it.
+Otherwise, creates the cluster of kubernetes.yaml. Its Secret must exist, and its volumes must be
+absent or empty. The default namespace is the current one of kubectl.'
 
 fail() {
   echo "restore_kubernetes.sh: $1" >&2
   exit 1
 }
-usage='usage: restore_kubernetes.sh [--replace STATEFULSET [--replicas COUNT]] FILE'
+
+namespace=
 name=
 replicas=
-while [ $# -gt 1 ]; do
+backup=
+while [ $# -gt 0 ]; do
   case $1 in
-    --replace) name=$2 ;;
-    --replicas) replicas=$2 ;;
-    *) fail "unknown argument \"$1\"; $usage" ;;
+    -h | --help) echo "$usage" && exit ;;
+    -n | --namespace | --replace | --replicas)
+      [ -n "${2:-}" ] || fail "$1 needs a value; $usage"
+      case $1 in
+        --replace) name=$2 ;;
+        --replicas) replicas=$2 ;;
+        *) namespace=$2 ;;
+      esac
+      shift
+      ;;
+    *)
+      [ -z "$backup" ] && [ "${1#-}" = "$1" ] || fail "unexpected argument \"$1\"; $usage"
+      backup=$1
+      ;;
   esac
-  shift 2
+  shift
 done
-[ $# = 1 ] && [ -f "$1" ] || fail "expected a backup file; $usage"
-backup=$1
+[ -n "$backup" ] || fail "expected a backup file; $usage"
+[ -f "$backup" ] || fail "there is no file $backup; nothing was changed"
+
+kubectl() {
+  command kubectl ${namespace:+"--namespace=$namespace"} "$@"
+}
 
 read_field() {
   kubectl get "statefulset/$name" --output "jsonpath={$1}"
@@ -108,7 +123,8 @@ if [ -z "$name" ]; then
   manifest=$scripts/kubernetes.yaml
   replicas=$(sed -n 's/^  replicas: \([0-9]*\).*/\1/p' "$manifest")
   [ -n "$replicas" ] || fail "$manifest has no line \"  replicas: COUNT\""
-  kubectl get secret/gossip-raft > /dev/null
+  kubectl get secret/gossip-raft > /dev/null ||
+    fail 'kubernetes.yaml needs that Secret; nothing was changed. For a cluster from the chart, pass --replace STATEFULSET'
   existing=$(kubectl get statefulset/gossip-raft --ignore-not-found --output name)
   [ -z "$existing" ] || fail 'the StatefulSet gossip-raft exists; nothing was changed. Delete it and its volume claims first, or pass --replace gossip-raft'
   trap 'fail "no server was started; fix the cause, delete the StatefulSet and its volume claims, and try again"' EXIT
@@ -117,7 +133,8 @@ if [ -z "$name" ]; then
 else
   manifest=
   identity=$(kubectl get "statefulset/$name" --output \
-    'jsonpath={.spec.selector.matchLabels} {.spec.template.spec.containers[?(@.name=="server")].args[0]}')
+    'jsonpath={.spec.selector.matchLabels} {.spec.template.spec.containers[?(@.name=="server")].args[0]}') ||
+    fail "cannot read the StatefulSet $name; nothing was changed. Check --namespace, and take the name from \"kubectl get statefulsets\""
   [ "$identity" = "{\"app.kubernetes.io/name\":\"$name\"} server" ] ||
     fail "the StatefulSet $name comes from neither the chart nor kubernetes.yaml; nothing was changed"
   replicas=${replicas:-$(read_field .spec.replicas)}

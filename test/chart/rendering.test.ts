@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { promisify } from 'node:util';
+import { isDeepStrictEqual, promisify } from 'node:util';
 import test from 'ava';
 import { parse, parseAllDocuments } from 'yaml';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
@@ -60,16 +60,19 @@ testWithHelm('a change of replicas changes nothing else', async t => {
   }
 });
 
-testWithHelm('settings reach a valid configuration, and change the pod template', async t => {
+testWithHelm('settings reach a valid configuration, and change only the pod template', async t => {
   const settings = { timing: 'wan', limits: { memoryQuotaBytes: 2 ** 33 }, allowedHosts: ['a.b'] };
   const objects = await render({ settings, clusterDomain: 'example.org' });
-  const document = JSON.parse(find(objects, 'ConfigMap')?.['data']['cluster-configuration.json']);
+  const document = JSON.parse(
+    findPodTemplate(objects)['metadata'].annotations['gossip-raft/configuration'],
+  );
   t.is(parseConfiguration(document).type, 'valid');
   t.like(document, { timing: 'wan', limits: settings.limits, security: { mode: 'require' } });
   t.is(document.statefulSet.address, 'gossip-raft-{ordinal}.gossip-raft.shop.svc.example.org:7051');
   t.deepEqual(document.allowedHosts.slice(-2), ['gossip-raft-api.shop.svc.example.org', 'a.b']);
   const [before, after] = [await render(), await render({ settings: { timing: 'wan' } })];
-  t.notDeepEqual(findPodTemplate(after), findPodTemplate(before));
+  const changed = after.filter((object, index) => !isDeepStrictEqual(object, before[index]));
+  t.deepEqual(changed, [find(after, 'StatefulSet')]);
 });
 
 testWithHelm('the chart refuses wrong and unknown values, and names them', async t => {
@@ -82,6 +85,9 @@ testWithHelm('the chart refuses wrong and unknown values, and names them', async
     [{ image: { tag: '1' } }, /image/],
     [{ storage: { size: '10GB' } }, /\/storage\/size/],
     [{ resources: { limits: { memory: '2GB' } } }, /\/resources\/limits\/memory/],
+    [{ resources: { limits: { memory: '256m' } } }, /\/resources\/limits\/memory/],
+    [{ settings: { allowedHosts: ['https://a.b'] } }, /\/settings\/allowedHosts/],
+    [{ settings: { allowedHosts: ['a.b:443'] } }, /\/settings\/allowedHosts/],
     [{ settings: { nodes: {} } }, /nodes/],
     [{ settings: { security: { mode: 'off' } } }, /security/],
     [{ settings: { limits: { bodyMaxByte: 1 } } }, /bodyMaxByte/],

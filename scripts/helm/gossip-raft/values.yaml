@@ -16,7 +16,7 @@ clusterDomain: cluster.local
 listenAddress: "::"
 
 # The fields allowedHosts, clusterName, limits, retention, timing and workloads of
-# docs/reference/configuration.md.
+# docs/reference/configuration.md. clusterName cannot change after the installation.
 settings: {}
 
 # Without existingSecret or issuerRef, a Job creates a CA and the servers' certificate.

@@ -135,7 +135,7 @@ export const clusterErrors = {
     status: 401,
     outcome: 'rejected',
     title: 'Authentication required',
-    hint: 'Send a valid token. An admin can create one with "gossip-raft token create".',
+    hint: 'Send a valid token. An admin can create one with "gossip-raft token create"; if no admin has one, see "gossip-raft token recover".',
   },
   permissionDenied: {
     status: 403,

@@ -31,6 +31,8 @@ const chart = 'scripts/helm/gossip-raft';
 const scale = (count: number) => kubectl('scale', 'statefulset/gossip-raft', `--replicas=${count}`);
 const readReplicas = () =>
   kubectl('get', 'statefulset/gossip-raft', '--output=jsonpath={.spec.replicas}');
+const readTemplate = () =>
+  kubectl('get', 'statefulset/gossip-raft', '--output=jsonpath={.spec.template}');
 const listSecrets = () =>
   kubectl('get', 'secrets', '--selector=app.kubernetes.io/name=gossip-raft', '--output=yaml');
 const awaitNoServers = () =>
@@ -90,12 +92,8 @@ if (isIsolated) {
       const resize = () => scale(count).then(() => operator.awaitServers(count));
       t.log(`to ${count}:`, await traffic.during(resize));
       if (count === 1) {
-        await t.throwsAsync(
-          operator.shell(`helm upgrade gossip-raft ${chart} --values raft.yaml`),
-          {
-            message: /conflict.*\.spec\.replicas/s,
-          },
-        );
+        const plainUpgrade = `helm upgrade gossip-raft ${chart} --values raft.yaml`;
+        await t.throwsAsync(operator.shell(plainUpgrade), { message: /conflict.*\.replicas/s });
         await upgrade();
         t.is(await readReplicas(), '1');
       }
@@ -115,6 +113,26 @@ if (isIsolated) {
     await operator.shell(`curl --fail ${connection} https://raft.example.com:8081/v1/cluster`);
     const etcdctl = `etcdctl --endpoints https://gossip-raft-api:2379 --cacert ca.crt --user admin:${token}`;
     t.is(await operator.shell(`${etcdctl} put city Rome`), 'OK');
+  });
+
+  step('an upgrade with a wrong setting stops one server, and the next one undoes it', async t => {
+    const [template, keptPods] = [await readTemplate(), await identifyPods(0, 1)];
+    const isRefused = () =>
+      kubectl('logs', 'gossip-raft-2').then(
+        log => log.includes('not to "other"'),
+        () => false,
+      );
+    const changeAndRevert = async (): Promise<void> => {
+      await operator.shell(
+        `${readBlock('Change values or the image').trim()} --set settings.clusterName=other`,
+      );
+      await until('the refusal of the name', isRefused, 120_000);
+      await upgrade();
+      await operator.awaitServers(3);
+    };
+    t.log(await traffic.during(changeAndRevert));
+    t.is(await readTemplate(), template);
+    t.is(await identifyPods(0, 1), keptPods);
   });
 
   step('the leader can be evicted, and the budget then refuses a second eviction', async t => {
@@ -213,11 +231,15 @@ if (isIsolated) {
     await operator.follow('Back up', 2);
     t.true(await operator.client.put(serviceUrl, 'greeting', 'after the backup'));
 
+    for (const [args, message] of [
+      ['--replace gossip-raft missing.backup', /there is no file missing\.backup/],
+      ['cluster.backup', /pass --replace STATEFULSET/],
+      ['cluster.backup --replace gossip-raft -n kube-public', /Check --namespace/],
+    ] as const)
+      await t.throwsAsync(operator.shell(`scripts/restore_kubernetes.sh ${args}`), { message });
     await operator.shell('truncate --size=-1 cluster.backup');
     await t.throwsAsync(operator.follow('Restore'), { message: /truncated.*nothing was changed/s });
     t.is(await operator.client.get(serviceUrl, 'greeting'), 'after the backup');
-    const readTemplate = () =>
-      kubectl('get', 'statefulset/gossip-raft', '--output=jsonpath={.spec.template}');
     const template = await readTemplate();
     await operator.shell('mv point.backup cluster.backup');
     await data.assertRestoredBy(() => operator.follow('Restore'));
@@ -228,6 +250,13 @@ if (isIsolated) {
     );
     t.is(await readTemplate(), template);
     await upgrade();
+  });
+
+  step("the admin's Secret is replaced after its loss", async t => {
+    await kubectl('delete', 'secret/gossip-raft-admin');
+    await operator.follow('A Secret is lost');
+    await operator.awaitServers(3);
+    t.regex(await operator.follow('Install', 2), /GREEN/);
   });
 
   step("a second release with a long name uses a Secret in cert-manager's form", async t => {

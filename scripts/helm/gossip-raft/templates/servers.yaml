@@ -16,9 +16,10 @@ spec:
   template:
     metadata:
       labels: {{- include "gossip-raft.podLabels" (list . "") | nindent 8 }}
+      # A ConfigMap would reach any pod that restarts, also after a failed or stalled upgrade.
       annotations:
-        {{- $checksum := include "gossip-raft.configuration" . | sha256sum }}
-        {{- merge (dict "checksum/configuration" $checksum) .Values.podAnnotations | toYaml | nindent 8 }}
+        {{- $configuration := include "gossip-raft.configuration" . }}
+        {{- merge (dict "gossip-raft/configuration" $configuration) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "gossip-raft.podFields" . | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -110,7 +111,10 @@ spec:
             - { name: admin, mountPath: /etc/gossip-raft/admin, readOnly: true }
       volumes:
         - name: config
-          configMap: { name: {{ $name }} }
+          downwardAPI:
+            items:
+              - path: cluster-configuration.json
+                fieldRef: { apiVersion: v1, fieldPath: "metadata.annotations['gossip-raft/configuration']" }
         - name: tls
           secret:
             secretName: {{ include "gossip-raft.tlsSecret" . | quote }}
