@@ -7,8 +7,10 @@ import { captureAll, pages } from '../docs/pages.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 const run = promisify(execFile);
+/** Its consumer needs PostgreSQL and never exits. `docs/read-model.extended.test.ts` runs it. */
+const readModelPage = 'docs/guides/read-model.md';
 
-for (const { path, text } of pages) {
+for (const { path, text } of pages.filter(page => page.path !== readModelPage)) {
   for (const [index, example] of captureAll(text, /^```js\n(.*?)^```$/gms).entries()) {
     test.serial(`JavaScript example ${index + 1} of ${path} runs and exits cleanly`, async t => {
       const startsOwnServers = example.includes('runServer');
