@@ -42,8 +42,12 @@ async function startFixture(t: ExecutionContext) {
         throw error;
       });
       const path = '/v1/entries?stream=orders&from=1&server=n2';
-      const { body } = await cluster.get<{ entries?: readonly unknown[] }>(path);
-      t.is(body.entries?.length, orderCount, JSON.stringify(body));
+      // A healthy follower can still lack the last write.
+      const entries = await until('the last order on n2', async () => {
+        const { body } = await cluster.get<{ entries?: { data: { order: number } }[] }>(path);
+        return body.entries?.at(-1)?.data.order === orderCount - 1 && body.entries;
+      });
+      t.is(entries.length, orderCount);
     },
   };
 }
