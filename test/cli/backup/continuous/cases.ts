@@ -226,10 +226,12 @@ export const continuousBackupCases: readonly Case[] = [
         log.store.failsFrom = 0;
         await waitForMore(log.write(), 'pullCount', 60);
         const { recordCount } = log;
+        await waitForMore(log, 'pullCount', 60);
+        // A wrong record adds an entry, and compacting that one would stop the pulls.
+        assert.equal(log.recordCount, recordCount);
         log.compactedIndex = log.index;
         await waitForMore(log, 'pullCount', 60);
         log.store.failsFrom = Number.POSITIVE_INFINITY;
-        assert.equal(log.recordCount, recordCount);
         await waitForMore(log, 'recordCount', 1);
         assert.equal((await log.readCatalog()).ranges.length, 1);
         log.compactedIndex = log.write(2).index;
