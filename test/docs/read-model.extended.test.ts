@@ -1,13 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import pg from 'pg';
-import { startPostmaster } from '../bench/stores.ts';
 import { createCliRunner } from '../fixtures/cli-runner.ts';
-import { freePorts } from '../fixtures/free-ports.ts';
-import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
+import { missingPostgres, startPostgres } from '../fixtures/postgres.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
 import { startProgram } from '../fixtures/programs.ts';
-import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { openClient } from '../sdk/client/conformance.ts';
@@ -18,7 +15,7 @@ const waitMs = 90_000;
 const isRunning = ({ child }: ReturnType<typeof startProgram>): boolean =>
   child.exitCode === null && child.signalCode === null;
 
-testUnless(missingProgram('pg_createcluster'))(
+testUnless(missingPostgres())(
   "the guide's read model stays exact through kills, pauses, stops, a rebuild and both restores",
   async t => {
     const cluster = await TestCluster.start(t);
@@ -26,14 +23,8 @@ testUnless(missingProgram('pg_createcluster'))(
     const client = openClient(cluster, 'http');
     t.teardown(() => client.close());
     const { log } = client;
-    const [port = 0] = await freePorts(1);
-    const scope = new TeardownScope();
-    t.teardown(() => scope.end());
-    startPostmaster(scope, port);
-    const env = { ...process.env, PGHOST: '127.0.0.1', PGPORT: `${port}`, PGUSER: 'postgres' };
-    const pool = new pg.Pool({ host: '127.0.0.1', port, user: 'postgres' }).on('error', () => {});
-    t.teardown(() => pool.end());
-    await until('PostgreSQL', () => pool.query('SELECT 1').catch(() => undefined), waitMs);
+    const { pool, variables } = await startPostgres(t);
+    const env = { ...process.env, ...variables };
     await pool.query(readBlock('Create the tables'));
 
     // Only the time until a standby takes over differs from the guide.

@@ -1,7 +1,10 @@
 import type { Release } from '../release-table.ts';
 
-/** A `mail worker` runs until it is stopped, and processes a job of the queue `mail`. */
-type Output = RegExp | 'mail worker';
+/**
+ * Two kinds of program run until they are stopped. A `mail worker` processes a job of the queue
+ * `mail`, and a `read model` adds up the streams of `accounts/` in PostgreSQL.
+ */
+type Output = RegExp | 'mail worker' | 'read model';
 
 /**
  * The output of the manual's programs, by the first release that has each and by `PAGE#NAME`. A

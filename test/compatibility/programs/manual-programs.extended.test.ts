@@ -1,10 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { createClient } from '../../../src/sdk/client.ts';
 import { Queue } from '../../../src/sdk/jobs/index.ts';
+import { missingPostgres, startPostgres } from '../../fixtures/postgres.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
 import { missingHistory } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
+import { until } from '../../fixtures/until.ts';
 import { pastReleases, type Release } from '../release-table.ts';
 import { type CodeBlock, listCodeBlocks } from './code-blocks.ts';
 import { manualOutputs } from './manual-outputs.ts';
@@ -24,7 +27,8 @@ for (const release of pastReleases) {
     return addsCoverage(covered, [texts.join('')]);
   });
   if (missing === undefined && programs.length === 0) continue;
-  testUnless(missing)(
+  const needsPostgres = Object.values(manualOutputs[release] ?? {}).includes('read model');
+  testUnless(missing ?? (needsPostgres ? missingPostgres() : undefined))(
     `the programs that are new in the manual of ${release} run against the current build`,
     t => checkPrograms(t, release, programs, blocks),
   );
@@ -65,6 +69,7 @@ async function checkPrograms(
     const configuration = readFileSync(join(target.folder, 'client.json'), 'utf8');
     project.write(join(toDirectory(block), 'cluster-configuration.json'), configuration);
     if (output === 'mail worker') await checkWorker(t, project, block, cluster.url);
+    else if (output === 'read model') await checkReadModel(t, project, block, cluster.url);
     else await checkProgram(t, project, block, output);
   }
 }
@@ -88,11 +93,37 @@ async function checkWorker(
 ): Promise<void> {
   const stop = new AbortController();
   t.teardown(() => stop.abort());
-  const running = project.runNode(toDirectory(block), [toFileName(block)], stop.signal);
+  const running = project.runNode(toDirectory(block), [toFileName(block)], { signal: stop.signal });
   const queue = new Queue(url, 'mail');
   const { id } = await queue.add('welcome', { to: 'ada' });
   const job = await queue.finished(id, { waitMs: 60_000 });
   stop.abort();
   t.is((await running).stderr, '', toKey(block));
   t.like(job, { state: 'done', result: 'sent to ada' }, toKey(block));
+}
+
+async function checkReadModel(
+  t: ExecutionContext,
+  project: ReleaseProject,
+  block: CodeBlock,
+  url: string,
+): Promise<void> {
+  const { pool, variables } = await startPostgres(t);
+  const tables = listCodeBlocks(project.release).find(
+    ({ page, language }) => page === block.page && language === 'sql',
+  );
+  await pool.query(tables?.text ?? '');
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  const options = { signal: stop.signal, env: variables };
+  const running = project.runNode(toDirectory(block), [toFileName(block)], options);
+  const client = createClient({ endpoints: [url] });
+  t.teardown(() => client.close());
+  await client.log.append([{ amount: 5 }, { amount: 7 }], { stream: 'accounts/ada' });
+  const readBalance = async () =>
+    (await pool.query("SELECT total FROM balances WHERE account = 'accounts/ada'")).rows[0];
+  const balance = await until('the balance', readBalance, 60_000);
+  stop.abort();
+  t.is((await running).stderr, '', toKey(block));
+  t.deepEqual(balance, { total: '12' }, toKey(block));
 }

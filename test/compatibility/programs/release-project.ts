@@ -90,12 +90,16 @@ export class ReleaseProject {
   }
 
   /** Runs Node.js in a directory of the project, until it exits or `signal` aborts. */
-  runNode(directory: string, args: readonly string[], signal?: AbortSignal): Promise<Exit> {
+  runNode(
+    directory: string,
+    args: readonly string[],
+    { signal, env }: { readonly signal?: AbortSignal; readonly env?: NodeJS.ProcessEnv } = {},
+  ): Promise<Exit> {
     const variables = Object.entries(process.env).filter(([name]) => !/^GOSSIP_RAFT_/.test(name));
     const options = {
       cwd: join(this.root, directory),
       // With CI set, a test that lacks a prerequisite fails instead of being skipped.
-      env: { ...Object.fromEntries(variables), CI: '1' },
+      env: { ...Object.fromEntries(variables), ...env, CI: '1' },
       timeout: runTimeoutMs,
       maxBuffer: Number.POSITIVE_INFINITY,
       signal,
