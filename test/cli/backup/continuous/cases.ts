@@ -232,6 +232,7 @@ export const continuousBackupCases: readonly Case[] = [
         log.compactedIndex = log.index;
         await waitForMore(log, 'pullCount', 60);
         log.store.failsFrom = Number.POSITIVE_INFINITY;
+        assert.equal(log.recordCount, recordCount);
         await waitForMore(log, 'recordCount', 1);
         assert.equal((await log.readCatalog()).ranges.length, 1);
         log.compactedIndex = log.write(2).index;
