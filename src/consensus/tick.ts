@@ -3,7 +3,7 @@ import { considerHandOver } from './election/hand-over.ts';
 import { abandonExpiredTransfer } from './election/leadership-transfer.ts';
 import { expirePreVote } from './election/pre-vote.ts';
 import { checkQuorum, startRound } from './election/rounds.ts';
-import { stepDownIfStalled } from './election/stalled-leader.ts';
+import { excuseLeaderPause, stepDownIfStalled } from './election/stalled-leader.ts';
 import { adaptElectionTimeout } from './gossip/adaptive-timeout.ts';
 import { sampleDelay } from './gossip/delay.ts';
 import { checkDisk, excusePause } from './gossip/disk-health.ts';
@@ -42,7 +42,7 @@ export function onTick(replica: Replica, step: StepContext): void {
   if (mayCampaign(replica) && step.now >= replica.election.deadline) startPreVote(replica, step);
 }
 
-/** Keeps the lateness of the heartbeat timer from being blamed on the disk or the leader. */
+/** Keeps the lateness of the heartbeat timer from being blamed on the disk or on other servers. */
 function accountForPause(replica: Replica, step: StepContext): void {
   const { electionTimeoutMs, heartbeatIntervalMs } = replica.configuredTimings;
   const lateMs = measureLatenessMs(replica, step.now);
@@ -50,6 +50,7 @@ function accountForPause(replica: Replica, step: StepContext): void {
   adaptElectionTimeout(replica, step.now);
   excusePause(replica, lateMs, step.now);
   if (lateMs < electionTimeoutMs / 4) return;
+  excuseLeaderPause(replica, lateMs, step.now);
   // The leader's messages may be queued behind this tick, so the silence does not show that it failed.
   const earliestDeadline = addMs(step.now, Math.min(lateMs, 2 * heartbeatIntervalMs));
   if (replica.election.deadline < earliestDeadline) replica.election.deadline = earliestDeadline;

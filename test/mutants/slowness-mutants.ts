@@ -84,6 +84,12 @@ export const slownessMutants: readonly Mutant[] = [
     'false',
   ),
   slownessMutant(
+    "a leader's own pause counts as stalled replication",
+    'consensus/tick.ts',
+    'excuseLeaderPause(replica, lateMs, step.now);',
+    '',
+  ),
+  slownessMutant(
     'slow disks of followers count as stalled replication',
     'consensus/election/stalled-leader.ts',
     ', ...receivers]',

@@ -74,6 +74,16 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   election.deadline = addMs(step.now, getCampaignDelayMs(replica, step.now));
 }
 
+/** Leaves a leader's pause out of the time without progress: its followers had nothing to answer. */
+export function excuseLeaderPause(
+  { leadership }: Replica,
+  pauseMs: number,
+  now: MonotonicMs,
+): void {
+  if (leadership === undefined) return;
+  leadership.progressAt = Math.min(now, leadership.progressAt + pauseMs) as MonotonicMs;
+}
+
 /** Whether this leader and the voters whose chains of sync sources end at it are a quorum. */
 function isFeedingQuorum(replica: Replica, voters: readonly Fact[]): boolean {
   const { config, facts, identity, pullers } = replica;

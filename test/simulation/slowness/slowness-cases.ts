@@ -101,6 +101,18 @@ export const slownessCases: readonly Case[] = [
   steadyCase({ stepMs: 100 }, 'follower', 'followerKilled', 0),
   steadyCase({ applyMs: 2000 }, 'follower', 'followerKilled', 0),
   {
+    title: 'a new cluster with slow disks keeps its first leader',
+    run: async () => {
+      for (const syncMs of [600, 3000]) {
+        const cluster = SimulatedCluster.create({ voters: 3 });
+        slowDown(cluster.servers, { syncMs });
+        for (const server of cluster.servers) server.start();
+        assert.ok(await cluster.run(50 * syncMs, () => cluster.isConverged));
+        assert.equal(getTerm(cluster), 1);
+      }
+    },
+  },
+  {
     title: 'an idle cluster with slow disks elects a leader in one term',
     run: async () => {
       const cluster = await SimulatedCluster.start({ voters: 3 });
