@@ -100,7 +100,8 @@ if (isIsolated) {
       await t.throwsAsync(operator.shell('scripts/restore_kubernetes.sh cluster.backup'), {
         message: /exists; nothing was changed/,
       });
-      await operator.shell('helm uninstall gossip-raft --cascade=foreground --wait');
+      // Helm's default watcher can stop waiting before it has seen the StatefulSet.
+      await operator.shell('helm uninstall gossip-raft --cascade=foreground --wait=legacy');
       await operator.shell(
         'node dist/main.js tls issue server gossip-raft-1 --config data/k8s/*.json',
       );
