@@ -32,9 +32,9 @@ export function startReadRound(replica: Replica, step: StepContext): void {
   if (!needsNewRound || leadership.confirmedRound < leadership.round) return;
   if (!startRound(replica, step)) return;
   replica.readRounds += 1;
-  broadcastHeartbeat(replica, step);
-  // A sole voter is its own quorum, and gets no reply that would confirm the round.
+  // A sole voter is its own quorum, and would otherwise send heartbeats for every read.
   confirmRounds(replica);
+  if (leadership.confirmedRound < leadership.round) broadcastHeartbeat(replica, step);
 }
 
 /**

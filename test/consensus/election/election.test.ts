@@ -194,12 +194,14 @@ test('a sole voter keeps its term through a pause of its process', t => {
   t.is(server.leadership?.confirmedAt, monotonicMs(30_000));
 });
 
-test('a sole voter confirms a quorum read at once', t => {
+test('a sole voter confirms a quorum read at once, without messages to its non-voters', t => {
   const members = threeServers.members.map(member => ({ ...member, isVoter: member.id === 'n0' }));
   const server = replica({ terms: [1], config: { ...threeServers, members } });
   fireElectionTimer(server, 1500);
   persistAll(server, 1500);
-  t.regex(JSON.stringify(stepAt(server, 1501, { type: 'read', id: 7 })), /"readable"/);
+  const effects = stepAt(server, 1501, { type: 'read', id: 7 });
+  t.regex(JSON.stringify(effects), /"readable"/);
+  t.deepEqual(sentMessages(effects), []);
 });
 
 test('a busy leader does not count its own delays against its followers, but steps down in the end', t => {
