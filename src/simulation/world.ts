@@ -253,6 +253,9 @@ export class World {
 
   /** Injects a fault into a cluster without others, and checks that clients are still served. */
   async #runLastingFault(fault: Fault): Promise<void> {
+    // Readers do not wait for replies, so a slow server's backlog could grow without bound.
+    if (fault.kind === 'slowServers')
+      for (const reader of [...this.#readers, ...this.#storeReaders]) reader.stop();
     this.#network.stabilize();
     await this.#runUntil(this.#nowMs + settlingTimeouts * this.#options.timings.electionTimeoutMs);
     this.#faultInjector.inject(fault);

@@ -19,6 +19,7 @@ export class SimulatedReader {
   readonly #historyRandom: Random;
   readonly #filterRandom: Random;
   readonly #queryRandom: Random;
+  #isStopped = false;
 
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
@@ -105,10 +106,15 @@ export class SimulatedReader {
     return { consistency: this.#random.chance(0.5) ? 'quorum' : 'lease', maxStalenessMs: 0 };
   }
 
+  stop(): void {
+    this.#isStopped = true;
+  }
+
   start(): void {
     const { queue, checker, options, coverage } = this.#env;
     const pauseMs = this.#random.next() * options.timings.heartbeatIntervalMs * 0.5;
     queue.push(this.#env.now() + pauseMs, () => {
+      if (this.#isStopped) return;
       const server = this.#servers[this.#random.below(this.#servers.length)];
       const lastAckedSeq = checker.lastAckedSeq;
       const key = randomKey(this.#random);

@@ -15,6 +15,7 @@ export class SimulatedStoreReader {
   readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #random: Random;
+  #isStopped = false;
 
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
@@ -26,12 +27,17 @@ export class SimulatedStoreReader {
     const { queue, options, now } = this.#env;
     const pauseMs = options.timings.heartbeatIntervalMs * this.#random.between(0.1, 1);
     queue.push(now() + pauseMs, () => {
+      if (this.#isStopped) return;
       const randomFraction = this.#random.next();
       if (randomFraction < 0.15) this.#readHistorical();
       else if (randomFraction < 0.3) this.#readTtl();
       else this.#readRange();
       this.start();
     });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
   }
 
   #readRange(): void {
