@@ -3,6 +3,7 @@ import { rowsPerStep } from '../../../src/common/steps.ts';
 import { MachineWatch } from '../../../src/host/core/machine-watch.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { captureState } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
@@ -116,12 +117,13 @@ export const midEntryCases: readonly Case[] = [
     title: 'a waiting read runs between two entries that both pause',
     run: async () => {
       const cluster = await startCluster();
-      const { timers } = cluster.process.host;
+      const { timers, requests } = cluster.process.host;
       timers.slice = (_, scope) => () => scope === 'entry';
-      // The next two entries queue behind this one, so they commit and are read together.
-      cluster.send(putKey('a', '1'));
-      cluster.send(addJob, addJob);
-      await pauseIn(cluster, [addJob, addJob]);
+      const operations = [addJob, addJob];
+      const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+      // The entries of one proposal commit together, so one time slice can reach both.
+      requests.propose([command, command], () => undefined);
+      await cluster.wait(1000, () => cluster.state.isMidEntry);
       const seen: number[] = [];
       const read = () => seen.push(getTable(cluster.state).size);
       cluster.process.read({ consistency: 'local', maxStalenessMs: 0 }, read, () => undefined);
