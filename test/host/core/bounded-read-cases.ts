@@ -54,7 +54,20 @@ export function stuckFollower() {
       () => 'value',
       result => callback('refused' in result ? result.refused : result.value),
     );
-  return { read, pass: advanceTime, requests, timers };
+  /** Returns the reply to a read that needs no further entry and takes `durationMs`. */
+  const readSlowly = (maxStalenessMs: number, durationMs: number): unknown => {
+    let reply: unknown;
+    applyLoop.state.appliedIndex = 100;
+    barrier.read(
+      { consistency: 'bounded', maxStalenessMs },
+      () => advanceTime(durationMs),
+      result => {
+        reply = 'refused' in result ? result.refused.reason : result.guarantee.consistency;
+      },
+    );
+    return reply;
+  };
+  return { read, readSlowly, pass: advanceTime, requests, timers };
 }
 
 /** Cases that few simulations reach, because a simulated follower rarely stops applying entries. */
@@ -75,6 +88,13 @@ export const boundedReadCases: readonly Case[] = [
         results.every(result => typeof result !== 'string' && result.reason === 'tooStale'),
       );
       assert.equal(timers.length, 0, 'no timers remain');
+    },
+  },
+  {
+    title: 'a bounded read is refused if its data becomes too old while it runs',
+    run: () => {
+      assert.equal(stuckFollower().readSlowly(500, 400), 'bounded');
+      assert.equal(stuckFollower().readSlowly(500, 600), 'tooStale');
     },
   },
 ];
