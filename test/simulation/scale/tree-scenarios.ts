@@ -128,6 +128,18 @@ export const treeScenarios: readonly ClusterScenario[] = [
     },
   },
   {
+    title: 'a source in an idle tree relays routine facts 8 at a time',
+    async holds() {
+      const cluster = await startSettled(5, 15);
+      const replies = (await cluster.record(5000)).filter(
+        ({ body }) => body.type === 'heartbeatReply',
+      );
+      // A reply also has the facts of its sender and the leader. A digest or a move can add others.
+      const longReplies = replies.filter(({ envelope }) => envelope.facts.length > 8 + 2);
+      return longReplies.length < replies.length / 10;
+    },
+  },
+  {
     title: 'the leader receives about one position report per subtree and entry',
     async holds() {
       const cluster = await startSettled(13);
