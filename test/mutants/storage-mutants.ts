@@ -239,6 +239,10 @@ export const storageMutants: readonly Mutant[] = [
     inFile(archive, '      if (gap.firstSeq !== this.lastSeq + 1) return;\n', ''),
   ),
   mutant(
+    'an archive gap is filled after a repair has replaced the archive',
+    inFile(archive, 'if (!isMissing)', 'if (gap.firstSeq < this.#manifest.firstSeq)'),
+  ),
+  mutant(
     'a partially fetched archive range is treated as complete',
     inFile(
       archive,

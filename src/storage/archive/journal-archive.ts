@@ -302,7 +302,7 @@ export class JournalArchive {
     if (followsGap) await this.#removeBefore(newFirstSeq);
   }
 
-  /** Restores a missing range of journal entries. Rejects unless the batches cover it exactly. */
+  /** Restores a range of entries. Rejects unless it is still missing and the batches cover it exactly. */
   fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
     return this.#enqueue(() => this.#fillGap(gap, batches));
   }
@@ -345,8 +345,12 @@ export class JournalArchive {
   }
 
   async #fillGap(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
-    if (gap.firstSeq < this.#manifest.firstSeq)
-      throw new Error(`journal entry ${gap.firstSeq} was dropped during its download`);
+    // Retention or a repair may have run since the caller saw the gap, and files must not overlap.
+    const isMissing = findGaps(this.#manifest, this.#files).some(
+      ({ firstSeq, lastSeq }) => firstSeq <= gap.firstSeq && gap.lastSeq <= lastSeq,
+    );
+    if (!isMissing)
+      throw new Error(`journal entries ${gap.firstSeq} to ${gap.lastSeq} are no longer missing`);
     const newFile = await this.#writeRangeFile(gap, batches);
     this.#addFile(newFile);
     for (const path of this.#corruptFiles.keys()) {

@@ -7,6 +7,7 @@ import {
   checkExtending,
   checkInterruptedTransfer,
 } from '../../storage/archive/archive-corruption.ts';
+import { replacementCases } from '../../storage/archive/replacement-cases.ts';
 import { countCrashPoints, tryCrashPoint } from '../../storage/crash-points.ts';
 import { dataDirectoryCases } from '../../storage/directory/data-directory-cases.ts';
 import { checkBitFlips } from '../../storage/log/bit-flips.ts';
@@ -39,6 +40,7 @@ export const checkers: readonly Checker[] = [
     modules: ['host', 'storage'],
     run: async () => checkGap() ?? (await checkJournalReading(60)),
   },
+  { name: 'archive replacement', modules: ['storage'], cases: () => replacementCases },
   { name: 'corrupt backups', modules: ['storage', 'formats'], run: checkBackupCorruption },
   {
     name: 'metadata crash points and bit flips',
