@@ -121,7 +121,7 @@ async function applyPartition(
   const cutAtMs = performance.now();
   for (let phase = 0; performance.now() < cutAtMs + lengthMs; phase += 1) {
     await change(scenario.blocked[phase % scenario.blocked.length] ?? '');
-    const remainingMs = cutAtMs + lengthMs - performance.now();
+    const remainingMs = Math.max(0, cutAtMs + lengthMs - performance.now());
     await wait(scenario.blocked.length > 1 ? Math.min(flapIntervalMs, remainingMs) : remainingMs);
   }
   await change('');
