@@ -88,12 +88,14 @@ export class Operator {
     const readSerialNumber = async (ordinal: number): Promise<string> => {
       const host = `gossip-raft-${ordinal}.gossip-raft.default.svc`;
       const socket = connect({ host, port: 8081, ca: this.access.ca });
-      await once(socket, 'secureConnect');
-      const { serialNumber } = socket.getPeerCertificate();
-      socket.end();
-      return serialNumber;
+      try {
+        await once(socket, 'secureConnect', { signal: AbortSignal.timeout(5000) });
+        return socket.getPeerCertificate().serialNumber;
+      } finally {
+        socket.destroy();
+      }
     };
-    // DNS can still have the address of a replaced pod.
+    // DNS can still have the address of a replaced pod, and a connection to it can hang for 70 s.
     const readAll = () => Promise.all([0, 1, 2].map(readSerialNumber)).catch(() => undefined);
     return until('the certificates of the pods', readAll, 60_000);
   }
