@@ -71,4 +71,12 @@ export const manualOutputs: Readonly<Partial<Record<Release, Readonly<Record<str
     'README.md#2': /^orders to ship: 1\n$/,
     'docs/guides/journal.md#2': /^\[ 'placed', 'paid' \]\n$/,
   },
+  '0.9.0': {
+    'README.md#1': /^event: paid\npaid orders: 1\njobs ready: \d+\n$/,
+    'docs/guides/consumers.md#1': /^added 1 job\n$/,
+    'docs/guides/consumers.md#2': /^orders to ship: 2\n$/,
+    'docs/guides/journal.md#2': /^paid\n$/,
+    'docs/guides/read-model.md#1': 'read model',
+    'docs/quick-start.md#2': /placed\nconfirmed\n$/,
+  },
 };
