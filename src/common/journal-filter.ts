@@ -79,5 +79,8 @@ export const narrowToRange = (
     Math.min(selection.lastSeq, lastSeq),
   );
 
-/** Lists show the prefix `logs/` as `logs/*`, which matches nothing when it is copied into a filter. */
+/** Names a filter in a list. Users copy the name into commands, so a prefix gets no `*`. */
+export const describeStreamFilter = ({ stream, prefix }: StreamFilter): string =>
+  stream ?? (prefix === undefined ? '(all entries)' : `${prefix} (prefix)`);
+
 export const wildcardWarning = '* is not a wildcard; a prefix such as logs/ needs none';

@@ -1,6 +1,7 @@
 import { formatTimeSpan } from '../../common/clock-skew.ts';
 import { exactLagMax } from '../../common/consumer-limits.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { describeStreamFilter } from '../../common/journal-filter.ts';
 import { decodeHolder } from '../../sdk/client/lock-holders.ts';
 import type { ConsumerStatus } from '../../sdk/client/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -21,12 +22,11 @@ export const listConsumers = (options: ClientOptions): Promise<void> =>
   });
 
 function toRow(consumer: ConsumerStatus): string[] {
-  const { name, stream, prefix, next, lag, age_ms: ageMs, error = '' } = consumer;
-  const streams = stream ?? (prefix === undefined ? '(all entries)' : `${prefix}*`);
+  const { name, next, lag, age_ms: ageMs, error = '' } = consumer;
   const age = ageMs === undefined ? '' : formatTimeSpan(ageMs);
   return [
     name,
-    streams,
+    describeStreamFilter(consumer),
     String(next || 'oldest'),
     lag > exactLagMax ? `up to ${lag}` : String(lag),
     describeState(consumer),

@@ -1,5 +1,5 @@
 import type { ResponseBody } from '../../api/calls/route-request.ts';
-import { ruleMinBytes } from '../../api/journal/trim.ts';
+import { ruleMinBytes, type TrimBody } from '../../api/journal/trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
@@ -9,7 +9,7 @@ import type { ClientOptions } from '../support/access.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { describeLimits, formatAge } from './retention-text.ts';
-import { describeTrim, isInteractive, warnFirst, warnOfPattern } from './trim.ts';
+import { describeTrim, formatEntryCount, isInteractive, warnFirst, warnOfPattern } from './trim.ts';
 
 /* `gossip-raft retention`: the rules by which the leader trims prefixes. */
 
@@ -67,11 +67,14 @@ export function setRule(prefix: string, maxAgeMs: number, options: SetOptions): 
     const isStricter = !list.rules.some(
       rule => rule.prefix === prefix && rule.max_age_ms <= maxAgeMs,
     );
+    const covered = await findEntries(api, prefix);
     const loss =
-      (isStricter ? await previewAge(api, prefix, maxAgeMs) : undefined) ??
-      previewSize(list, prefix, maxBytes);
+      covered &&
+      ((isStricter ? await previewAge(api, prefix, maxAgeMs) : undefined) ??
+        previewSize(list, prefix, covered, maxBytes));
     if (loss !== undefined && options.yes !== true)
       throw new StartupError(`${loss} at once; nothing was changed. To accept that, pass --yes`);
+    if (covered === undefined) printNotice(`no stream that starts with "${prefix}" has entries`);
     warnOfPattern({ prefix });
     await warnOfOtherNames(api, prefix);
     await api.call('PUT /v1/retention', {
@@ -116,38 +119,48 @@ function parseSize(text: string): number {
   );
 }
 
+/** Counts the entries of a prefix, or those above an age. Returns nothing if there are none. */
+async function findEntries(
+  api: Api,
+  prefix: string,
+  olderThanMs?: number,
+): Promise<TrimBody | undefined> {
+  const body = { prefix, olderThanMs, dryRun: true };
+  const found = await api.call('POST /v1/entries/trim', { body, expects: 'trimmed' });
+  return found.trimmed > 0 || found.more ? found : undefined;
+}
+
 /** Describes what an age would delete now, if anything. */
 async function previewAge(
   api: Api,
   prefix: string,
   olderThanMs: number,
 ): Promise<string | undefined> {
-  const body = { prefix, olderThanMs, dryRun: true };
-  const due = await api.call('POST /v1/entries/trim', { body, expects: 'trimmed' });
-  if (due.trimmed === 0 && !due.more) return undefined;
+  const due = await findEntries(api, prefix, olderThanMs);
+  if (due === undefined) return undefined;
   const unread = due.consumers ? ` (not yet processed by ${due.consumers.join(', ')})` : '';
-  return `an age of ${formatAge(olderThanMs)} ${describeTrim(body, due)}${unread}`;
+  return `an age of ${formatAge(olderThanMs)} ${describeTrim({ prefix, dryRun: true }, due)}${unread}`;
 }
 
-/** The size of a new prefix is unknown, but at most that of the group that holds it now. */
+/** The leader measures only groups and the largest prefixes. These bound any prefix within them. */
 function previewSize(
-  list: RetentionList,
+  { rules, rest, largest = [], measuring }: RetentionList,
   prefix: string,
+  covered: TrimBody,
   maxBytes: number | undefined,
 ): string | undefined {
-  const { rules, rest, largest = [], measuring } = list;
   if (maxBytes === undefined) return undefined;
   const parts = [
-    findLongest(rules, prefix) ?? rest,
-    largest.find(part => part.prefix.endsWith('/') && prefix.startsWith(part.prefix)),
+    findLongest(rules, prefix) ?? { prefix: '', size_bytes: rest?.size_bytes },
+    ...largest.filter(part => part.prefix.endsWith('/') && prefix.startsWith(part.prefix)),
   ];
   const excessBytes =
-    Math.min(...parts.map(part => part?.size_bytes ?? Number.POSITIVE_INFINITY)) - maxBytes;
+    Math.min(...parts.map(part => part.size_bytes ?? Number.POSITIVE_INFINITY)) - maxBytes;
+  if (!measuring && (excessBytes <= 0 || !Number.isFinite(excessBytes))) return undefined;
   const subject = `a size of ${formatBytes(maxBytes)} would trim`;
-  if (measuring) return `${subject} the entries beyond it, which the leader has not measured yet,`;
-  return excessBytes > 0 && Number.isFinite(excessBytes)
+  return !measuring && parts.some(part => part.prefix === prefix)
     ? `${subject} up to ${formatBytes(excessBytes)} of the oldest entries`
-    : undefined;
+    : `the size of "${prefix}" (${formatEntryCount(covered)}) is not measured yet, and ${subject} any excess`;
 }
 
 /** A prefix is plain text, so `log` also covers `logistics/7`. */

@@ -79,12 +79,12 @@ const lacksDryRuns = (error: unknown): boolean =>
   (error instanceof ClusterError && error.code === 'level') ||
   (error instanceof RequestProblem && error.code === 'wrongShape');
 
-export function describeTrim(
-  { stream, prefix, dryRun }: TrimRequest,
-  { trimmed, streams, more, first_kept: firstKept, last }: TrimBody,
-): string {
-  const amount = `${more ? 'more than ' : ''}${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}`;
-  const action = `${dryRun ? 'would trim' : 'trimmed'} ${amount}`;
+export const formatEntryCount = ({ trimmed, more }: TrimBody): string =>
+  `${more ? 'more than ' : ''}${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}`;
+
+export function describeTrim({ stream, prefix, dryRun }: TrimRequest, result: TrimBody): string {
+  const { streams, first_kept: firstKept, last } = result;
+  const action = `${dryRun ? 'would trim' : 'trimmed'} ${formatEntryCount(result)}`;
   if (stream !== undefined) return `${action} of the stream "${stream}"`;
   if (prefix !== undefined)
     return `${action} of ${streams} ${streams === 1 ? 'stream' : 'streams'} with the prefix "${prefix}"`;

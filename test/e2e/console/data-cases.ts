@@ -185,6 +185,7 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     );
     await tab.follow('Journal', 'Consumers');
     await tab.row('Consumers', 'no currency').waitFor();
+    await tab.row('Consumers', 'orders/ (prefix)').waitFor();
     await api('POST /v1/locks/consumers:billing/acquire', { holder: 'worker', ttl: 600 });
     await tab.row('Consumers', /failing|stuck/).waitFor();
     await tab.review('consumers');

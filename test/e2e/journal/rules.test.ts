@@ -40,6 +40,23 @@ test.serial('each command says which rule will delete what', async t => {
   t.regex(await print('retention remove mail/'), /whole journal will keep .* only for 7 days/);
 });
 
+test.serial('the preview of a size does not count the entries of other prefixes', async t => {
+  const { log, print } = await start(t);
+  await log.append(lines(3000), { stream: 'logs/web/1' });
+  await log.append(lines(2), { stream: 'logs/db/1' });
+  const setSize = (prefix: string) => print(`retention set ${prefix} 7d --max-size 1M`);
+  for (const prefix of ['log/', 'logs/mail/', 'logs/*'])
+    t.regex(
+      await setSize(prefix),
+      /^(?!.*trim)(?=.*no stream that starts with).*now keep/s,
+      prefix,
+    );
+  t.regex(await setSize('logs/*'), /not a wildcard/);
+  t.regex(await setSize('logs/db/'), /"logs\/db\/" \(2 entries\) is not measured.*pass --yes/);
+  t.regex(await setSize('logs/web/'), /\(3000 entries\) is not measured.*pass --yes/);
+  await until('the size', async () => /up to 1.9\d* MiB .*pass --yes/.test(await setSize('logs/')));
+});
+
 test.serial(
   'the list and the metrics show the groups, and a running consumer hears of its loss',
   async t => {
@@ -66,7 +83,10 @@ test.serial(
     t.like(errors, [{ code: 'forgotten' }, undefined]);
 
     t.regex(await print('trim --before 1803 --dry-run'), /trim 601 entries.*rules keep: "logs\/"/s);
-    t.regex(await print('consumer list'), /index .* missed entries from 2 to 1202/);
+    t.regex(
+      await print('consumer list'),
+      /index +logs\/ \(prefix\) .* missed entries from 2 to 1202/,
+    );
     await until('doctor', async () => /had not processed: index/.test(await print('doctor')));
     t.regex(
       await print('retention list'),

@@ -1,5 +1,6 @@
 import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
 import { exactLagMax } from '../../../common/consumer-limits.ts';
+import { describeStreamFilter } from '../../../common/journal-filter.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatCount, formatDuration, none } from '../../model/format.ts';
 import { linkTo } from '../../state/location.ts';
@@ -31,7 +32,7 @@ const consumerColumns: Column<Consumer>[] = [
     title: 'Stream or prefix',
     kind: 'text',
     isOptional: true,
-    cell: ({ stream, prefix = '' }) => <Name text={stream ?? `${prefix}*`} />,
+    cell: consumer => <Name text={describeStreamFilter(consumer)} />,
   },
   { title: 'State', cell: consumer => <StateBadge state={describeState(consumer)} /> },
   { title: 'Next entry', kind: 'number', isOptional: true, cell: ({ next }) => next || 'oldest' },
