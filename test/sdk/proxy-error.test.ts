@@ -12,6 +12,18 @@ test("a proxy's refusal is an outage with any status, once a gateway has respond
   t.like(toError(404, '{"code":"jobNotFound"}', request), { code: 'jobNotFound' });
 });
 
+test('a gateway that keeps responding stays known, however many others are recorded', t => {
+  const url = 'http://busy.test';
+  const otherUrls = Array.from({ length: 3000 }, (_, index) => `http://gateway-${index}.test`);
+  const forgottenAfter = otherUrls.filter(otherUrl => {
+    recordGateway(url);
+    recordGateway(otherUrl);
+    return !isTransient(toError(404, 'page', { url }));
+  });
+  t.deepEqual(forgottenAfter, []);
+  t.like(toError(404, 'page', { url: 'http://gateway-0.test' }), { code: 'notUnderstood' });
+});
+
 test("a proxy's size limit is tooLarge, and names the proxy", t => {
   const [url, large] = ['http://limit.test', 'x'.repeat(2000)];
   recordGateway(url);

@@ -20,6 +20,8 @@ const knownGateways = new Set<string>();
 
 /** Records that a gateway has responded at this base URL. */
 export function recordGateway(url: string): void {
+  // This moves the URL to the end, so that the one that was silent for longest is forgotten first.
+  knownGateways.delete(url);
   if (knownGateways.add(url).size <= knownGatewaysMax) return;
   const [oldestUrl = url] = knownGateways;
   knownGateways.delete(oldestUrl);
