@@ -234,13 +234,11 @@ export class ClusterClient {
     );
   }
 
-  /** Reads a linearizable page of journal entries, without gaps. */
+  /** Reads a page of journal entries, without gaps. It is linearizable unless it is `bounded`. */
   async readEntries(range: LeaderRange, timeoutMs: number): Promise<JournalPage> {
     this.#argumentChecks?.readEntries(range, timeoutMs);
-    const servers = this.servers.map(({ id }) => id);
     return await readJournal(
       this.#selectedLink.calls,
-      servers,
       { ...range, token: this.#forwardedToken },
       capTimeout(timeoutMs),
     );

@@ -52,6 +52,10 @@ export type ReadOptions = ConsistencyOptions & {
   readonly minIndex: number;
   /** How long to wait for `minIndex` and for a turn. The default and maximum is 10 seconds. */
   readonly waitMaxMs?: number;
+  /** Limits the wait for `minIndex` further, unless it is 0. */
+  readonly lagMaxMs?: number;
+  /** A journal page of this size or more is returned without its entries, unless it is 0. */
+  readonly withheldPageBytes?: number;
   /** Called on the state that serves the query. If it returns false, the query does not run. */
   readonly isAllowed?: () => boolean;
 };
@@ -156,7 +160,7 @@ export class QueryExecutor {
     // Do not keep the client waiting for an entry only to reject its read then.
     const diverged = mustWait ? rejectIfDiverged(this.#context) : undefined;
     if (diverged !== undefined) return { answer: undefined, refused: diverged };
-    if (mustWait && !(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
+    if (mustWait && !(await this.#hasApplied(options.minIndex, getLagMaxMs(options)))) {
       const { appliedIndex } = this.#context.applyLoop.state;
       return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
     }
@@ -190,7 +194,7 @@ export class QueryExecutor {
       answer:
         options.isAllowed?.() === false
           ? undefined
-          : this.#execute(name, query, receivedAtMs, options.waitMaxMs),
+          : this.#execute(name, query, receivedAtMs, options),
     }));
     if ('refused' in readResult) return { answer: undefined, refused: readResult.refused };
     const readAtMs = this.#context.host.now();
@@ -235,7 +239,7 @@ export class QueryExecutor {
     name: Name,
     query: QueryFields<Name>,
     receivedAtMs: number,
-    waitMaxMs: number | undefined,
+    { waitMaxMs, withheldPageBytes }: ReadOptions,
   ): () => unknown {
     const upgradeMessage = describeUpgrade(this.#context);
     if (upgradeMessage !== undefined) {
@@ -243,7 +247,7 @@ export class QueryExecutor {
         throw new UpgradingError(upgradeMessage);
       };
     }
-    const journalRead = this.#startJournalRead(name, query);
+    const journalRead = this.#startJournalRead(name, query, withheldPageBytes);
     if (journalRead !== undefined) return journalRead;
     if (name === 'services.duties') {
       const assignments = this.#readAssignments(query as QueryFields<'services.duties'>);
@@ -366,7 +370,11 @@ export class QueryExecutor {
   }
 
   /** Returns undefined for a query that does not depend on the journal's files. */
-  #startJournalRead(name: QueryName, query: unknown): (() => unknown) | undefined {
+  #startJournalRead(
+    name: QueryName,
+    query: unknown,
+    withheldPageBytes = 0,
+  ): (() => unknown) | undefined {
     const { dates } = this.#context;
     const sources = this.#journalSources;
     switch (name) {
@@ -380,7 +388,7 @@ export class QueryExecutor {
       }
       case 'journal.select':
       case 'journal.selectStreams':
-        return startSelect(sources, query as SelectRequest);
+        return startSelect(sources, query as SelectRequest, withheldPageBytes);
       case 'journal.usage':
         return () => this.#context.groups.describe();
       case 'journal.planTrim':
@@ -415,6 +423,9 @@ function effectiveConsistency(name: QueryName, options: ConsistencyOptions): Con
   if (name !== 'leases.keepAlive' || provesLeadership) return options;
   return { ...options, consistency: 'lease' };
 }
+
+const getLagMaxMs = ({ lagMaxMs, waitMaxMs }: ReadOptions): number | undefined =>
+  lagMaxMs ? Math.min(lagMaxMs, waitMaxMs ?? lagMaxMs) : waitMaxMs;
 
 function toRejection(error: unknown): ReadRejection {
   if (error instanceof QueryRefused) return fromQueryError(error);

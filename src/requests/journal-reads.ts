@@ -22,13 +22,16 @@ export async function readEntryPage(
   timeoutMs: number,
 ): Promise<Buffer> {
   const { server, order, grouped: isGrouped, since: sinceMs, until: untilMs } = query;
-  const { limit, stream, prefix, history, consistency } = query;
+  const { limit, stream, prefix, history, consistency, maxStalenessMs, minIndex } = query;
   const isDescending = order === 'descend';
   const { from = isDescending ? Number.MAX_SAFE_INTEGER : 1 } = query;
   const range = { from, limit, stream, prefix, history, sinceMs, untilMs, isDescending, isGrouped };
   return server === undefined
     ? serializePage(
-        await client.readEntries(Object.assign(range, { consistency }), timeoutMs),
+        await client.readEntries(
+          Object.assign(range, { consistency, maxStalenessMs, minIndex }),
+          timeoutMs,
+        ),
         false,
       )
     : serializePage(await client.readEntriesAt(server, range, timeoutMs), true);

@@ -7,6 +7,7 @@ import { type Mutant, seedOnlyFocuses } from './mutant.ts';
 export const suites = {
   access: () => import('./checkers/access.ts'),
   core: () => import('./checkers/core.ts'),
+  regions: () => import('./checkers/regions.ts'),
   restore: () => import('./checkers/restore.ts'),
   retention: () => import('./checkers/retention.ts'),
   slowness: () => import('./checkers/slowness.ts'),
@@ -58,6 +59,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   discovery: 'discovery',
   legacy: 'machines',
   limits: 'limits',
+  regions: 'regions',
   restore: 'restore',
   retention: 'retention',
   slowness: 'slowness',

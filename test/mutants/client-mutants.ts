@@ -24,7 +24,7 @@ export const clientMutants: readonly Mutant[] = [
     inFile(
       'sdk/session/gateway-pool.ts',
       "'idempotency-key': idempotencyKey",
-      "'idempotency-key': idempotencyKey + this.#index",
+      "'idempotency-key': idempotencyKey + this.#url",
     ),
   ),
   clientMutant(

@@ -34,6 +34,7 @@ import { livenessMutants } from './liveness-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import { midEntryMutants } from './mid-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
+import { nearReadMutants } from './near-read-mutants.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
 import { promiseMutants } from './promise-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
@@ -114,6 +115,7 @@ export const mutants: readonly Mutant[] = [
   ...retentionMutants,
   ...deletionMutants,
   ...relayMutants,
+  ...nearReadMutants,
   ...optimizationMutants,
   ...storageMutants,
   ...streamMutants,

@@ -6,6 +6,8 @@ const requiredCoverage = [
   'reader of an unknown history',
   'reader past the shared history',
   'reader within the shared history',
+  'reader told of a restore',
+  'page served by a follower',
   'crashed between effects',
   'snapshotInstalled',
 ];

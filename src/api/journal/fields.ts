@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { LeaderRange } from '../../client/read/select-entries.ts';
 import { awaitedConsumersMax, consumerWaitMaxMs } from '../../common/consumer-limits.ts';
 import {
   consumerNameRule,
@@ -9,6 +10,7 @@ import {
   streamNameRule,
 } from '../../common/journal-filter.ts';
 import { booleanParam, customParam, integerParam, pageLimitParam } from '../core/fields.ts';
+import { checkReadOptions, readOptionFields, stalenessMaxMs } from '../kv/key-parameters.ts';
 
 /* The journal's parameters and fields, which routes, transactions and the gRPC transport share. */
 
@@ -73,6 +75,20 @@ export const appendQuery = z
   })
   .superRefine(checkAppendTarget);
 
+function checkBoundedFields(
+  {
+    consistency,
+    maxStalenessMs,
+    minIndex,
+  }: Pick<LeaderRange, 'consistency' | 'maxStalenessMs' | 'minIndex'>,
+  context: z.RefinementCtx,
+): void {
+  checkReadOptions({ consistency, maxStalenessMs }, context);
+  if (minIndex === undefined || consistency === 'bounded') return;
+  const message = 'but only consistency=bounded accepts it';
+  context.addIssue({ code: 'custom', path: ['minIndex'], message });
+}
+
 const tailFields = {
   from: seqParam(1).optional(),
   history: historyName.optional(),
@@ -89,10 +105,13 @@ export const pageQuery = z
     order: z.enum(['ascend', 'descend']).default('ascend'),
     limit: integerParam({ min: 1, max: pageMaxEntries }).default(defaultPageEntries),
     grouped: booleanParam().default(false),
-    consistency: z.enum(['lease', 'quorum']).optional(),
+    consistency: z.enum(['lease', 'quorum', 'bounded']).optional(),
+    maxStalenessMs: readOptionFields.maxStalenessMs,
+    minIndex: readOptionFields.minIndex,
     server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
   })
   .superRefine(checkStreamFilter)
+  .superRefine(checkBoundedFields)
   .refine(({ since, until }) => since === undefined || until === undefined || since <= until, {
     path: ['until'],
     error: 'which is earlier than "since"',
@@ -119,10 +138,15 @@ const awaitedConsumer = z
     history: historyName.optional(),
   })
   .superRefine(checkStreamFilter);
-export const consumerWaitSchema = z.strictObject({
-  consumers: z.array(awaitedConsumer).min(1).max(awaitedConsumersMax),
-  waitMs: z.int().min(0).max(consumerWaitMaxMs),
-});
+export const consumerWaitSchema = z
+  .strictObject({
+    consumers: z.array(awaitedConsumer).min(1).max(awaitedConsumersMax),
+    waitMs: z.int().min(0).max(consumerWaitMaxMs),
+    consistency: z.enum(['lease', 'bounded']).optional(),
+    maxStalenessMs: z.int().min(1).max(stalenessMaxMs).optional(),
+    minIndex: z.int().min(1).optional(),
+  })
+  .superRefine(checkBoundedFields);
 export type ConsumerWait = z.output<typeof consumerWaitSchema>;
 
 const eventSeq = seqParam(0);

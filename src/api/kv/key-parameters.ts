@@ -10,7 +10,7 @@ import { customParam, hasLoneSurrogate, integerParam } from '../core/fields.ts';
 import { RequestProblem } from '../core/problem.ts';
 
 const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;
-const stalenessMaxMs = 24 * 60 * 60 * 1000;
+export const stalenessMaxMs = 24 * 60 * 60 * 1000;
 
 /** Validates a key and returns its UTF-8 bytes. Throws `badParameter` if it is invalid. */
 export function parseKey(text: string): ByteString {
@@ -69,7 +69,10 @@ export const readOptionFields = {
 export const revisionField = () => integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER });
 
 /** Rejects contradictory read options. */
-export function checkReadOptions(readOptions: ReadOptions, context: z.RefinementCtx): void {
+export function checkReadOptions(
+  readOptions: { readonly [Name in keyof ReadOptions]?: ReadOptions[Name] | undefined },
+  context: z.RefinementCtx,
+): void {
   const { consistency, maxStalenessMs, server } = readOptions;
   const reject = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });

@@ -85,7 +85,8 @@ export const journalGroup = {
         grouped:
           'In ascending order, return the entries of a batch as one item whose `data` is an array.',
         consistency:
-          '`lease` saves the round trip to a majority. By default, a page that may include the newest entry is a `quorum` read.',
+          '`lease` saves the round trip to a majority. By default, a page that may include the newest entry is a `quorum` read. `bounded` lets a follower that is nearer than the leader answer alone.',
+        minIndex: 'With `consistency=bounded`, a log index that the follower must have applied.',
         server: "Read this server's own copy, which may be stale.",
       },
       responses: ({ entryPage }) => ({ 200: entryPage }),
@@ -125,6 +126,10 @@ export const journalGroup = {
         consumers:
           'Each has its filter, its stored position `next`, and the first unread entry `from`.',
         waitMs: 'The longest time to wait.',
+        consistency:
+          '`bounded` waits at a follower that is nearer than the leader. Defaults to `lease`.',
+        minIndex:
+          'With `bounded`, the `index` of the latest transaction that moved one of the consumers.',
       },
       responses: ({ awaitedConsumers }) => ({ 200: awaitedConsumers }),
     },

@@ -143,7 +143,9 @@ export const clientArgumentChecks = {
   readEntries: createArgumentCheck('ClusterClient.readEntries', {
     range: optionsSchema({
       ...journalRangeFields,
-      consistency: z.enum(['lease', 'quorum']).optional(),
+      consistency: z.enum(['lease', 'quorum', 'bounded']).optional(),
+      maxStalenessMs: z.number().min(0).optional(),
+      minIndex: integerSchema(0).optional(),
     }),
     timeoutMs: timeoutSchema,
   }),

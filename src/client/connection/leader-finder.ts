@@ -10,7 +10,7 @@ import { createNoLeaderError, type LeaderSearch } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-/** Timeout of the first search, which does not wait for an election. */
+/** The shortest timeout of the first search, which does not wait for an election. */
 const probeTimeoutMs = 300;
 /**
  * How long to keep waiting after a server reports that it is the leader, in case it has been
@@ -92,6 +92,7 @@ export class LeaderFinder {
     const probed =
       this.#lastSearch?.responded.length === 0 ? this.#directory.connections : connections;
     const reports = await probeAll(probed, this.#nextBackoffMs(), {
+      roundTripMs: Math.max(0, ...probed.map(one => this.#directory.nearest.getRoundTripMs(one))),
       probe: (connection, longPollMs) => this.#probe(connection, longPollMs),
       // Over a long round trip, every response to a long poll misses its search.
       onLateResult: results => this.leader === undefined && this.#tryOtherPaths(results),
@@ -125,7 +126,11 @@ export class LeaderFinder {
   #tryOtherPaths(reports: readonly ProbeResult[]): void {
     const { addresses, connections } = this.#directory;
     const direct = reports.filter(({ connection }) => connection.path.relays.length === 0);
+    const hasResponded = (id: string | undefined): boolean =>
+      reports.some(report => report.id === id);
     for (const path of chooseRelayPaths(direct, this.#fallbackIndex)) {
+      // It has responded through a relay. Another change of path would only end its calls.
+      if (hasResponded(path.at(-1))) continue;
       const relays = path
         .slice(0, -1)
         .flatMap(id => addresses.find(address => address.id === id) ?? []);
@@ -133,8 +138,7 @@ export class LeaderFinder {
     }
     // The relays may have failed while the direct link has healed.
     for (const { id, path } of connections)
-      if (path.relays.length > 0 && !reports.some(report => report.id === id))
-        void path.tryPath([]);
+      if (path.relays.length > 0 && !hasResponded(id)) void path.tryPath([]);
   }
 
   #probe(connection: ServerConnection, longPollMs: number): Promise<DescribeReply> {
@@ -158,6 +162,8 @@ export class LeaderFinder {
 }
 
 type Prober = {
+  /** The usual round trip to the farthest server, which must not count as silent. */
+  readonly roundTripMs: number;
   probe(connection: ServerConnection, longPollMs: number): Promise<DescribeReply>;
   /** Receives all results so far, whenever a server responds after the search has ended. */
   onLateResult(results: readonly ProbeResult[]): void;
@@ -170,10 +176,11 @@ type Prober = {
 function probeAll(
   connections: readonly ServerConnection[],
   minDurationMs: number,
-  { probe, onLateResult }: Prober,
+  { roundTripMs, probe, onLateResult }: Prober,
 ): Promise<readonly ProbeResult[]> {
   const longPollMs = minDurationMs === 0 ? 0 : Math.max(electionWaitMs, minDurationMs);
-  const timeoutMs = longPollMs === 0 ? probeTimeoutMs : longPollMs + responseMarginMs;
+  const timeoutMs =
+    longPollMs === 0 ? Math.max(probeTimeoutMs, 1.5 * roundTripMs) : longPollMs + responseMarginMs;
   return new Promise(resolve => {
     const results: ProbeResult[] = [];
     let hasEnded = false;

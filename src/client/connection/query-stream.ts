@@ -8,6 +8,7 @@ import type { QueriesReply__Output as QueriesReply } from '../../transport/gener
 import type { QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import type { QueryRequest } from '../../transport/generated/gossipraft/QueryRequest.ts';
+import { countMissingBytes } from '../../transport/grpc/internals.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 import { closedError } from './no-leader-error.ts';
 
@@ -15,13 +16,18 @@ export type Query = Omit<QueryRequest, keyof NamedCluster>;
 type Call = ClientDuplexStream<QueriesRequest, QueriesReply>;
 type PendingQuery = {
   readonly query: Query;
+  readonly startedAtMs: number;
+  /** The server drops a reply that it cannot send by then. */
   readonly deadlineMs: number;
-  readonly timer: Timer;
+  readonly endsAtMs: number;
+  timer: Timer;
   resolve(reply: QueryReply): void;
   reject(error: Error): void;
 };
 
 const inlineResultMaxBytes = 4096;
+/** A reply that has not grown for this long is no longer arriving. */
+const stallMs = 1000;
 
 const getResultBytes = ({ reply }: NumberedReply): number => reply?.answer?.fields?.length ?? 0;
 
@@ -37,22 +43,36 @@ export class QueryStream {
   #lastId = 0;
   #call: Call | undefined;
   #isClosed = false;
+  #messageCount = 0;
+  /** The start of the newest query that has its reply. */
+  #answeredStartMs = Number.NEGATIVE_INFINITY;
 
   constructor(open: () => Call, cluster: () => NamedCluster) {
     this.#openCall = open;
     this.#getCluster = cluster;
   }
 
-  /** Rejects with a ServiceError when the stream is lost; with an Error when time runs out. */
-  query(query: Query, timeoutMs: number): Promise<QueryReply> {
+  /**
+   * Rejects with a ServiceError when the stream is lost; with an Error when time runs out. While
+   * replies are arriving on a slow link, the query may outlast `timeoutMs`, up to `maxMs`.
+   */
+  query(query: Query, timeoutMs: number, maxMs = timeoutMs): Promise<QueryReply> {
     if (this.#isClosed) return Promise.reject(closedError());
     return new Promise((resolve, reject) => {
       this.#lastId += 1;
       const id = this.#lastId;
-      const expire = (): void => this.#takePending(id)?.reject(new Error('the query timed out'));
-      const timer = system.setTimeout(expire, timeoutMs);
-      const deadlineMs = system.now() + timeoutMs;
-      this.#pendingQueries.set(id, { query, deadlineMs, timer, resolve, reject });
+      const timer = system.setTimeout(() => this.#expire(id), timeoutMs);
+      const startedAtMs = system.now();
+      const [deadlineMs, endsAtMs] = [startedAtMs + timeoutMs, startedAtMs + maxMs];
+      this.#pendingQueries.set(id, {
+        query,
+        startedAtMs,
+        deadlineMs,
+        endsAtMs,
+        timer,
+        resolve,
+        reject,
+      });
       if (this.#unsentIds.push(id) === 1) system.setImmediate(() => this.#send());
     });
   }
@@ -63,6 +83,21 @@ export class QueryStream {
     this.#call = undefined;
     for (const id of [...this.#pendingQueries.keys()]) this.#takePending(id)?.reject(closedError());
     call?.cancel();
+  }
+
+  /** Another attempt would only queue its reply behind this one, or compete for the same link. */
+  #expire(id: number, previousProgress?: string): void {
+    const pending = this.#pendingQueries.get(id);
+    if (pending === undefined) return;
+    const missingBytes = countMissingBytes(this.#call);
+    const progress = `${this.#messageCount} ${missingBytes}`;
+    const isArriving = missingBytes > 0 && progress !== previousProgress;
+    // Replies keep their order, so one that the server has sent precedes those to such queries.
+    const wasDropped = this.#answeredStartMs > pending.deadlineMs;
+    const waitMs = Math.min(stallMs, pending.endsAtMs - system.now());
+    if (isArriving && !wasDropped && waitMs >= 1)
+      pending.timer = system.setTimeout(() => this.#expire(id, progress), waitMs);
+    else this.#takePending(id)?.reject(new Error('the query timed out'));
   }
 
   #send(): void {
@@ -81,6 +116,7 @@ export class QueryStream {
   #connect(): Call {
     const call = this.#openCall();
     call.on('data', ({ replies }: QueriesReply) => {
+      this.#messageCount += 1;
       const large: NumberedReply[] = [];
       for (const reply of replies) {
         if (getResultBytes(reply) > inlineResultMaxBytes) large.push(reply);
@@ -105,6 +141,7 @@ export class QueryStream {
 
   #resolveQuery({ id, reply, failure }: NumberedReply): void {
     const pendingQuery = this.#takePending(id);
+    this.#answeredStartMs = Math.max(this.#answeredStartMs, pendingQuery?.startedAtMs ?? 0);
     if (reply !== null) pendingQuery?.resolve(reply);
     else pendingQuery?.reject(new Error(failure ?? 'the server sent an empty reply to the query'));
   }

@@ -10,12 +10,7 @@ import { appendCause, closedError } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-const attemptTimeoutMs = 1000;
-/** How long a server that failed to respond stays at the end of the round-robin order. */
-const unresponsivePenaltyMs = 10_000;
-
-/** A client spreads its reads over this many servers, so that it need not connect to all. */
-const readServersMax = 7;
+export const attemptTimeoutMs = 1000;
 
 /** Sends a request to one server, or with retries to any server or to the leader. */
 export class ServerCalls {
@@ -24,11 +19,6 @@ export class ServerCalls {
   /** The server that most recently responded as leader. */
   #leader: string | undefined;
   readonly #getLeaderHint: () => string | undefined;
-  #roundRobinIndex = 0;
-  /** Selects this client's read servers in a large cluster, as a fraction of the member list. */
-  readonly #readOffset = system.random();
-  /** For each unresponsive server, the time until which it is tried last. */
-  readonly #unresponsiveUntil = new Map<string, number>();
 
   /** `hint` returns the ID of the last known leader, which is tried before searching for one. */
   constructor(
@@ -58,7 +48,7 @@ export class ServerCalls {
   }
 
   /**
-   * Tries each server in turn until one serves the request. The first server that
+   * Tries each server, nearest first, until one serves the request. The first server that
    * did not respond in time then gets the rest of the timeout.
    */
   async callAny<Reply extends { refused?: Refused | null }>(
@@ -68,7 +58,7 @@ export class ServerCalls {
     const deadline = getWholeMs() + timeoutMs;
     await this.#directory.identify();
     let refusal: Refused | undefined;
-    const servers = this.#rotateServers();
+    const servers = this.#directory.nearest.list('any');
     const attempts = [...servers];
     for (const [index, connection] of attempts.entries()) {
       const remainingMs = deadline - getWholeMs();
@@ -78,9 +68,7 @@ export class ServerCalls {
       const reply = await send(connection, attemptLimitMs).catch(() => undefined);
       const mayRepeat = attempts.length === servers.length;
       if (mayRepeat && hasWaitedSince(sentAtMs, attemptLimitMs)) attempts.push(connection);
-      if (reply === undefined)
-        this.#unresponsiveUntil.set(connection.id, system.now() + unresponsivePenaltyMs);
-      else this.#unresponsiveUntil.delete(connection.id);
+      this.#directory.nearest.recordRead(connection, reply !== undefined);
       if (reply !== undefined && !reply.refused) return reply;
       refusal = reply?.refused ?? refusal;
       if (isDenial(refusal)) break;
@@ -92,22 +80,35 @@ export class ServerCalls {
     );
   }
 
-  /** Orders the servers round-robin to spread load, with unresponsive servers last. */
-  #rotateServers(): readonly ServerConnection[] {
-    const { connections } = this.#directory;
-    const { length } = connections;
-    this.#roundRobinIndex = (this.#roundRobinIndex + 1) % Math.min(length, readServersMax);
-    const offset = length > readServersMax ? Math.floor(this.#readOffset * length) : 0;
-    const first = (offset + this.#roundRobinIndex) % length;
-    const rotatedServers = [...connections.slice(first), ...connections.slice(0, first)];
-    if (this.#unresponsiveUntil.size === 0) return rotatedServers;
-    const nowMs = system.now();
-    const isUnresponsive = ({ id }: ServerConnection): boolean =>
-      (this.#unresponsiveUntil.get(id) ?? 0) > nowMs;
-    return [
-      ...rotatedServers.filter(server => !isUnresponsive(server)),
-      ...rotatedServers.filter(isUnresponsive),
-    ];
+  /** Returns a server with current data that is clearly nearer than the last known leader. */
+  findNearerThanLeader(): string | undefined {
+    return this.#directory.nearest.findNearerThan(this.#getLeaderHint() ?? this.#leader)?.id;
+  }
+
+  /** Makes one attempt at a server in place of the leader. One that is silent or behind is avoided. */
+  async callInsteadOfLeader<Reply extends { refused?: Refused | null }>(
+    server: string,
+    send: (connection: ServerConnection) => Promise<Reply>,
+  ): Promise<Reply> {
+    const { nearest } = this.#directory;
+    return await this.callServer(server, async connection => {
+      const reply = await send(connection).catch((error: unknown) => {
+        nearest.recordRead(connection, false);
+        throw error;
+      });
+      if (reply.refused?.reason === 'REFUSAL_TOO_STALE') nearest.recordLag(connection);
+      return reply;
+    });
+  }
+
+  /** The ID of the cluster that requests now go to. */
+  get clusterId(): string {
+    return this.#directory.cluster.clusterId;
+  }
+
+  /** The IDs of all servers, nearest first. */
+  listServers(): string[] {
+    return this.#directory.nearest.list('current').map(({ id }) => id);
   }
 
   /**

@@ -117,14 +117,15 @@ export class ServerConnection {
     );
   }
 
-  async query(query: Query, timeoutMs: number): Promise<QueryReply> {
+  /** A reply that is arriving may take up to `maxMs`. */
+  async query(query: Query, timeoutMs: number, maxMs = timeoutMs): Promise<QueryReply> {
     // A joining server has no credentials yet, so it cannot open the query stream.
     const fitsStream =
       query.name !== 'auth.invitation' && (query.fields?.length ?? 0) <= streamedQueryMaxBytes;
     const timeLeftMs = startTimeLimit(timeoutMs);
     if (fitsStream && system.now() >= this.#unaryUntilMs) {
       try {
-        return await this.#queryStream.query(query, timeoutMs);
+        return await this.#queryStream.query(query, timeoutMs, maxMs);
       } catch (error) {
         const refused = readAccessStatus(error);
         if (refused !== undefined) return { refused };

@@ -5,10 +5,13 @@ import { system } from '../../common/platform/system.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import type { Description__Output as Description } from '../../transport/generated/gossipraft/Description.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import type { Readiness } from '../../transport/local/local-server.ts';
 import { readConfig } from '../../transport/wire/gossip.ts';
 import { ClientCredentials, type ClientSecurity } from './client-credentials.ts';
 import { ClusterIdentity, type NamedCluster } from './cluster-identity.ts';
+import { NearestServers } from './nearest-servers.ts';
 import { closedError } from './no-leader-error.ts';
 import { type ServerAddress, ServerConnection, type Shortcuts } from './server-connection.ts';
 
@@ -31,14 +34,13 @@ type DirectoryEntry = {
  */
 export class ServerDirectory {
   readonly credentials: ClientCredentials | undefined;
+  readonly nearest: NearestServers;
   readonly #clusterIdentity: ClusterIdentity;
   readonly #shortcuts: Shortcuts;
   #seedServers: readonly ServerAddress[];
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
   #pollIndex = 0;
-  /** The connections whose latest poll has no response. */
-  readonly #silent = new WeakSet<ServerConnection>();
   /** It grows only while no server responds, so that a dead one delays no request for longer. */
   readonly #pollTimeout = new GrowingTimeout(pollTimeoutMs);
   /** Polls since the last one that a member answered. */
@@ -58,6 +60,7 @@ export class ServerDirectory {
     this.#shortcuts = shortcuts;
     this.credentials = security && new ClientCredentials(security, forwardingStore);
     this.#clusterIdentity = new ClusterIdentity(clusterName);
+    this.nearest = new NearestServers(this, shortcuts.localServer);
     this.#seedServers = seeds;
     this.#entries = seeds.map(address => this.#connect(address));
   }
@@ -78,15 +81,6 @@ export class ServerDirectory {
 
   get(serverId: string | undefined): ServerConnection | undefined {
     return this.#entries.find(({ connection }) => connection.id === serverId)?.connection;
-  }
-
-  /** Returns the server in this process, or else a random one that is not known to be silent. */
-  pickResponsive(): string | undefined {
-    const responsive = this.connections.filter(connection => !this.#silent.has(connection));
-    return (
-      this.#shortcuts.localServer?.id ??
-      responsive[Math.floor(system.random() * responsive.length)]?.id
-    );
   }
 
   /** The cluster name and ID to send with requests. */
@@ -145,9 +139,21 @@ export class ServerDirectory {
     let turn = 0;
     this.#stopPolling = startPolling(pollIntervalMs, () => {
       turn += 1;
-      if (turn % localPollPeriod === 0 || !this.#agreesWithLocalServer())
+      const { candidates } = this.nearest;
+      if (turn % localPollPeriod === 0 || candidates.length > 0 || !this.#agreesWithLocalServer())
         this.#pollNext().catch(() => undefined);
+      const voters = this.voterConnections;
+      const nonVoters = candidates.filter(connection => !voters.includes(connection));
+      const nonVoter = nonVoters[turn % nonVoters.length];
+      if (nonVoter !== undefined) void this.measure(nonVoter);
     });
+  }
+
+  /** Polls a server out of turn, for its distance and readiness. */
+  async measure(connection: ServerConnection): Promise<void> {
+    await this.#poll(connection, this.voterConnections).catch(() =>
+      this.nearest.recordFailedPoll(connection),
+    );
   }
 
   close(): void {
@@ -178,6 +184,7 @@ export class ServerDirectory {
       const existingEntry = previousEntries.find(entry => isSameServer(entry.address, address));
       return existingEntry === undefined ? this.#connect(address) : { ...existingEntry, address };
     });
+    this.nearest.reset();
     for (const entry of previousEntries) {
       if (this.get(entry.address.id) === entry.connection) continue;
       system.setTimeout(() => entry.connection.close(), closeGraceMs).unref();
@@ -263,12 +270,16 @@ export class ServerDirectory {
     // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
     // Its cluster ID must then not count towards the majority.
     const hasIdentity = this.#clusterIdentity.isKnown;
-    this.#silent.add(connection);
-    const { description, refused } = await connection.describe(this.#pollTimeout.ms, {
-      isBrief: true,
-    });
-    this.#silent.delete(connection);
+    const sentAtMs = system.now();
+    const { description, refused } = await connection
+      .describe(this.#pollTimeout.ms, { isBrief: true })
+      .catch((error: unknown) => {
+        this.nearest.recordFailedPoll(connection);
+        throw error;
+      });
     const config = description?.config ? readConfig(description.config) : undefined;
+    const readiness = readReadiness(connection.id, description, config);
+    this.nearest.recordPoll(connection, readiness, system.now() - sentAtMs);
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
     if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);
     this.#updateClusterId(deciders, false);
@@ -295,6 +306,17 @@ export class ServerDirectory {
       ),
     };
   }
+}
+
+/** A server up to 0.9.0 reports no readiness, but its membership shows whether it has joined. */
+function readReadiness(
+  serverId: string,
+  description: Description | null | undefined,
+  config: Config | undefined,
+): Readiness {
+  const hasJoined = config?.members.find(({ id }) => id === serverId)?.directoryId !== undefined;
+  if (!hasJoined || description?.isUnready) return 'unready';
+  return description?.isLeaderless ? 'leaderless' : 'ready';
 }
 
 const isSameServer = (a: ServerAddress, b: ServerAddress): boolean =>

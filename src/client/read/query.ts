@@ -1,3 +1,5 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import { decodeQueryResult, encodeQuery } from '../../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
@@ -10,6 +12,7 @@ import {
 import { attachEntryTraces } from '../../transport/wire/entry-traces.ts';
 import { MalformedMessage, requireCount } from '../../transport/wire/validate.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
+import type { Query } from '../connection/query-stream.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import { attachJobNotes } from './job-notes.ts';
@@ -24,8 +27,20 @@ export type ReadOptions = {
   readonly maxStalenessMs?: number | undefined;
   /** Log index that the server must have applied, for read-your-writes. Defaults to 0. */
   readonly minIndex?: number | undefined;
-  /** The server to read from. Defaults to the leader, or any server for `bounded` and `local`. */
+  /** The server to read from. Defaults to the leader, or the nearest one for `bounded` and `local`. */
   readonly server?: string | undefined;
+};
+
+/** The options of this package's own reads. */
+export type InternalReadOptions = ReadOptions & {
+  readonly token?: ForwardedToken;
+  /** The server may leave out the entries of a journal page of this size or more. */
+  readonly withheldPageBytes?: number | undefined;
+  /**
+   * Set if `server` stands in for the leader. It may wait `lagMaxMs` for `minIndex`, and counts as
+   * silent after `attemptMs`.
+   */
+  readonly standIn?: { readonly lagMaxMs: number; readonly attemptMs: number } | undefined;
 };
 
 /** The server that served a read, and how current its state was. */
@@ -48,17 +63,17 @@ export type Read<Name extends QueryName> = {
 
 /**
  * Runs a query on `server` if one is given. Otherwise `lease` and `quorum` reads go to the leader,
- * and other reads go to any server that is current enough. Rejects with a ClusterError.
+ * and other reads go to the nearest server that is current enough. Rejects with a ClusterError.
  */
 export async function sendQuery<Name extends QueryName>(
   calls: ServerCalls,
   name: Name,
   query: QueryFields<Name>,
-  options: ReadOptions & { readonly token?: ForwardedToken },
+  options: InternalReadOptions,
   timeoutMs: number,
 ): Promise<Read<Name>> {
-  const { consistency, maxStalenessMs = 0, minIndex = 0, server } = options;
-  const request = {
+  const { consistency, maxStalenessMs = 0, minIndex = 0, server, standIn } = options;
+  const request: Query = {
     name,
     fields: encodeQuery(name, query),
     consistency: writeConsistency(consistency),
@@ -66,16 +81,23 @@ export async function sendQuery<Name extends QueryName>(
     minIndex,
     ...writeToken(options.token),
   };
+  if (standIn) request.lagMaxMs = Math.ceil(standIn.lagMaxMs);
+  if (options.withheldPageBytes) request.withheldPageBytes = options.withheldPageBytes;
+  const timeLeftMs = startTimeLimit(timeoutMs);
   const sendAttempt = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
-    connection.query(request, attemptMs);
+    connection.query(request, attemptMs, timeLeftMs());
   const allowsFollower = consistency === 'bounded' || consistency === 'local';
-  const reply =
-    server !== undefined
-      ? await calls.callServer(server, connection => sendAttempt(connection, timeoutMs))
-      : await (allowsFollower
-          ? calls.callAny(timeoutMs, sendAttempt)
-          : calls.callLeader(timeoutMs, sendAttempt));
+  const reply = await (server === undefined
+    ? calls[allowsFollower ? 'callAny' : 'callLeader'](timeoutMs, sendAttempt)
+    : calls[standIn ? 'callInsteadOfLeader' : 'callServer'](server, connection =>
+        sendAttempt(connection, standIn?.attemptMs ?? timeoutMs),
+      ));
   return decodeOrThrow(() => parseQueryReply(name, reply));
+}
+
+/** Discards the failure of a server that stood in for the leader, which decides whether it is final. */
+export function ignoreClusterError(error: unknown): undefined {
+  if (!(error instanceof ClusterError)) throw error;
 }
 
 /** Decodes and validates a reply, which may come from a server of another version. */

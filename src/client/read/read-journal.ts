@@ -1,76 +1,44 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isFiltered } from '../../common/journal-filter.ts';
 import { system } from '../../common/platform/system.ts';
+import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
-import type { ServerCalls } from '../connection/server-calls.ts';
+import { attemptTimeoutMs, type ServerCalls } from '../connection/server-calls.ts';
 import type { JournalPage } from './journal-page.ts';
-import { sendQuery } from './query.ts';
+import { type InternalReadOptions, ignoreClusterError, sendQuery } from './query.ts';
 import {
+  isWithheld,
   type JournalRange,
   type LeaderRange,
   type QuerySender,
   selectEntries,
 } from './select-entries.ts';
 
-type JournalRequest = LeaderRange & {
-  readonly token?: ForwardedToken;
-  readonly minIndex?: number;
-};
+/* "Pages from a follower" in docs/internals/protocol.md has the argument for these rules. */
+
+type JournalRequest = LeaderRange & { readonly token?: ForwardedToken };
+
+/** The leader sends a smaller page itself, because a second request would cost more. */
+const nearPageMinBytes = 8 * 1024;
+/** A follower may lag by the time that the leader took to respond, and by this much more. */
+const lagMarginMs = 20;
+/** A `bounded` read has no such time. This is about the round trip to a distant leader. */
+const boundedLagMaxMs = 300;
+
+/** The end of the journal in each client's latest page. */
+const lastSeqs = new WeakMap<ServerCalls, number>();
 
 /**
- * Reads a linearizable page of journal entries. If the leader has a corrupt or missing file, it
- * supplies only the bounds and another server supplies the entries, which is safe because entries
- * are immutable. Rejects rather than returning a page with a gap.
+ * Reads a page of journal entries, which is linearizable unless it is `bounded`. A follower supplies
+ * it if it is nearer than the leader, or if the leader has a corrupt or missing file. Rejects rather
+ * than returning a page with a gap.
  */
-export async function readJournal(
+export const readJournal = (
   calls: ServerCalls,
-  servers: readonly string[],
   range: JournalRequest,
   timeoutMs: number,
-): Promise<JournalPage> {
-  const deadline = system.now() + timeoutMs;
-  const remainingMs = (): number => Math.max(1, Math.ceil(deadline - system.now()));
-  const errors: string[] = [];
-  try {
-    return await readFromLeader(calls, range, timeoutMs);
-  } catch (error) {
-    recordOrRethrow(error, errors);
-  }
-  const bounds = await readFromLeader(calls, { ...range, limit: 0 }, remainingMs());
-  const { next: from } = bounds;
-  if (from === undefined) return bounds;
-  for (const server of servers.filter(id => id !== bounds.server)) {
-    try {
-      const page = await readJournalAt(
-        calls,
-        server,
-        // A server that lags may not know of a trim.
-        { ...range, from, history: undefined, minIndex: bounds.appliedIndex },
-        remainingMs(),
-      );
-      const merged = mergeWithBounds(page, bounds, { ...range, from });
-      if (merged !== undefined) return merged;
-    } catch (error) {
-      recordOrRethrow(error, errors);
-    }
-  }
-  throw new ClusterError('unreadable', errors.join('; '));
-}
-
-/** Returns undefined if the server has dropped entries that the page needs, or not yet applied them. */
-function mergeWithBounds(
-  page: JournalPage,
-  bounds: JournalPage,
-  { from, isDescending }: JournalRange,
-): JournalPage | undefined {
-  const { lastSeq, firstKept } = bounds;
-  const oldestNeeded = isDescending ? (page.next ?? firstKept) : from;
-  if (page.firstKept > oldestNeeded || page.lastSeq < from) return undefined;
-  const entries = page.entries.filter(({ seq }) => seq <= lastSeq);
-  const next = page.next ?? (isDescending ? undefined : page.lastSeq + 1);
-  const truncation = page.isTruncated && { isTruncated: true };
-  return { ...bounds, ...truncation, entries, next: (next ?? 0) > lastSeq ? undefined : next };
-}
+  nearMinBytes = nearPageMinBytes,
+): Promise<JournalPage> => new PageRead(calls, range, timeoutMs).run(nearMinBytes);
 
 /** Reads a page without gaps from one server, whose data may be stale. */
 export const readJournalAt = (
@@ -79,27 +47,125 @@ export const readJournalAt = (
   range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> =>
-  selectEntries(
-    bindQuery(calls, range),
-    range,
-    { consistency: 'local', server, minIndex: range.minIndex },
-    timeoutMs,
-  );
+  selectEntries(bindQuery(calls, range), range, { consistency: 'local', server }, timeoutMs);
 
-/** The end of the journal in each client's latest page. */
-const lastSeqs = new WeakMap<ServerCalls, number>();
+class PageRead {
+  readonly #calls: ServerCalls;
+  readonly #range: JournalRequest;
+  readonly #timeLeftMs: () => number;
+  /** The cluster in which the leader's index counts. */
+  #clusterId = '';
 
-/** Entries never change, so by default only a page that may reach the journal's end needs a quorum. */
-async function readFromLeader(
-  calls: ServerCalls,
-  range: JournalRequest,
-  timeoutMs: number,
-): Promise<JournalPage> {
-  const isOld = !isFiltered(range) && range.from + range.limit <= (lastSeqs.get(calls) ?? 0);
-  const consistency = range.consistency ?? (isOld ? 'lease' : 'quorum');
-  const page = await selectEntries(bindQuery(calls, range), range, { consistency }, timeoutMs);
-  lastSeqs.set(calls, page.lastSeq);
-  return page;
+  constructor(calls: ServerCalls, range: JournalRequest, timeoutMs: number) {
+    this.#calls = calls;
+    this.#range = range;
+    this.#timeLeftMs = startTimeLimit(timeoutMs);
+  }
+
+  async run(nearMinBytes: number): Promise<JournalPage> {
+    const { limit, consistency } = this.#range;
+    const near = limit === 0 ? undefined : this.#calls.findNearerThanLeader();
+    try {
+      const page =
+        near &&
+        (await (consistency === 'bounded'
+          ? this.#readBounded(near)
+          : this.#readNear(near, nearMinBytes)));
+      return page || (await this.#readFromLeader(this.#range));
+    } catch (error) {
+      return await this.#readFromAnyFollower(describeOrRethrow(error));
+    }
+  }
+
+  /** Returns undefined if the leader must supply the page. */
+  async #readNear(server: string, withheldPageBytes: number): Promise<JournalPage | undefined> {
+    const startedAtMs = system.now();
+    const bounds = await this.#readFromLeader(this.#range, withheldPageBytes);
+    if (!isWithheld(bounds)) return bounds;
+    const standIn = this.#limitStandIn(system.now() - startedAtMs + lagMarginMs);
+    const page = await this.#readAfter(bounds, server, standIn).catch(ignoreClusterError);
+    return page && !isRetentionVisible(page, bounds, this.#range) ? page : undefined;
+  }
+
+  /** Returns undefined if the leader must supply the page. */
+  async #readBounded(server: string): Promise<JournalPage | undefined> {
+    const { from, maxStalenessMs, minIndex } = this.#range;
+    const standIn = this.#limitStandIn(boundedLagMaxMs);
+    const options = { consistency: 'bounded', server, maxStalenessMs, minIndex, standIn } as const;
+    const page = await this.#select(this.#range, options).catch(ignoreClusterError);
+    // The leader may keep the entries that this server has dropped.
+    return page && from >= page.firstKept ? page : undefined;
+  }
+
+  async #readFromAnyFollower(leaderProblem: string): Promise<JournalPage> {
+    const bounds = await this.#readFromLeader({ ...this.#range, limit: 0 });
+    if (bounds.next === undefined) return bounds;
+    const problems = [leaderProblem];
+    for (const server of this.#calls.listServers().filter(id => id !== bounds.server)) {
+      try {
+        const page = await this.#readAfter(bounds, server);
+        const hasAll =
+          page.firstKept <= bounds.firstKept || !isRetentionVisible(page, bounds, this.#range);
+        if (hasAll) return page;
+      } catch (error) {
+        problems.push(describeOrRethrow(error));
+      }
+    }
+    throw new ClusterError('unreadable', problems.join('; '));
+  }
+
+  /** Entries never change, so by default only a page that may reach the journal's end needs a quorum. */
+  async #readFromLeader(range: JournalRequest, withheldPageBytes?: number): Promise<JournalPage> {
+    const calls = this.#calls;
+    const isOld = !isFiltered(range) && range.from + range.limit <= (lastSeqs.get(calls) ?? 0);
+    const { consistency: requested = isOld ? 'lease' : 'quorum' } = range;
+    const consistency = requested === 'bounded' ? 'lease' : requested;
+    const knownClusterId = calls.clusterId;
+    const page = await this.#select(range, { consistency, withheldPageBytes });
+    this.#clusterId = knownClusterId || calls.clusterId;
+    lastSeqs.set(calls, page.lastSeq);
+    return page;
+  }
+
+  /** Reads the whole page from a state that is at least as new as the leader's was. */
+  async #readAfter(
+    { appliedIndex: minIndex, consistency }: JournalPage,
+    server: string,
+    standIn?: InternalReadOptions['standIn'],
+  ): Promise<JournalPage> {
+    const page = await this.#select(this.#range, {
+      consistency: 'local',
+      server,
+      minIndex,
+      standIn,
+    });
+    if (this.#calls.clusterId !== this.#clusterId)
+      throw new ClusterError('tooStale', 'the cluster was replaced during the read');
+    return Object.assign(page, { consistency });
+  }
+
+  /** Leaves time for the leader. */
+  #limitStandIn(lagMaxMs: number): InternalReadOptions['standIn'] {
+    const attemptMs = Math.min(attemptTimeoutMs, this.#timeLeftMs() / 2);
+    return { attemptMs, lagMaxMs: Math.min(lagMaxMs, attemptMs / 2) };
+  }
+
+  #select(range: JournalRequest, options: InternalReadOptions): Promise<JournalPage> {
+    return selectEntries(bindQuery(this.#calls, range), range, options, this.#timeLeftMs());
+  }
+}
+
+/** Whether two servers retain different entries, and a follower's page could show that. */
+function isRetentionVisible(
+  page: JournalPage,
+  bounds: JournalPage,
+  { from, isDescending, prefix }: JournalRange,
+): boolean {
+  if (page.firstKept === bounds.firstKept) return false;
+  const oldestNeeded = isDescending ? (page.next ?? 0) : from;
+  // The bounds alone do not show whether a stream with the prefix has lost its start.
+  const mayTruncationDiffer = prefix !== undefined || page.isTruncated !== bounds.isTruncated;
+  return oldestNeeded < Math.max(page.firstKept, bounds.firstKept) || mayTruncationDiffer;
 }
 
 const bindQuery = (calls: ServerCalls, { token }: JournalRequest): QuerySender => ({
@@ -107,10 +173,10 @@ const bindQuery = (calls: ServerCalls, { token }: JournalRequest): QuerySender =
     sendQuery(calls, name, query, { ...options, token }, timeoutMs),
 });
 
-function recordOrRethrow(error: unknown, errors: string[]): void {
-  const isClusterError = error instanceof ClusterError;
+function describeOrRethrow(error: unknown): string {
   const canFailOver =
-    isClusterError && ['unreadable', 'serverUnreachable', 'tooStale'].includes(error.code);
+    error instanceof ClusterError &&
+    ['unreadable', 'serverUnreachable', 'tooStale'].includes(error.code);
   if (!canFailOver) throw error;
-  errors.push(error.message);
+  return error.message;
 }

@@ -3,7 +3,7 @@ import { isFiltered, type JournalFilter } from '../../common/journal-filter.ts';
 import { startTimeLimit } from '../../common/platform/time-limit.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import { findGap, type JournalPage } from './journal-page.ts';
-import type { Read, ReadOptions } from './query.ts';
+import type { InternalReadOptions, Read, ReadOptions } from './query.ts';
 
 export type JournalRange = JournalFilter & {
   readonly from: number;
@@ -18,7 +18,11 @@ export type JournalRange = JournalFilter & {
 
 export type LeaderRange = JournalRange & {
   /** By default, a page that may reach the journal's end is a `quorum` read. */
-  readonly consistency?: 'lease' | 'quorum' | undefined;
+  readonly consistency?: 'lease' | 'quorum' | 'bounded' | undefined;
+  /** For `bounded` reads: maximum age of the data in milliseconds. Defaults to 0. */
+  readonly maxStalenessMs?: number | undefined;
+  /** For `bounded` reads: log index that a follower must have applied. Defaults to 0. */
+  readonly minIndex?: number | undefined;
 };
 
 export type QuerySender = {
@@ -34,7 +38,7 @@ export type QuerySender = {
 export async function selectEntries(
   sender: QuerySender,
   range: JournalRange,
-  options: ReadOptions,
+  options: InternalReadOptions,
   timeoutMs: number,
 ): Promise<JournalPage> {
   const { from, limit, stream, prefix, sinceMs, untilMs, isDescending = false, history } = range;
@@ -50,11 +54,16 @@ export async function selectEntries(
       return readFromOldServer(sender, range, options, timeLeftMs());
     },
   );
+  if (options.withheldPageBytes && isWithheld(page)) return page;
   const missingSeq = isConsecutive && limit > 0 ? findGap(page, from) : undefined;
   if (missingSeq !== undefined)
     throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
   return page.entries.every(hasData) ? page : { ...page, entries: page.entries.filter(hasData) };
 }
+
+/** Whether the server has left out the entries. A page that it returns ends only when it is full. */
+export const isWithheld = ({ entries, next }: JournalPage): boolean =>
+  entries.length === 0 && next !== undefined;
 
 /** An item without data is a hole. */
 const hasData = ({ data }: JournalPage['entries'][number]): boolean => data.length > 0;

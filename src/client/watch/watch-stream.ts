@@ -13,13 +13,14 @@ import { attachEntryTraces } from '../../transport/wire/entry-traces.ts';
 import { requireCount } from '../../transport/wire/validate.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { refusalError } from '../connection/server-calls.ts';
+import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 
 export type WatchSpec<Name extends WatchName> = {
   /** The state machine to watch: `keys`, `journal`, `jobs` or `services`. */
   readonly machine: Name;
   readonly token?: ForwardedToken;
-  /** The server to try first. By default a random one that responds, which spreads the load. */
+  /** The server to try first. By default the watch uses the nearest ready one. */
   readonly firstServerId?: string | undefined;
   /** Selects the changes to deliver. */
   readonly filter: WatchFilter<Name>;
@@ -54,15 +55,22 @@ const permanentRefusals: ReadonlySet<Refused['reason']> = new Set([
 ]);
 /** A server that sends nothing for this long may be partitioned, so the watch fails over. */
 const idleTimeoutMs = 5000;
+/** A watch stays this long on a server before it moves to a nearer one. */
+const stayMs = { first: 5000, max: 160_000 };
 
 /**
  * A watch stream with failover. If its server fails or goes silent, it resumes on the next server
- * after the last delivered revision, so no change is missed or duplicated.
+ * after the last delivered revision, so no change is missed or duplicated. It returns in the same
+ * way once a nearer server is ready.
  */
 export class GrpcWatchStream<Name extends WatchName> {
   readonly #options: StreamOptions<Name>;
   #deliveredRevision: number | undefined;
-  #serverIndex: number;
+  /** The servers that this round of attempts has used. */
+  #triedIds: string[] = [];
+  #openedAtMs = 0;
+  /** It doubles with each move, in case the nearer server cannot serve this watch. */
+  #stayMs = stayMs.first;
   #stream: ClientReadableStream<WatchReply> | undefined;
   readonly #idleTimeout = new GrowingTimeout(idleTimeoutMs);
   readonly #backoff = new Backoff(failoverBackoff);
@@ -78,11 +86,6 @@ export class GrpcWatchStream<Name extends WatchName> {
   constructor(options: StreamOptions<Name>) {
     this.#options = options;
     this.#deliveredRevision = options.after;
-    const { connections } = options.directory;
-    const { firstServerId = options.directory.pickResponsive() } = options;
-    const firstIndex = connections.findIndex(({ id }) => id === firstServerId);
-    this.#serverIndex =
-      firstIndex >= 0 ? firstIndex : Math.floor(system.random() * connections.length);
     // Without the cluster ID, a server of another cluster with the same name could serve the watch.
     options.directory.identify().then(
       () => {
@@ -121,9 +124,11 @@ export class GrpcWatchStream<Name extends WatchName> {
   #open(): void {
     if (!this.#isIdentified) return;
     const { directory, machine, filter, token } = this.#options;
-    const { connections } = directory;
-    const connection = connections[this.#serverIndex % connections.length];
-    if (connection === undefined || this.#isClosed || this.#isPaused || directory.isClosed) return;
+    if (this.#isClosed || this.#isPaused || directory.isClosed) return;
+    const connection = this.#pickServer();
+    if (connection === undefined) return;
+    this.#triedIds.push(connection.id);
+    this.#openedAtMs = system.now();
     const stream = connection.watch(
       machine,
       encodeFilter(machine, filter),
@@ -133,6 +138,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#stream = stream;
     stream.on('data', (reply: WatchReply) => {
       if (this.#stream === stream) this.#onReply(reply);
+      if (this.#stream === stream && !reply.ended) this.#moveIfFar(connection);
     });
     const onDisconnect = (): void => {
       if (this.#stream === stream) this.#failOver();
@@ -150,6 +156,25 @@ export class GrpcWatchStream<Name extends WatchName> {
     });
     stream.on('end', onDisconnect);
     this.#resetIdleTimer();
+  }
+
+  /** A round tries each server once, so that a refusal by all of them can be counted. */
+  #pickServer(): ServerConnection | undefined {
+    const { directory, firstServerId } = this.#options;
+    const servers = [directory.get(firstServerId) ?? [], directory.nearest.list('current')].flat();
+    const untried = servers.find(({ id }) => !this.#triedIds.includes(id));
+    if (untried === undefined) this.#triedIds = [];
+    return untried ?? servers[0];
+  }
+
+  #moveIfFar({ id }: ServerConnection): void {
+    const { directory, firstServerId } = this.#options;
+    if (firstServerId !== undefined || system.now() < this.#openedAtMs + this.#stayMs) return;
+    if (directory.nearest.findNearerThan(id) === undefined) return;
+    this.#stayMs = Math.min(stayMs.max, 2 * this.#stayMs);
+    this.#triedIds = [];
+    this.#unreadableCount = 0;
+    this.#failOver();
   }
 
   #onReply(reply: WatchReply): void {
@@ -217,7 +242,6 @@ export class GrpcWatchStream<Name extends WatchName> {
   #failOver(): void {
     this.#stream?.cancel();
     this.#stream = undefined;
-    this.#serverIndex += 1;
     this.#stopTimer?.();
     if (!this.#isClosed) this.#stopTimer = startTimer(this.#backoff.nextMs(), () => this.#open());
   }

@@ -30,6 +30,7 @@ export function awaitConsumers(
       );
       if (!isLast && !consumers.some(({ ready, changed }) => ready || changed)) return;
       unsubscribe();
+      stopAwaiting();
       cancelEnd();
       resolve({ consumers });
     };
@@ -37,6 +38,7 @@ export function awaitConsumers(
       if (clock.monotonicNow() - checkedAtMs >= intervalMs) check();
       else cancelCheck ??= timers.after(intervalMs, check);
     });
+    const stopAwaiting = requests.awaitCommits();
     const cancelEnd = timers.after(request.waitMs, () => check(true));
     check(request.waitMs === 0);
   });

@@ -48,8 +48,15 @@ export type EntryPage = {
   readonly isTruncated: boolean;
 };
 
-/** Reads a page of retained entries. Throws UnreadableJournalError rather than skipping one. */
-export async function readPage(sources: JournalSources, request: PageRequest): Promise<EntryPage> {
+/**
+ * Reads a page of retained entries. Throws UnreadableJournalError rather than skipping one. If the
+ * page reaches `withheldBytes`, unless that is 0, the result is that for a limit of 0.
+ */
+export async function readPage(
+  sources: JournalSources,
+  request: PageRequest,
+  withheldBytes = 0,
+): Promise<EntryPage> {
   const { from, limit, throughSeq, isDescending } = request;
   const journal = getJournalState(sources.state);
   const firstKept = firstSelectableSeq(sources, request);
@@ -57,7 +64,13 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
     ? withRange(request, firstKept, Math.min(from, throughSeq))
     : withRange(request, Math.max(from, firstKept), throughSeq);
   const selection = narrowToStream(sources, range);
-  const page = new PageBuilder(selection, limit, request.isGrouped === true && !isDescending);
+  const isGrouped = request.isGrouped === true && !isDescending;
+  const page = new PageBuilder(
+    selection,
+    limit,
+    isGrouped,
+    Math.min(withheldBytes || pageMaxBytes, pageMaxBytes),
+  );
   const chunks =
     isDescending || isFiltered(request)
       ? selectBatches(sources, selection, limit)
@@ -66,6 +79,8 @@ export async function readPage(sources: JournalSources, request: PageRequest): P
     await page.addAll(sources, 'data' in chunk ? [chunk] : chunk, journal.validFrom);
     if (page.isFull) break;
   }
+  if (withheldBytes > 0 && page.hasReachedMaxBytes)
+    return readPage(sources, { ...request, limit: 0 });
   return {
     entries: page.entries,
     next: page.isFull ? page.next : undefined,
@@ -96,13 +111,15 @@ class PageBuilder {
   readonly #limit: number;
   readonly #step: 1 | -1;
   readonly #isGrouped: boolean;
+  readonly #maxBytes: number;
   #count = 0;
   #bytes = 0;
   /** The range of entries that the page can still take. */
   #lowSeq: number;
   #highSeq: number;
 
-  constructor(selection: BatchSelection, limit: number, isGrouped: boolean) {
+  constructor(selection: BatchSelection, limit: number, isGrouped: boolean, maxBytes: number) {
+    this.#maxBytes = maxBytes;
     this.#isGrouped = isGrouped;
     this.#limit = limit;
     this.#step = selection.isDescending ? -1 : 1;
@@ -111,7 +128,11 @@ class PageBuilder {
   }
 
   get isFull(): boolean {
-    return this.#count >= this.#limit || this.#bytes >= pageMaxBytes;
+    return this.#count >= this.#limit || this.hasReachedMaxBytes;
+  }
+
+  get hasReachedMaxBytes(): boolean {
+    return this.#bytes >= this.#maxBytes;
   }
 
   get next(): number | undefined {

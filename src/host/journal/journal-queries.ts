@@ -25,6 +25,7 @@ export type SelectRequest = Omit<PageRequest, 'throughSeq'> & {
 export function startSelect(
   sources: JournalSources,
   request: SelectRequest,
+  withheldBytes = 0,
 ): () => Promise<QueryResult<'journal.selectStreams'>> {
   const { state } = sources;
   const journal = getJournalState(state);
@@ -46,7 +47,7 @@ export function startSelect(
       isDescending,
       isGrouped,
     };
-    const { entries, next, firstKept, isTruncated } = await readPage(sources, range);
+    const { entries, next, firstKept, isTruncated } = await readPage(sources, range, withheldBytes);
     return { entries, next, firstKept, isTruncated, lastSeq, history, restored };
   };
 }

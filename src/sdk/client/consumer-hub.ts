@@ -4,6 +4,7 @@ import { AbortScope, onAbort, sleep, unlessAborted } from '../../common/platform
 import { nextTurn, system } from '../../common/platform/system.ts';
 import { ProxyOutageError } from '../http/proxy-error.ts';
 import { isTransient } from '../session/retry.ts';
+import { readAfter } from './bounded-reads.ts';
 import { SharedRenewals } from './shared-renewals.ts';
 import type { ClientSession, ConsumerWaitBody } from './transport.ts';
 
@@ -23,6 +24,8 @@ type Group = {
   readonly outcomes: Promise<readonly Outcome[]>;
   readonly scope: AbortScope;
   abortedCount: number;
+  /** The log index of the newest commit of its consumers. */
+  commitIndex: number;
 };
 
 const hubs = new WeakMap<ClientSession, ConsumerHub>();
@@ -52,23 +55,33 @@ class ConsumerHub {
   }
 
   /** Waits until the consumer is ready or changed. Returns undefined if the cluster cannot wait. */
-  async wait(position: Position, signal: AbortSignal): Promise<Outcome | undefined> {
+  async wait(
+    position: Position,
+    commitIndex: number,
+    signal: AbortSignal,
+  ): Promise<Outcome | undefined> {
     let outcome: Outcome | undefined;
     while (system.now() >= this.#refusedUntilMs) {
       signal.throwIfAborted();
       const { from } = outcome ?? position;
-      outcome = await this.#join(outcome ? 'idle' : 'new', { ...position, from }, signal);
+      outcome = await this.#join(
+        outcome ? 'idle' : 'new',
+        { ...position, from },
+        commitIndex,
+        signal,
+      );
       if (outcome === undefined || outcome.ready || outcome.changed) return outcome;
     }
     return undefined;
   }
 
-  async #join(kind: 'new' | 'idle', position: Position, signal: AbortSignal) {
+  async #join(kind: 'new' | 'idle', position: Position, commitIndex: number, signal: AbortSignal) {
     const open = this.#groups.get(kind);
     const canJoin =
       open?.scope.signal.aborted === false && open.positions.length < awaitedConsumersMax;
     const group = canJoin ? open : this.#openGroup(kind);
     const index = group.positions.push(position) - 1;
+    group.commitIndex = Math.max(group.commitIndex, commitIndex);
     const unsubscribe = onAbort(signal, () => {
       group.abortedCount += 1;
       if (group.abortedCount === group.positions.length) group.scope.abort();
@@ -81,20 +94,26 @@ class ConsumerHub {
     const delay = kind === 'idle' ? sleep(regroupMs, scope.signal) : nextTurn();
     const outcomes = delay.then(() => {
       if (this.#groups.get(kind) === group) this.#groups.delete(kind);
-      return this.#send(group.positions, scope.signal);
+      return this.#send(group, scope.signal);
     });
-    const group: Group = { positions: [], outcomes, scope, abortedCount: 0 };
+    const group: Group = { positions: [], outcomes, scope, abortedCount: 0, commitIndex: 0 };
     this.#groups.set(kind, group);
     return group;
   }
 
   /** Returns no outcomes after a failure. Each consumer then finds out whether it is affected. */
-  async #send(consumers: Position[], signal: AbortSignal): Promise<readonly Outcome[]> {
+  async #send(
+    { positions: consumers, commitIndex }: Group,
+    signal: AbortSignal,
+  ): Promise<readonly Outcome[]> {
     const longPollMs = Math.ceil(roundMs - (system.now() % roundMs));
     const options = { signal, longPollMs, firstAttemptMs: graceMs, isUrgent: true };
     try {
       const body = await this.#session.read(options, (transport, attempt) =>
-        transport.waitForConsumers({ consumers, waitMs: attempt.waitMs ?? 0 }, attempt),
+        transport.waitForConsumers(
+          { consumers, waitMs: attempt.waitMs ?? 0, ...readAfter(commitIndex) },
+          attempt,
+        ),
       );
       return body.consumers;
     } catch (error) {

@@ -12,6 +12,7 @@ import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { UnrepeatableError } from '../session/retry.ts';
 import { ApplicationPosition } from './application-position.ts';
 import { BatchSize } from './batch-size.ts';
+import { readAfter } from './bounded-reads.ts';
 import { getConsumerHub } from './consumer-hub.ts';
 import {
   type ConsumeOptions,
@@ -26,7 +27,7 @@ import { defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
 import { LossReporter } from './loss-reporter.ts';
 import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
-import { ReadAhead } from './read-ahead.ts';
+import { type BatchRange, ReadAhead } from './read-ahead.ts';
 import { decodeTransaction, sendOperation, sendPrepared, type TxnResult } from './transaction.ts';
 import type { ClientSession, ConsumerStatus } from './transport.ts';
 
@@ -58,6 +59,8 @@ type Position = {
   readonly next: number;
   readonly from: number;
   readonly history?: string | undefined;
+  /** Whether a wait has just reported an entry at or after `from`. */
+  readonly wasWoken?: boolean;
 };
 
 /** Runs one call of `client.log.consume`. */
@@ -76,6 +79,8 @@ export class Consumer<Data> {
   );
   /** The end of the journal at the first read. */
   #initialLast: number | undefined;
+  /** The log index of the last commit, or 0 before the first. */
+  #commitIndex = 0;
   #failures = 0;
   #storedError: string | undefined;
 
@@ -93,10 +98,7 @@ export class Consumer<Data> {
       fail: error => this.#scope.abort(error),
     });
     this.#size = new BatchSize(options.limit ?? defaultLimit);
-    const { stream, prefix, timeoutMs } = options;
-    this.#reader = new ReadAhead((range, signal) =>
-      readPage(session, { stream, prefix, timeoutMs, signal, ...range }),
-    );
+    this.#reader = new ReadAhead((...read) => this.#readPage(...read));
     this.#application =
       options.loadPosition && new ApplicationPosition(session, name, this.#options);
     this.#scope = new AbortScope(options.signal, session.closing);
@@ -195,10 +197,13 @@ export class Consumer<Data> {
     return this.#options.untilCaughtUp === true && next > this.#initialLast;
   }
 
-  async #readBatch({ next, from, history }: Position, signal: AbortSignal): Promise<Batch<Data>> {
+  async #readBatch(
+    { next, from, history, wasWoken }: Position,
+    signal: AbortSignal,
+  ): Promise<Batch<Data>> {
     const range = { from: from || undefined, history, limit: this.#size.value };
     try {
-      const page = await this.#reader.read(range, signal);
+      const page = await this.#reader.read(range, signal, wasWoken);
       // A restore that takes back only entries of other streams must not affect the application.
       const end = this.#application ? (page.entries.at(-1)?.seq ?? next - 1) + 1 : findEnd(page);
       return { ...page, from: next, end };
@@ -206,6 +211,18 @@ export class Consumer<Data> {
       const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
       throw isOvertaken ? this.#createOvertakenError(from, error.oldest) : error;
     }
+  }
+
+  async #readPage(range: BatchRange, signal: AbortSignal, mayLag: boolean): Promise<LogPage<Data>> {
+    const { stream, prefix, timeoutMs } = this.#options;
+    const options = { stream, prefix, timeoutMs, signal, ...range };
+    // The first read gives `untilCaughtUp` its end.
+    if (mayLag && this.#initialLast !== undefined) {
+      const page = await readPage<Data>(this.#session, options, readAfter(this.#commitIndex));
+      // The server may be behind the one that reported the entry.
+      if (page.last >= (range.from ?? 0)) return page;
+    }
+    return await readPage(this.#session, options);
   }
 
   /** Returns where to read, or undefined if the position must be read from the cluster again. */
@@ -221,13 +238,14 @@ export class Consumer<Data> {
     const outcome = await Promise.race(waits).finally(() => scope.abort());
     if (outcome !== undefined) waiter.stop();
     else await waiter.wait({ from: position.from, history: position.history }, idleCheckMs);
-    return outcome?.ready ? { ...position, from: outcome.from } : undefined;
+    return outcome?.ready ? { ...position, from: outcome.from, wasWoken: true } : undefined;
   }
 
-  #waitInCluster(position: Position, signal: AbortSignal) {
+  #waitInCluster({ next, from, history }: Position, signal: AbortSignal) {
     const { stream, prefix } = this.#options;
     return getConsumerHub(this.#session).wait(
-      { name: this.#name, stream, prefix, ...position },
+      { name: this.#name, stream, prefix, next, from, history },
+      this.#commitIndex,
       signal,
     );
   }
@@ -365,6 +383,7 @@ export class Consumer<Data> {
     const write = request.failure.find(({ op }) => op !== 'get' && op !== 'list');
     const transaction = { ...request, success, failure: write ? [] : request.failure };
     const response = await sendPrepared(this.#session, transaction, { fence, timeoutMs });
+    this.#commitIndex = response.index ?? 0;
     this.#reader.confirm(response.journal_epoch);
     this.#losses.checkAfter(response.journal_epoch).catch(error => this.#scope.abort(error));
     const result = decodeTransaction<Operations, Operations>(transaction, response);

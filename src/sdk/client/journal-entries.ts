@@ -3,6 +3,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import type { RequestOptions } from '../session/session.ts';
 import type { StreamCall } from '../session/subscription.ts';
+import type { BoundedFields } from './bounded-reads.ts';
 import type { CallOptions } from './call-options.ts';
 import type {
   ClientSession,
@@ -95,6 +96,7 @@ function decodeEntries<Data>(items: readonly EntryBody[]): LogEntry<Data>[] {
 export async function readPage<Data>(
   session: ClientSession,
   options: LogReadOptions,
+  bounded?: BoundedFields,
 ): Promise<LogPage<Data>> {
   const { from, limit, stream, prefix, order, history, consistency } = options;
   const period = { since: formatTime(options.since), until: formatTime(options.until) };
@@ -102,7 +104,7 @@ export async function readPage<Data>(
   const grouped = history === undefined ? undefined : true;
   const page = await session.read(options, (transport, attempt) =>
     transport.readEntries(
-      { from, limit, stream, prefix, order, history, grouped, consistency, ...period },
+      { from, limit, stream, prefix, order, history, grouped, consistency, ...period, ...bounded },
       attempt,
     ),
   );

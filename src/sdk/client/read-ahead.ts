@@ -7,7 +7,12 @@ export type BatchRange = {
   readonly history: string | undefined;
   readonly limit: number;
 };
-type ReadPage<Data> = (range: BatchRange, signal: AbortSignal) => Promise<LogPage<Data>>;
+/** With `mayLag`, the page need only reflect the consumer's last commit. */
+type ReadPage<Data> = (
+  range: BatchRange,
+  signal: AbortSignal,
+  mayLag: boolean,
+) => Promise<LogPage<Data>>;
 
 /** A page has as many whole batches as fit into this number of entries, and at least one. */
 const pageMaxEntries = 1000;
@@ -39,12 +44,14 @@ export class ReadAhead<Data> {
     });
   }
 
-  async read(range: BatchRange, signal: AbortSignal): Promise<LogPage<Data>> {
+  /** `wasWoken` says that a wait has just reported the batch. */
+  async read(range: BatchRange, signal: AbortSignal, wasWoken = false): Promise<LogPage<Data>> {
     const isSteady = this.#takeEpoch();
     const batch = isSteady ? await this.#backlog?.take(range) : undefined;
     if (batch !== undefined) return batch;
     this.stop();
-    const page = await this.#readPage(range, signal);
+    const hasJustCommitted = this.#epoch !== undefined;
+    const page = await this.#readPage(range, signal, wasWoken || hasJustCommitted);
     if (isSteady) this.#backlog = new Backlog(this.#readPage, page, range.limit, signal);
     return page;
   }
@@ -108,7 +115,7 @@ class Backlog<Data> {
     this.#pageBatchCount = Math.min(countMax, 2 * this.#pageBatchCount);
     const limit = this.#pageBatchCount * this.#limit;
     const range = { from: batch.next, history: batch.history, limit };
-    this.#nextPage = this.#readPage(range, this.#scope.signal).catch(() => undefined);
+    this.#nextPage = this.#readPage(range, this.#scope.signal, true).catch(() => undefined);
   }
 }
 

@@ -60,6 +60,8 @@ export type TransactionResponseBody = {
   readonly succeeded: boolean;
   readonly revision: number | null;
   readonly results: readonly object[];
+  /** The log index of the transaction. */
+  readonly index?: number | undefined;
   readonly journal_epoch?: string | undefined;
 };
 

@@ -11,6 +11,8 @@ export type HttpAttempt = {
   readonly body: string | null;
   /** Time limit for connecting, sending the request and reading the whole response. */
   readonly timeoutMs: number;
+  /** While the response keeps arriving, the attempt may outlast its timeout, up to this duration. */
+  readonly arrivalMaxMs?: number | undefined;
   readonly slowResponse?: SlowResponse<HttpResponse> | undefined;
   readonly signal: AbortSignal | undefined;
   readonly send: GatewayFetch;
@@ -37,13 +39,13 @@ export type SlowResponse<Response> = {
  * reached the gateway, otherwise with `serverUnreachable`.
  */
 export function exchange(url: string, attempt: HttpAttempt): Promise<HttpResponse> {
-  const { path, timeoutMs, slowResponse, signal, send, ...request } = attempt;
+  const { path, timeoutMs, arrivalMaxMs = 0, slowResponse, signal, send, ...request } = attempt;
   return new Promise((resolve, reject) => {
     const controller = new AbortController();
     const cancel = (): void => controller.abort(new Error('the request was cancelled'));
     const fail = (error: unknown): void => reject(toExchangeError(url, request.method, error));
     let deliver: (response: HttpResponse) => void = resolve;
-    let extendableUntilMs = system.now() + (slowResponse?.maxMs ?? 0) - timeoutMs;
+    let extendableUntilMs = system.now() + (slowResponse?.maxMs ?? arrivalMaxMs) - timeoutMs;
     const timeOut = (): void => {
       const error = new Error(`timed out after ${Math.round(timeoutMs)} ms`);
       if (slowResponse === undefined) {

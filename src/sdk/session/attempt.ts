@@ -9,6 +9,10 @@ export type Attempt = {
   readonly idempotencyKey: string | undefined;
   /** Prefers the leader's gateway. A request that cannot be repeated would fail with that leader. */
   readonly prefersLeader?: boolean;
+  /** With `prefersLeader`, does so only if that gateway is about as near as the current one. */
+  readonly staysNear?: boolean;
+  /** While a response keeps arriving, the attempt may outlast `timeoutMs`, up to this duration. */
+  readonly arrivalMaxMs?: number;
   /** Allows the attempt to share a request with concurrent ones. */
   readonly isShareable?: boolean;
   /** Without a response by then, other requests go to the next endpoint. This one runs on. */

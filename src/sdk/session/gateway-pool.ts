@@ -14,7 +14,9 @@ import { recordGateway, type SentRequest } from '../http/proxy-error.ts';
 import { isError } from '../is-error.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
 import { CallCollector } from './call-collector.ts';
+import { EndpointDistances } from './endpoint-distances.ts';
 import { EndpointMonitor } from './endpoint-monitor.ts';
+import { EndpointOrder } from './endpoint-order.ts';
 import { LeaderTracker } from './leader-tracker.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { type Member, SharedRequest } from './shared-request.ts';
@@ -67,9 +69,9 @@ const monitoredWaitMinMs = 5000;
 const successorChecksMs = { first: 1000, interval: 400 };
 
 /**
- * Sends requests to one of several gateways, and moves on to the next when that one fails. Writes
- * go to the leader's gateway while one of the endpoints is known to be that. Concurrent calls share
- * a request.
+ * Sends requests to the first of several gateways, and to the next while that one fails. Writes go to
+ * the leader's gateway while one of the endpoints is known to be that. Concurrent calls share a
+ * request.
  */
 export class GatewayPool implements Endpoints {
   /** Each request may need a connection, and a gateway accepts only so many. */
@@ -78,6 +80,9 @@ export class GatewayPool implements Endpoints {
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
   readonly #leader: LeaderTracker;
+  readonly #order: EndpointOrder;
+  readonly #distances: EndpointDistances;
+  readonly #closing = new AbortController();
   /** Empty with one endpoint, because a stream then has nowhere else to go. */
   readonly #monitors = new Map<string, EndpointMonitor>();
   readonly #toLeader = new CallCollector<PendingCall>(calls =>
@@ -85,7 +90,6 @@ export class GatewayPool implements Endpoints {
   );
   readonly #toCurrent = new CallCollector<PendingCall>(calls => this.#sendGroup(calls, undefined));
   readonly #sharing = new SharingPolicy();
-  #index = 0;
   /** Aborts when the pool moves on, so that streams do not wait for a hung gateway. */
   #current = new AbortController();
 
@@ -93,6 +97,8 @@ export class GatewayPool implements Endpoints {
     this.#urls = urls;
     this.#send = createGatewayFetch(access);
     this.#leader = new LeaderTracker(urls, this.#send);
+    this.#order = new EndpointOrder(urls, this.#send, this.#closing.signal);
+    this.#distances = new EndpointDistances(this.#send, this.#closing.signal);
     if (urls.length === 1) return;
     for (const url of urls) this.#monitors.set(url, new EndpointMonitor(url, this.#send));
   }
@@ -102,7 +108,14 @@ export class GatewayPool implements Endpoints {
   }
 
   get #url(): string {
-    return this.#urls[this.#index] ?? '';
+    return this.#order.select();
+  }
+
+  /** Whether an attempt goes to the leader's gateway, if that is known. */
+  #isForLeader({ prefersLeader = false, staysNear = false }: Attempt): boolean {
+    if (!prefersLeader || !staysNear) return prefersLeader;
+    const { url } = this.#leader;
+    return url !== undefined && this.#distances.isAsNear(url, this.#url);
   }
 
   /** Makes one attempt, and returns the JSON body of the response. */
@@ -111,7 +124,7 @@ export class GatewayPool implements Endpoints {
       const call = { request, attempt, resolve, reject };
       const length = this.#sharing.measure(request, attempt);
       if (length === undefined) void this.#sendAlone(call);
-      else (attempt.prefersLeader ? this.#toLeader : this.#toCurrent).add(call, length);
+      else (this.#isForLeader(attempt) ? this.#toLeader : this.#toCurrent).add(call, length);
     });
   }
 
@@ -185,7 +198,7 @@ export class GatewayPool implements Endpoints {
       ...(body !== null && { 'content-type': contentType }),
       ...(idempotencyKey !== undefined && { 'idempotency-key': idempotencyKey }),
     };
-    const leaderUrl = attempt.prefersLeader ? this.#leader.url : undefined;
+    const leaderUrl = this.#isForLeader(attempt) ? this.#leader.url : undefined;
     const [url, current] = [leaderUrl ?? this.#url, this.#current];
     const timer = this.#failOverLater(attempt.failOverAfterMs);
     const slow = request.slowResponse;
@@ -196,6 +209,7 @@ export class GatewayPool implements Endpoints {
       const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(sent, late, expects));
       const limits = {
         timeoutMs: waitMs + timeoutMs,
+        arrivalMaxMs: attempt.arrivalMaxMs,
         slowResponse: slow && { ...slow, onLate },
         signal: guard?.signal ?? signal,
       };
@@ -323,14 +337,15 @@ export class GatewayPool implements Endpoints {
   /** Idle connections close by themselves. */
   close(): void {
     this.#leader.close();
+    this.#closing.abort();
   }
 
   /** Concurrent requests report the same failure, and only the first moves the pool on. */
   #onFailure(url: string, used: AbortController, error: unknown): void {
     if (!isTransient(error) && !isEndpointFault(error)) return;
     this.#leader.forget(url);
-    if (this.endpointCount === 1 || used !== this.#current || url !== this.#url) return;
-    this.#index = (this.#index + 1) % this.endpointCount;
+    if (this.endpointCount === 1 || used !== this.#current || url !== this.#order.current) return;
+    this.#order.failOver();
     this.#current = new AbortController();
     if (error.code !== 'overloaded') used.abort(error);
   }

@@ -1,11 +1,11 @@
-import { type GatewayRole, readGatewayRole } from '../../api/core/gateway-role.ts';
+import type { GatewayRole } from '../../api/core/gateway-role.ts';
 import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
 import { system } from '../../common/platform/system.ts';
 import type { GatewayFetch } from '../http/gateway-fetch.ts';
+import { probeEndpoint } from './endpoint-probe.ts';
 
 /** A program that makes one or two calls would gain nothing from a search. */
 const forwardedCallsMin = 3;
-const probeTimeoutMs = 1000;
 /** Limits the searches of a client whose endpoints do not include the leader's gateway. */
 const searchBackoff: BackoffLimits = { firstMs: 500, maxMs: 30_000 };
 
@@ -59,17 +59,15 @@ export class LeaderTracker {
   searchBeside(knownUrl: string): Promise<void> {
     if (this.#search !== undefined) return this.#search.ended;
     const controller = new AbortController();
-    const timer = system.setTimeout(() => controller.abort(), probeTimeoutMs);
     const probes = this.#urls
       .filter(url => url !== knownUrl)
       .map(async url => {
-        const role = await this.#probe(url, controller.signal).catch(() => undefined);
+        const { role } = (await probeEndpoint(this.#send, `${url}/livez`, controller.signal)) ?? {};
         if (!role?.isLeader || role.clusterId !== this.#clusterId) return;
         this.#url = url;
         controller.abort();
       });
     const ended = Promise.all(probes).then(() => {
-      system.clearTimeout(timer);
       this.#search = undefined;
     });
     this.#search = { ended, controller };
@@ -78,16 +76,5 @@ export class LeaderTracker {
 
   close(): void {
     this.#search?.controller.abort();
-  }
-
-  async #probe(url: string, signal: AbortSignal): Promise<GatewayRole | undefined> {
-    const response = await this.#send(`${url}/livez`, {
-      headers: {},
-      isSameOriginOnly: true,
-      signal,
-    });
-    // The connection can be reused only once the body is read.
-    for await (const _ of response.body ?? []);
-    return response.ok ? readGatewayRole(response.headers) : undefined;
   }
 }

@@ -145,6 +145,7 @@ class RetryPolicy {
       signal,
       idempotencyKey,
       prefersLeader: isWrite && !isLast,
+      arrivalMaxMs: isWrite ? 0 : remainingMs,
       // A retry travels alone, so it succeeds even if the shared request was the problem.
       isShareable: this.#failures === 0 && !isLast && waitMs === 0 && !this.#call.isUrgent,
     };

@@ -17,6 +17,7 @@ import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
 import { describeQueues } from './reads/queue-activity.ts';
+import { getReadiness } from './reads/readiness.ts';
 
 const reportedCallersMax = 1000;
 /** Maximum time that one request waits for this server to become leader. */
@@ -85,10 +86,13 @@ function describeTelemetry({ host, telemetry }: ServerContext, tracedIndex: numb
   return { ...telemetry.describe(tracedIndex), syncReason, links: wireLinks };
 }
 
-function describeBriefly({ host, nodeId }: ServerContext): Description {
-  const { role, term, config, pathToLeader } = host.view();
+function describeBriefly(context: ServerContext): Description {
+  const { role, term, config, pathToLeader } = context.host.view();
+  const readiness = getReadiness(context);
   return {
-    server: nodeId,
+    server: context.nodeId,
+    isUnready: readiness === 'unready',
+    isLeaderless: readiness === 'leaderless',
     pathToLeader: [...pathToLeader],
     ...(role === 'leader' ? { leadsTerm: term } : {}),
     ...(config === undefined ? {} : { config: writeConfig(config) }),

@@ -7,6 +7,7 @@ import type { ServerContext } from '../core/server-context.ts';
 import { createClientHandlers } from './client-service.ts';
 import { describeNow } from './describe-server.ts';
 import { protectService } from './protect-service.ts';
+import { getReadiness } from './reads/readiness.ts';
 
 /** Serves clients in this process with the same handlers and access checks as over the network. */
 export function createLocalServer(context: ServerContext): LocalServer {
@@ -17,6 +18,7 @@ export function createLocalServer(context: ServerContext): LocalServer {
     id: context.nodeId,
     getConfig: () => context.host.view().config,
     isLeader: () => context.host.view().leader === context.nodeId,
+    getReadiness: () => getReadiness(context),
     describe() {
       // Encoding fills in the defaults that a client expects.
       const { responseSerialize, responseDeserialize } = definition.DescribeServer;

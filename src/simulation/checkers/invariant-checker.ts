@@ -113,6 +113,11 @@ export class InvariantChecker {
     return this.#committedLog.length;
   }
 
+  /** Unlike `committedCount`, it includes the base of a restored cluster. */
+  get committedIndex(): number {
+    return this.#baseIndex + this.#committedLog.length;
+  }
+
   get lastAckedSeq(): number {
     return this.#lastAckedSeq;
   }

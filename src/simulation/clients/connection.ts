@@ -21,6 +21,8 @@ export type Route = {
   readonly hops: readonly SimulatedServer[];
   readonly env: Environment;
   readonly random: Random;
+  /** The factor for the network's delay on the first hop. */
+  readonly delayFactor: number;
 };
 
 /**
@@ -57,9 +59,10 @@ export class SimulatedConnection {
 
   #send(packets: Packet[], packet: Omit<Packet, 'arrivalMs'>, sentAtMs: number): void {
     if (this.isClosed) return;
-    const { env, hops, random } = this.#route;
+    const { env, hops, random, delayFactor } = this.#route;
     const { delayMs, jitterMs } = env.options.network;
-    const arrivalMs = sentAtMs + hops.length * (delayMs + random.next() * jitterMs);
+    const arrivalMs =
+      sentAtMs + (delayFactor + hops.length - 1) * (delayMs + random.next() * jitterMs);
     if (packets.push({ ...packet, arrivalMs }) === 1) this.#deliverAt(arrivalMs, packets);
   }
 

@@ -1,7 +1,5 @@
-import { ClusterClient } from '../../client/cluster-client.ts';
-import type { ChannelFactory } from '../../client/connection/tunnel.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { mebibyte, type NodeId } from '../../common/types.ts';
+import type { NodeId } from '../../common/types.ts';
 import { Client } from '../../sdk/client/client.ts';
 import { GrpcTransport } from '../../sdk/client/grpc-transport.ts';
 import type { Transport } from '../../sdk/client/transport.ts';
@@ -14,22 +12,22 @@ import { Random } from '../core/random.ts';
 import { AppendWorkload } from './appends.ts';
 import type { Application } from './application.ts';
 import { getServiceBoundMs, hasPathToMajority } from './availability.ts';
-import { SimulatedChannel } from './channel.ts';
+import { chooseNeighbour, connectShippedClient, type ShippedClient } from './connect.ts';
 import { ConsumerWorkload } from './consumers.ts';
 import { behindGateways } from './gateway-hop.ts';
 import { runLockWorkload } from './locks.ts';
+import { runPageWorkload } from './pages.ts';
 
 /**
  * Runs the shipped SDK and cluster client against the shipped RPC handlers, and checks what they
  * promise their callers. One application uses gRPC, one gateways, and one plain HTTP requests.
- * Create it within `withVirtualSystem`.
+ * The second gateway is beside one server. Create it within `withVirtualSystem`.
  */
 export class ShippedClients {
   readonly #servers: readonly SimulatedServer[];
   readonly #env: Environment;
   readonly #runUntil: RunUntil;
-  readonly #clusterClients: ReadonlyMap<NodeId, ClusterClient>;
-  readonly #channels: SimulatedChannel[] = [];
+  readonly #clusterClients: ReadonlyMap<NodeId, ShippedClient>;
   readonly #appends: AppendWorkload;
   readonly #consumers: ConsumerWorkload;
   readonly #stopping = new AbortController();
@@ -42,12 +40,18 @@ export class ShippedClients {
     this.#runUntil = runUntil;
     this.#appends = new AppendWorkload(env);
     this.#consumers = new ConsumerWorkload(env);
-    this.#clusterClients = new Map(clientIds.map(id => [id, this.#connect(id)]));
+    const placements = [{}, chooseNeighbour(servers, new Random(env.options.seed, 124))];
+    this.#clusterClients = new Map(
+      clientIds.map((id, at) => [id, connectShippedClient(id, servers, env, placements[at])]),
+    );
   }
 
   start(): void {
     const { options } = this.#env;
-    const [first, second] = [...this.#clusterClients.values()] as [ClusterClient, ClusterClient];
+    const [{ cluster: first }, { cluster: second }] = [...this.#clusterClients.values()] as [
+      ShippedClient,
+      ShippedClient,
+    ];
     const gateways = [new GrpcTransport(first), new GrpcTransport(second)] as const;
     const hop = behindGateways(gateways, this.#env, new Random(options.seed, 121));
     for (const [index, transport] of [gateways[0], hop].entries()) {
@@ -60,6 +64,7 @@ export class ShippedClients {
         this.#track('consumers', this.#consumers.run(application, this.#stoppingConsumers.signal));
     }
     this.#track('writers', this.#appends.runPlain(this.#createApplication(2, gateways[1]), second));
+    this.#track('writers', runPageWorkload(this.#createApplication(3, gateways[1]), second));
   }
 
   /** Checks that each client with a path to a majority can write and read in time. */
@@ -68,7 +73,7 @@ export class ShippedClients {
     const timeoutMs = getServiceBoundMs(servers, env);
     const mustBeServed = (id: NodeId): boolean => hasPathToMajority(id, servers, env);
     const waiting = new Map(clientIds.filter(mustBeServed).map(id => [id, 'no response']));
-    for (const [id, cluster] of this.#clusterClients) {
+    for (const [id, { cluster }] of this.#clusterClients) {
       if (!waiting.has(id)) continue;
       const { log } = createSdk(new GrpcTransport(cluster), timeoutMs);
       log
@@ -111,32 +116,7 @@ export class ShippedClients {
   }
 
   close(): void {
-    for (const cluster of this.#clusterClients.values()) cluster.close();
-    for (const channel of this.#channels) channel.close();
-  }
-
-  #connect(client: NodeId): ClusterClient {
-    const env = this.#env;
-    const random = new Random(env.options.seed, 122, clientIds.indexOf(client));
-    const createChannel: ChannelFactory = (target, relays) => {
-      if (relays.length > 0) env.coverage.increment('client tried a relay');
-      const hops = [...relays, target].flatMap(({ id }) =>
-        this.#servers.filter(server => server.id === id),
-      );
-      const channel = new SimulatedChannel({ client, hops, env, random });
-      this.#channels.push(channel);
-      return channel as unknown as ReturnType<ChannelFactory>;
-    };
-    return new ClusterClient(
-      {
-        clusterName: 'simulated',
-        servers: this.#servers.map(({ id }) => ({ id, host: id, port: 1 })),
-        pendingMaxBytes: mebibyte,
-        stallMs: env.options.timings.electionTimeoutMs,
-        connectsAtOnce: false,
-      },
-      { createChannel },
-    );
+    for (const client of this.#clusterClients.values()) client.close();
   }
 
   #createApplication(index: number, transport: Transport): Application {
@@ -158,5 +138,5 @@ export class ShippedClients {
   }
 }
 
-const createSdk = (transport: Transport, timeoutMs: number): Client =>
+export const createSdk = (transport: Transport, timeoutMs: number): Client =>
   new Client(new Session(transport, { timeoutMs, onRetry: undefined }));

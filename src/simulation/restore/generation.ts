@@ -40,7 +40,6 @@ export class Generation {
   readonly env: Environment;
   readonly servers: readonly SimulatedServer[];
   #nowMs = 0;
-  #hasPendingPromises = false;
   #violation: string | undefined;
 
   constructor(number: number, options: SimulationOptions, coverage: Coverage) {
@@ -59,9 +58,7 @@ export class Generation {
       getPeerData: id => find(id)?.peerData,
       misroute: () => undefined,
       powerLost: () => undefined,
-      flushPromises: () => {
-        this.#hasPendingPromises = true;
-      },
+      flushPromises: () => undefined,
       fail: violation => {
         this.#violation ??= violation;
       },
@@ -95,7 +92,6 @@ export class Generation {
     if (state.isMidEntry || state.appliedIndex === 0) return;
     const position = host.view().positionAt(state.appliedIndex as LogIndex);
     const records = [...captureBackup(state)];
-    this.env.flushPromises();
     collect(readBatches(sources, firstRetainedSeq(sources), getJournal(state).lastSeq)).then(
       journal => onDone({ position, records, journal }),
       () => this.env.coverage.increment('backup interrupted'),
@@ -109,10 +105,8 @@ export class Generation {
       if (event === undefined) return;
       this.#nowMs = Math.max(this.#nowMs, event.atMs);
       event.run();
-      if (this.#hasPendingPromises) {
-        this.#hasPendingPromises = false;
-        await yieldToEventLoop();
-      }
+      // The streams and promises of the shipped client can continue after any event.
+      await yieldToEventLoop();
       assertInvariant(this.#violation === undefined, this.#violation ?? '');
     }
   }

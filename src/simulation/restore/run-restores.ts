@@ -1,6 +1,9 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import { chooseNeighbour, connectShippedClient } from '../clients/connect.ts';
+import { withVirtualSystem } from '../clients/virtual-system.ts';
 import { Coverage } from '../core/coverage.ts';
 import { assertInvariant } from '../core/failure.ts';
+import { clientIds } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { FaultInjector } from '../faults/fault-injector.ts';
@@ -9,6 +12,7 @@ import { SimulatedOperator } from '../faults/operator.ts';
 import { chooseBaseOptions } from '../options-for-seed.ts';
 import { type Backup, Generation } from './generation.ts';
 import { IssuedNumbers, SurvivingClient } from './surviving-client.ts';
+import { SurvivingReader } from './surviving-reader.ts';
 
 const generationCount = 5;
 
@@ -21,6 +25,7 @@ export async function runRestores(seed: number): Promise<Coverage> {
   const coverage = new Coverage();
   const issued = new IssuedNumbers();
   const clients = ['a', 'b', 'c'].map(name => new SurvivingClient(name, issued));
+  const reader = new SurvivingReader();
   const backups: Backup[] = [];
   for (let number = 0; number < generationCount; number += 1) {
     const isOldRelease = number === 0 && random.chance(0.5);
@@ -33,7 +38,7 @@ export async function runRestores(seed: number): Promise<Coverage> {
     if (backup !== undefined) await generation.restore(backup);
     // Some clients sleep through a whole cluster.
     const awake = clients.filter((_, index) => index === 0 || random.chance(0.7));
-    await runGeneration(generation, awake, backups, random);
+    await withReader(generation, reader, () => runGeneration(generation, awake, backups, random));
   }
   return coverage;
 }
@@ -51,6 +56,26 @@ function chooseOptions(seed: number, isOldRelease: boolean): SimulationOptions {
     compactionKeeps: 0,
     ...(isOldRelease && { level: featureLevels.initial }),
   };
+}
+
+function withReader(
+  generation: Generation,
+  reader: SurvivingReader,
+  run: () => Promise<void>,
+): Promise<void> {
+  const { env, servers } = generation;
+  return withVirtualSystem(env, async () => {
+    const placement = chooseNeighbour(servers, new Random(env.options.seed, 124));
+    const { cluster, close } = connectShippedClient(clientIds[0], servers, env, placement);
+    const stopping = new AbortController();
+    reader
+      .run(generation, cluster, stopping.signal)
+      .catch(error => env.fail(`the reader failed with ${error}`));
+    await run().finally(() => {
+      stopping.abort();
+      close();
+    });
+  });
 }
 
 async function runGeneration(

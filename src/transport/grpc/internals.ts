@@ -39,6 +39,22 @@ export function findBaseCall(call: object): BaseCall | undefined {
     : undefined;
 }
 
+/** The wrappers between a client's stream and its HTTP/2 stream. */
+type ClientCallLayer = {
+  readonly call?: ClientCallLayer;
+  readonly nextCall?: ClientCallLayer;
+  readonly child?: ClientCallLayer;
+  readonly underlyingCalls?: readonly ClientCallLayer[];
+  readonly decoder?: Partial<BaseCall['decoder']>;
+};
+
+/** Returns how many bytes a client's stream lacks of the message that is arriving, or 0 if none is. */
+export function countMissingBytes(call: object | undefined): number {
+  const layer: ClientCallLayer = call ?? {};
+  const inner = layer.call ?? layer.nextCall ?? layer.child ?? layer.underlyingCalls?.at(-1);
+  return layer.decoder?.readMessageRemaining ?? (inner ? countMissingBytes(inner) : 0);
+}
+
 export function findServerInternals(server: Server): ServerInternals | undefined {
   const found = server as unknown as Partial<ServerInternals>;
   return found.commonServerOptions && found.createHttp2Server && (found as ServerInternals);

@@ -78,7 +78,9 @@ test('a new watch avoids a server that has not answered its poll', async t => {
   const { directory } = createDirectory(id => id !== 'n0');
   t.teardown(() => directory.close());
   await directory.identify();
-  const picked = new Set(Array.from({ length: 2000 }, () => directory.pickResponsive()));
+  const picked = new Set(
+    Array.from({ length: 2000 }, () => directory.nearest.list('current')[0]?.id),
+  );
   t.deepEqual([picked.has('n0'), picked.size], [false, 49]);
 });
 

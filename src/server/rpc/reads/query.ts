@@ -168,10 +168,9 @@ async function waitToParse({ fields }: QueryRequest): Promise<number> {
   return system.now() - startedAtMs;
 }
 
-function parseRequest(
-  { name, fields, consistency, maxStalenessMs, minIndex }: QueryRequest,
-  waitMaxMs: number,
-) {
+function parseRequest(request: QueryRequest, waitMaxMs: number) {
+  const { name, fields, consistency, maxStalenessMs, minIndex, lagMaxMs, withheldPageBytes } =
+    request;
   const consistencyLevel = readConsistency(consistency);
   try {
     if (consistencyLevel === undefined) throw new MalformedBytes('unknown consistency level');
@@ -181,7 +180,14 @@ function parseRequest(
     if (name === publicQueryName && minIndex !== 0)
       throw new MalformedBytes(`${publicQueryName} takes no minIndex`);
     const query = decodeQuery(name as QueryName, fields);
-    const options = { consistency: consistencyLevel, maxStalenessMs, minIndex, waitMaxMs };
+    const options = {
+      consistency: consistencyLevel,
+      maxStalenessMs,
+      minIndex,
+      waitMaxMs,
+      lagMaxMs,
+      withheldPageBytes,
+    };
     return { name: name as QueryName, fields: query, options };
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;

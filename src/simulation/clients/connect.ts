@@ -1,0 +1,64 @@
+import { ClusterClient } from '../../client/cluster-client.ts';
+import type { ChannelFactory } from '../../client/connection/tunnel.ts';
+import { mebibyte, type NodeId } from '../../common/types.ts';
+import type { Environment } from '../cluster/environment.ts';
+import type { SimulatedServer } from '../cluster/server.ts';
+import { clientIds } from '../core/network.ts';
+import { Random } from '../core/random.ts';
+import { SimulatedChannel } from './channel.ts';
+
+export type Placement = {
+  /** Returns the factor for the network's delay between the client and a server. Defaults to 1. */
+  readonly getDelayFactor?: (server: NodeId) => number;
+  /** The server in whose process the client believes to run. Its calls still use the network. */
+  readonly localId?: NodeId | undefined;
+};
+
+export type ShippedClient = { readonly cluster: ClusterClient; close(): void };
+
+/** Connects the shipped cluster client to simulated servers. Call it within `withVirtualSystem`. */
+export function connectShippedClient(
+  client: NodeId,
+  servers: readonly SimulatedServer[],
+  env: Environment,
+  { getDelayFactor, localId }: Placement = {},
+): ShippedClient {
+  const random = new Random(env.options.seed, 122, clientIds.indexOf(client));
+  const channels: SimulatedChannel[] = [];
+  const createChannel: ChannelFactory = (target, relays) => {
+    if (relays.length > 0) env.coverage.increment('client tried a relay');
+    const hops = [...relays, target].flatMap(({ id }) =>
+      servers.filter(server => server.id === id),
+    );
+    const delayFactor = getDelayFactor?.((relays[0] ?? target).id as NodeId) ?? 1;
+    const channel = new SimulatedChannel({ client, hops, env, random, delayFactor });
+    channels.push(channel);
+    return channel as unknown as ReturnType<ChannelFactory>;
+  };
+  const cluster = new ClusterClient(
+    {
+      clusterName: 'simulated',
+      servers: servers.map(({ id }) => ({ id, host: id, port: 1 })),
+      pendingMaxBytes: mebibyte,
+      stallMs: env.options.timings.electionTimeoutMs,
+      connectsAtOnce: false,
+    },
+    { createChannel, localServer: localId && { id: localId, call: () => undefined } },
+  );
+  return {
+    cluster,
+    close() {
+      cluster.close();
+      for (const channel of channels) channel.close();
+    },
+  };
+}
+
+/** Puts a client beside a random server, either on a short link or in its process. */
+export function chooseNeighbour(servers: readonly SimulatedServer[], random: Random): Placement {
+  const id = servers[random.below(servers.length)]?.id;
+  return {
+    getDelayFactor: server => (server === id ? 0.05 : 1),
+    localId: random.chance(0.7) ? id : undefined,
+  };
+}

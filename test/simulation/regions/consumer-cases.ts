@@ -1,0 +1,187 @@
+import assert from 'node:assert/strict';
+import { system, wait } from '../../../src/common/platform/system.ts';
+import { waitForConsumers } from '../../../src/requests/consumer-wait.ts';
+import { readAfter } from '../../../src/sdk/client/bounded-reads.ts';
+import type { Client } from '../../../src/sdk/client/client.ts';
+import type { ConsumeOptions, ConsumerHandler } from '../../../src/sdk/client/consumer-options.ts';
+import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
+import { createSdk } from '../../../src/simulation/clients/shipped-clients.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import {
+  countReads,
+  createEntries,
+  farRoundTripMinMs,
+  inRegions,
+  type Regions,
+  setLagging,
+  timeoutMs,
+  until,
+} from './distant-client.ts';
+
+const stream = 's';
+
+/** Starts a consumer, and returns the numbers of the entries that it has handled. */
+function consume(
+  { log }: Client,
+  options: ConsumeOptions = {},
+  handler?: ConsumerHandler,
+): number[] {
+  const seqs: number[] = [];
+  const record: ConsumerHandler = async (entries, context) => {
+    seqs.push(...entries.map(({ seq }) => seq));
+    await handler?.(entries, context);
+  };
+  // It ends with the simulation.
+  log.consume('c', record, { stream, onError: () => undefined, ...options }).catch(() => undefined);
+  return seqs;
+}
+
+async function measureLagMs({ home }: Regions, seqs: readonly number[]): Promise<number> {
+  const { first } = await home.log.append([{}], { stream });
+  const appendedAtMs = system.now();
+  await until(`entry ${first}`, () => seqs.includes(first));
+  return system.now() - appendedAtMs;
+}
+
+/** The follower stays fresh enough for `bounded` reads, but gets no news for this long. */
+function delayLinks({ cluster, near }: Regions, delayMs: number): void {
+  for (const { id } of cluster.servers)
+    cluster.env.network.degrade(id, near.id, { loss: 0, delayMs });
+}
+
+export const consumerCases: readonly Case[] = [
+  inRegions('a consumer gets an entry without a round trip to the leader', {}, async regions => {
+    const seqs = consume(regions.sdk);
+    await wait(3000);
+    for (let count = 0; count < 10; count += 1) {
+      assert.ok((await measureLagMs(regions, seqs)) < farRoundTripMinMs / 4);
+      await wait(700);
+    }
+  }),
+  inRegions(
+    'a consumer reads its backlog at the nearest server',
+    {},
+    async ({ cluster, home, sdk }) => {
+      await home.log.append(createEntries(100), { stream });
+      const readCount = countReads(cluster.get('n0'));
+      const seqs = consume(sdk, { limit: 2, ttlMs: 600_000 });
+      await until('the backlog', () => seqs.length === 100);
+      assert.ok(countReads(cluster.get('n0')) - readCount < 10);
+    },
+  ),
+  inRegions(
+    'a consumer uses only the leader if all servers are equally near',
+    { near: 'all' },
+    async regions => {
+      const seqs = consume(regions.sdk);
+      for (let count = 0; count < 10; count += 1) await measureLagMs(regions, seqs);
+      assert.deepEqual(regions.cluster.servers.slice(1).map(countReads), [0, 0]);
+    },
+  ),
+  ...Object.entries<(regions: Regions) => void>({
+    'is cut off': ({ cluster, near }) => {
+      for (const { id } of cluster.servers) cluster.cut(id, near.id);
+    },
+    'gets no entries': regions => setLagging(regions, true),
+    hangs: ({ near }) => near.pause(),
+  }).map(([fault, inject]) =>
+    inRegions(
+      `a consumer turns to the leader when the nearest server ${fault}`,
+      {},
+      async regions => {
+        const seqs = consume(regions.sdk);
+        await wait(3000);
+        inject(regions);
+        for (let count = 0; count < 3; count += 1)
+          assert.ok((await measureLagMs(regions, seqs)) < 5000);
+      },
+    ),
+  ),
+  ...['before', 'after'].map(time =>
+    inRegions(
+      `a handler gets no entry that it has trimmed ${time} its commit`,
+      {},
+      async regions => {
+        const { home, sdk } = regions;
+        await home.log.append(createEntries(6), { stream });
+        const seqs = consume(sdk, { limit: 2 }, async ([entry], { commit }) => {
+          if (entry?.seq !== 1) return;
+          if (time === 'after') await commit({});
+          delayLinks(regions, 400);
+          await home.log.trim({ stream, before: 5 });
+        });
+        await until('the last entry', () => seqs.includes(6));
+        assert.deepEqual(seqs, [1, 2, 5, 6]);
+      },
+    ),
+  ),
+  inRegions(
+    'untilCaughtUp includes the entries that the nearest server lacks',
+    {},
+    async regions => {
+      const { home, sdk } = regions;
+      await home.log.append(createEntries(2), { stream });
+      let next = 2;
+      const loadPosition = async () => {
+        // The consumer now commits this position, and then reads.
+        if (next === 2) {
+          system.setTimeout(() => {
+            delayLinks(regions, 400);
+            void home.log.append(createEntries(2), { stream });
+          }, 0);
+          await wait(0);
+        }
+        return { next, history: null };
+      };
+      const handler: ConsumerHandler = (_, { end }) => {
+        next = end;
+      };
+      await sdk.log.consume('c', handler, { stream, untilCaughtUp: true, loadPosition });
+      assert.equal(next, 5);
+    },
+  ),
+  inRegions(
+    'a consumer does not move back when it reads at a server behind the one that woke it',
+    {},
+    async regions => {
+      const { home, homeClient, client } = regions;
+      const [transport, homeTransport] = [new GrpcTransport(client), new GrpcTransport(homeClient)];
+      transport.waitForConsumers = (...call) => homeTransport.waitForConsumers(...call);
+      await home.log.append(createEntries(2), { stream });
+      await wait(100);
+      delayLinks(regions, 900);
+      await home.log.append(createEntries(2), { stream });
+      let next = 5;
+      const seqs = consume(
+        createSdk(transport, timeoutMs),
+        { from: 5, loadPosition: () => ({ next, history: null }) },
+        (_, { end }) => {
+          next = end;
+        },
+      );
+      await wait(100);
+      await until('the wait', () => regions.cluster.get('n0').process?.host.requests !== undefined);
+      await home.log.append(createEntries(1), { stream });
+      await until('the new entry', () => seqs.includes(5));
+      assert.deepEqual(seqs, [5]);
+    },
+  ),
+  inRegions(
+    "a follower that lacks a consumer's move does not report it as changed",
+    {},
+    async regions => {
+      const { home, client } = regions;
+      await home.log.append(createEntries(2), { stream });
+      await home.log.consume('c', () => undefined, { stream, untilCaughtUp: true });
+      delayLinks(regions, 400);
+      await home.transaction({ success: [{ op: 'moveConsumer', name: 'c', next: 2 }] });
+      const request = {
+        consumers: [{ name: 'c', stream, next: 2, from: 3 }],
+        waitMs: 0,
+        ...readAfter(0),
+      };
+      const { consumers } = await waitForConsumers(client, request, timeoutMs);
+      assert.deepEqual(consumers, [{ from: 3, ready: false, changed: false }]);
+    },
+  ),
+];
