@@ -55,7 +55,11 @@ export const nearReadMutants: readonly Mutant[] = [
   ),
   nearMutant(
     'near consumers: untilCaughtUp takes its end from a follower',
-    inFile(consumer, 'mayLag && this.#initialLast !== undefined', 'mayLag'),
+    inFile(
+      'sdk/client/read-ahead.ts',
+      'wasWoken || hasJustCommitted',
+      'wasWoken || hasJustCommitted || !range.from',
+    ),
   ),
   nearMutant(
     'near consumers: a page that ends before the position moves it back',
@@ -66,9 +70,8 @@ export const nearReadMutants: readonly Mutant[] = [
     inFile('requests/consumer-wait.ts', ' || outcomes.some(({ changed }) => changed)', ''),
   ),
   nearMutant(
-    'near consumers: a wait stays at a server that is cut off',
+    'near consumers: a wait stays at a server that gets no entries',
     inFile('requests/consumer-wait.ts', "consistency: 'bounded',", "consistency: 'local',"),
-    inFile('client/connection/nearest-servers.ts', "if (need === 'any') return", 'return'),
   ),
   nearMutant(
     'nearest server: one that has not caught up serves reads',

@@ -216,8 +216,7 @@ export class Consumer<Data> {
   async #readPage(range: BatchRange, signal: AbortSignal, mayLag: boolean): Promise<LogPage<Data>> {
     const { stream, prefix, timeoutMs } = this.#options;
     const options = { stream, prefix, timeoutMs, signal, ...range };
-    // The first read gives `untilCaughtUp` its end.
-    if (mayLag && this.#initialLast !== undefined) {
+    if (mayLag) {
       const page = await readPage<Data>(this.#session, options, readAfter(this.#commitIndex));
       // The server may be behind the one that reported the entry.
       if (page.last >= (range.from ?? 0)) return page;

@@ -160,7 +160,6 @@ export const consumerCases: readonly Case[] = [
         },
       );
       await wait(100);
-      await until('the wait', () => regions.cluster.get('n0').process?.host.requests !== undefined);
       await home.log.append(createEntries(1), { stream });
       await until('the new entry', () => seqs.includes(5));
       assert.deepEqual(seqs, [5]);

@@ -120,7 +120,7 @@ export const createEntries = (count: number): object[] =>
 
 const dayMs = 86_400_000;
 
-/** Gives all servers but one an age limit, which `expire` lets all present entries exceed. */
+/** Gives all servers but one an age limit of a day. */
 export const keepAllOn = (keeper: string): Setting => ({
   prepare({ servers }) {
     for (const server of servers)
@@ -137,7 +137,7 @@ export async function alignClocks({ cluster }: Regions): Promise<void> {
   await wait(8000);
 }
 
-export async function expire({ cluster }: Regions): Promise<void> {
-  for (const server of cluster.servers) server.setWallClock(2 * dayMs);
+export async function advanceClocks({ cluster }: Regions, days: number): Promise<void> {
+  for (const server of cluster.servers) server.setWallClock(days * dayMs);
   await wait(8000);
 }

@@ -21,7 +21,7 @@ async function listServing({ client }: Regions, levels = ['local', 'bounded']): 
     const options = { consistency, maxStalenessMs: 5000 };
     servers.add((await client.query('keys.range', revisionProbe, options, timeoutMs)).view.server);
   }
-  return [...servers].sort();
+  return [...servers].sort((a, b) => a.localeCompare(b));
 }
 
 const untilServedBy = (regions: Regions, id: string): Promise<void> =>

@@ -4,10 +4,10 @@ import { system, wait } from '../../../src/common/platform/system.ts';
 import { readCheckedPage } from '../../../src/simulation/clients/pages.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import {
+  advanceClocks,
   alignClocks,
   countReads,
   createEntries,
-  expire,
   inRegions,
   keepAllOn,
   makeLeader,
@@ -25,8 +25,9 @@ const readAll = ({ client, cluster }: Regions) => readCheckedPage(client, all, c
 async function expireHalf(regions: Regions): Promise<void> {
   await alignClocks(regions);
   await regions.home.log.append(createEntries(20), { stream: 's' });
-  await expire(regions);
+  await advanceClocks(regions, 0.7);
   await regions.home.log.append(createEntries(20), { stream: 's' });
+  await advanceClocks(regions, 0.7);
 }
 
 export const pageCases: readonly Case[] = [
