@@ -24,7 +24,10 @@ const nodeSchema = z.strictObject(
   {
     host: hostSchema,
     port: portSchema,
-    /** Optional location label, such as a rack or region. Informational only. */
+    /**
+     * The server's location, such as an availability zone. Entries enter each zone once. Each server
+     * reads its own value, and applies an edit while it runs.
+     */
     zone: z.string({ error: 'expected a string' }).optional(),
     /**
      * Set to false for a server that replicates but never votes or leads. An edit promotes or

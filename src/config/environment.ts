@@ -33,6 +33,8 @@ export type ServerSettings = {
    * server is a member, so that an upgrade can be rolled back. By default there is no limit.
    */
   readonly featureLevelMax?: number | undefined;
+  /** `GOSSIP_RAFT_ZONE`: the server's zone. Defaults to its `zone` in the configuration file. */
+  readonly zone?: string | undefined;
 };
 
 /** The feature level of release 0.3.0, the oldest to which a cluster can roll back. */
@@ -48,6 +50,7 @@ export const settingNames = [
   'GATEWAY_PORT',
   'GOSSIP_RAFT_WORKLOADS',
   'GOSSIP_RAFT_FEATURE_LEVEL',
+  'GOSSIP_RAFT_ZONE',
 ] as const;
 
 type Environment = NodeJS.Dict<string>;
@@ -61,7 +64,9 @@ export function readServerSettings(path: string, environment: Environment): Serv
     parseLevel,
     `a feature level of at least ${heldLevelMin}`,
   );
+  const zone = readSetting('GOSSIP_RAFT_ZONE', text => text, 'a name');
   return {
+    ...(zone === undefined ? {} : { zone }),
     ...(featureLevelMax === undefined ? {} : { featureLevelMax }),
     ...(bindAddress === undefined ? {} : { bind: bindAddress }),
     logPath: readSetting('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),

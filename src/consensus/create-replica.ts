@@ -32,6 +32,8 @@ export type ReplicaOptions = {
   readonly limits: Limits;
   /** This server's priority at startup. A `fitness` event changes it. */
   readonly priority?: number | undefined;
+  /** This server's zone at startup. A `zone` event changes it. */
+  readonly zone?: string | undefined;
   /** Seeds the randomized election timeouts. Must differ between servers to avoid split votes. */
   readonly seed: number;
   readonly now: MonotonicMs;
@@ -88,7 +90,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     reportHeldUntil: undefined,
     readRounds: 0,
     lastEmittedAt: new Map(),
-    ownFact: { sequence: 0, mustRepublish: false, note: undefined },
+    ownFact: { sequence: 0, mustRepublish: false, note: undefined, zone: options.zone },
     contacts: initContactState(persistent.term, now),
     election: {
       deadline: addMs(now, nextRandomBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
@@ -150,6 +152,7 @@ const initPullState = (now: MonotonicMs): PullState => ({
   fetchingFrom: undefined,
   sourceChangedAt: now,
   isDetour: false,
+  awaitsNearSourceSince: undefined,
   streamCount: 0,
   deniedSources: new Map(),
   lastAtHeartbeats: [noPosition, noPosition],

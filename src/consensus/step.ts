@@ -35,13 +35,14 @@ import {
   refusePull,
   servePullers,
 } from './replication/serve-entries.ts';
-import { chooseSource, dropIdleSource, mayPull } from './replication/sync-source.ts';
-import { pauseTimestamps } from './replication/timestamps.ts';
 import {
-  onUpdatePosition,
-  onUpdatePositionReply,
-  reportPositions,
-} from './replication/update-position.ts';
+  awaitNearSource,
+  chooseSource,
+  dropIdleSource,
+  mayPull,
+} from './replication/sync-source.ts';
+import { pauseTimestamps } from './replication/timestamps.ts';
+import { onUpdatePosition, reportPositions } from './replication/update-position.ts';
 import { recordLeaderChange } from './state/leader-change.ts';
 import { lastPosition } from './state/log.ts';
 import { type Replica, usesTree } from './state/replica.ts';
@@ -98,6 +99,7 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       replica.stateBytes = event.stateBytes ?? 0;
       break;
     case 'diskMeasured':
+    case 'zone':
     case 'note':
     case 'hashNote':
     case 'machines':
@@ -190,12 +192,15 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
 
 function onGossipEvent(
   { ownFact, disk }: Replica,
-  event: Extract<Event, { type: 'diskMeasured' | 'note' | 'hashNote' | 'machines' }>,
+  event: Extract<Event, { type: 'diskMeasured' | 'zone' | 'note' | 'hashNote' | 'machines' }>,
 ): void {
   switch (event.type) {
     case 'diskMeasured':
       ownFact.diskRoom = event.room;
       disk.reserveBytes = event.reserveBytes ?? 0;
+      break;
+    case 'zone':
+      ownFact.zone = event.zone;
       break;
     case 'note':
       ownFact.note = event.note;
@@ -276,7 +281,6 @@ function onMemberMessage(
       onUpdatePosition(replica, context, peer.id, body);
       break;
     case 'updatePositionReply':
-      onUpdatePositionReply(replica, peer.id);
       break;
     default:
       unreachable(body);
@@ -314,7 +318,8 @@ function ensureSyncSource(replica: Replica, context: StepContext): void {
   dropIdleSource(replica, context);
   if (replica.pulling.stream !== undefined || !mayPull(replica)) return;
   const sourceChoice = chooseSource(replica, context.now);
-  if (sourceChoice === undefined) return;
+  if (sourceChoice === undefined || awaitNearSource(replica, sourceChoice.source, context.now))
+    return;
   replica.pulling.sourceChangedAt = context.now;
   replica.pulling.isDetour =
     sourceChoice.reason === 'leaderUnreachable' || sourceChoice.reason === 'noLeader';

@@ -5,6 +5,7 @@ import {
   type ReplicaDescription,
 } from './gossip/describe.ts';
 import { listFullDisks, listLowReserves } from './gossip/disk-room.ts';
+import { isDistant } from './gossip/distance.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
 import { isOverloaded } from './gossip/local-health.ts';
@@ -80,6 +81,8 @@ export type View = {
   readonly syncMs: number;
   /** Returns the election timeout by which to judge a peer. Slowness of either side lengthens it. */
   peerTimeoutMs(peer: NodeId): number;
+  /** Whether the peer is known to be in another zone. */
+  isDistant(peer: NodeId): boolean;
   /** Returns the gossiped state of the other voters that are running and healthy. */
   liveVoters(now: MonotonicMs): readonly Fact[];
   /** The round trip to the nearest majority of the voters, without queueing. */
@@ -251,6 +254,10 @@ class ReplicaView implements View {
 
   get syncMs(): number {
     return this.#replica.disk.syncMs;
+  }
+
+  isDistant(peer: NodeId): boolean {
+    return isDistant(this.#replica, peer);
   }
 
   peerTimeoutMs(peer: NodeId): number {

@@ -70,7 +70,7 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
   return {
     id,
     address,
-    zone: nodes[id]?.zone ?? null,
+    zone: fact?.zone ?? nodes[id]?.zone ?? null,
     priority: getPriority(member),
     reachable,
     voter: standing === 'voter',

@@ -70,8 +70,8 @@ export type ReloadableServer = {
   showOpenChanges(messages: readonly string[]): void;
   /** Applies the file's `workloads.allow`. Returns whether it changed. */
   updateAllowList?(configuration: LoadedConfiguration): boolean;
-  /** Applies this server's `priority` in the file. */
-  updatePriority?(configuration: LoadedConfiguration): void;
+  /** Applies this server's `priority` and `zone` in the file. */
+  updateOwnSettings?(configuration: LoadedConfiguration): void;
 };
 
 /**
@@ -143,7 +143,7 @@ export class ConfigReloader {
     this.#logOnce('warnings', 'warn', newConfiguration.warnings.join('; '));
     if (this.#server.updateAllowList?.(newConfiguration))
       this.#server.say('info', 'applied workloads.allow from the configuration file');
-    this.#server.updatePriority?.(newConfiguration);
+    this.#server.updateOwnSettings?.(newConfiguration);
     // The `nodes` of a StatefulSet are only seeds. A change to or from one needs a restart.
     if (this.#startupConfiguration.statefulSet || newConfiguration.statefulSet) return;
     this.#desiredServers = withOwnHost(newConfiguration.nodes, this.#ownHost);

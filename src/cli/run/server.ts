@@ -13,7 +13,7 @@ import { notifyParent, onClusterShutdown, trackCutPeers } from '../../launcher/p
 import type { LogFormat } from '../../logging/event-log.ts';
 import { getServerContext } from '../../server/core/server-context.ts';
 import type { ServerOptions } from '../../server/core/server-options.ts';
-import { applyPriority } from '../../server/lifecycle/fitness-monitor.ts';
+import { applyOwnSettings } from '../../server/lifecycle/own-settings.ts';
 import { createLocalServer } from '../../server/rpc/local-server.ts';
 import { type RunningServer, runServerWithSource } from '../../server/run-server.ts';
 import { openMachineFiles } from '../machines/machine-files.ts';
@@ -139,7 +139,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
       throw error;
     },
   );
-  const reloader = startReloader(configuration, server, agent, ownHost);
+  const reloader = startReloader(configuration, server, agent, ownHost, serverOptions);
   const reconciler = pod?.startReconciler(server, stopAndExit);
   onClusterShutdown(() => {
     isFinalStop = true;
@@ -159,12 +159,13 @@ function startReloader(
   server: RunningServer,
   agent: AgentProcess | undefined,
   ownHost: HostOverride,
+  options: ServerOptions,
 ): ConfigReloader {
   const context = getServerContext(server);
   const reloadable: ReloadableServer = {
     ...server,
     updateAllowList: edited => agent?.updateAllowList(edited) === true,
-    updatePriority: edited => applyPriority(context, edited),
+    updateOwnSettings: edited => applyOwnSettings(context, options, edited),
   };
   const reloader = new ConfigReloader(configuration, reloadable, ownHost);
   context.conditions.addSource(() => reloader.listConditions());

@@ -144,7 +144,11 @@ function deriveConfiguration(
     nodes: Object.fromEntries(
       servers.map(({ id, ...node }) => [
         id,
-        { ...node, priority: configuration.nodes[id]?.priority },
+        {
+          ...node,
+          zone: configuration.nodes[id]?.zone,
+          priority: configuration.nodes[id]?.priority,
+        },
       ]),
     ),
     ...buildAllowedHosts(hosts),

@@ -84,6 +84,7 @@ type Hop = { readonly via: string; readonly to: string };
 
 /** One Relay call, as a socket. It owns the channel to its relay. */
 class Tunnel extends Duplex {
+  bytesRead = 0;
   readonly #relay: ClientToServerClient;
   readonly #call: ClientDuplexStream<RelayRequest, RelayReply>;
   readonly #address: RelayRequest;
@@ -94,6 +95,7 @@ class Tunnel extends Duplex {
     this.#address = { ...access.getCluster(), to };
     this.#call = relay.relay(access.createMetadata());
     this.#call.on('data', ({ data, refused }: RelayReply) => {
+      this.bytesRead += data.length;
       // The relay ends the call after a refusal.
       if (refused) access.onRelayRefusal?.(`${via} refused to relay to ${to}: ${refused.detail}`);
       else if (!this.push(data)) this.#call.pause();

@@ -129,6 +129,13 @@ export const clusterConditions = {
     remedy: "Read the server's log, correct the state machine and restart the server with it.",
     limits: ['limits.machineTimeoutMs', 'limits.migrationTimeoutMs'],
   },
+  zoneNeededForQuorum: {
+    check: 'quorum',
+    severity: 'warning',
+    summary: 'The voters are in several zones, but every majority needs one of them',
+    remedy: 'Spread the voters over three or more zones, with fewer than half of them in each.',
+    isAdvisory: true,
+  },
   settingsDiffer: {
     check: 'configuration',
     severity: 'warning',

@@ -103,6 +103,7 @@ const checkFactCounters = (fact: Fact): BoundsViolation | undefined =>
   checkCounter('memoryBudgetBytes', fact.memoryBudgetBytes) ??
   checkCounter('configId.version', fact.configId.version) ??
   checkCounter('depth', fact.depth) ??
+  checkCounter('pathMs', fact.pathMs ?? 0) ??
   checkCounter('delayMs', fact.delayMs ?? 0) ??
   checkCounter('priority', fact.priority ?? 0) ??
   checkCounter('pullerCount', fact.pullerCount) ??

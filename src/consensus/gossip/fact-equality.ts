@@ -13,9 +13,29 @@ export const hasSameContent = (a: Fact, b: Fact): boolean =>
   isSamePosition(a.durable, b.durable) &&
   isSamePosition(a.last, b.last) &&
   isSamePosition(a.commit, b.commit) &&
-  isSameElectionState(a, b) &&
-  isSameLogState(a, b) &&
-  isSameMembership(a, b);
+  a.delayMs === b.delayMs &&
+  a.pathMs === b.pathMs &&
+  differOnlyInProgress(a, b);
+
+/** The fields of a fact that change with every round or write. */
+export type Progress = Pick<
+  Fact,
+  | 'sequence'
+  | 'seen'
+  | 'seenAgeMs'
+  | 'durable'
+  | 'last'
+  | 'commit'
+  | 'applied'
+  | 'olderLeaseMs'
+  | 'wallMs'
+  | 'delayMs'
+  | 'pathMs'
+>;
+
+/** Whether all fields outside `Progress` are equal. */
+export const differOnlyInProgress = (a: Fact, b: Fact): boolean =>
+  isSameElectionState(a, b) && isSameLogState(a, b) && isSameMembership(a, b);
 
 const isSameElectionState = (a: Fact, b: Fact): boolean =>
   a.term === b.term &&
@@ -27,7 +47,6 @@ const isSameElectionState = (a: Fact, b: Fact): boolean =>
   a.transferee === b.transferee &&
   a.transferReason === b.transferReason &&
   a.relievedLeader === b.relievedLeader &&
-  a.delayMs === b.delayMs &&
   a.isSlow === b.isSlow &&
   a.isDrained === b.isDrained &&
   a.priority === b.priority &&
@@ -36,6 +55,8 @@ const isSameElectionState = (a: Fact, b: Fact): boolean =>
 const isSameLogState = (a: Fact, b: Fact): boolean =>
   a.source === b.source &&
   a.depth === b.depth &&
+  a.zone === b.zone &&
+  a.isFullyConnected === b.isFullyConnected &&
   a.pullerCount === b.pullerCount &&
   a.cutoffPuller === b.cutoffPuller &&
   a.firstIndex === b.firstIndex &&

@@ -16,10 +16,11 @@ import type {
   MonotonicMs,
   NodeId,
 } from '../state/types.ts';
+import { getOwnPathMs } from './distance.ts';
 import { hasSameContent } from './fact-equality.ts';
 import { getNeededTimeoutMs } from './local-health.ts';
 import { buildIncarnationFact } from './peer-incarnations.ts';
-import { selectRelayedFacts } from './relay.ts';
+import { isFullyConnected, selectRelayedFacts } from './relay.ts';
 
 type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
 
@@ -116,7 +117,6 @@ export function buildOwnFact(
   sequence = replica.ownFact.sequence,
 ): Fact {
   const { identity, log, leadership } = replica;
-  const { wallOffsetMs } = replica.ownFact;
   const pullStream = replica.pulling.stream;
   const transfer = leadership?.transfer?.isAnnounced ? leadership.transfer : undefined;
   const isWaitingToJoin = replica.role === 'fresh';
@@ -145,6 +145,9 @@ export function buildOwnFact(
     configId: replica.config?.id ?? replica.newcomer.pendingConfigId,
     source: pullStream?.source,
     depth: pullStream?.path.length ?? 0,
+    pathMs: getOwnPathMs(replica),
+    zone: replica.ownFact.zone,
+    isFullyConnected: isFullyConnected(replica, now),
     pullerCount: replica.pullers.size,
     cutoffPuller: usesTree(replica) ? getCutoffPuller(replica) : undefined,
     isDiskStalled: replica.disk.isStalled,
@@ -169,13 +172,19 @@ export function buildOwnFact(
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
     machines: replica.ownFact.machines?.loaded,
-    wallMs: wallOffsetMs === undefined ? undefined : Math.max(0, Math.round(now + wallOffsetMs)),
+    wallMs: readWallMs(replica, now),
     machineNote: replica.ownFact.machines?.note,
     hashNote: replica.ownFact.hashNote,
     sponsor: isWaitingToJoin ? replica.newcomer.sponsor : undefined,
     membersHash: isWaitingToJoin ? identity.membersHash : undefined,
   };
 }
+
+const readWallMs = (
+  { ownFact: { wallOffsetMs } }: Replica,
+  now: MonotonicMs,
+): number | undefined =>
+  wallOffsetMs === undefined ? undefined : Math.max(0, Math.round(now + wallOffsetMs));
 
 export const toGossipEntry = ({ fact, writtenAt }: KnownFact, now: MonotonicMs): GossipEntry => ({
   fact,

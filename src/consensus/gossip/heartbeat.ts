@@ -91,6 +91,5 @@ export function onConnected(replica: Replica, step: StepContext, id: NodeId): vo
   peer.digestSentAt = distantPast;
   // The peer may have restarted from a rolled-back data directory.
   peer.isRollbackChecked = false;
-  peer.reportedAt = undefined;
   sendHeartbeat(step, id);
 }

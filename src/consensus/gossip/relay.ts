@@ -9,8 +9,9 @@ import { isSearching } from './contacts.ts';
 /*
  * Chooses the facts that a message relays. Every fact changes in each heartbeat round, so relaying
  * all changes would make messages grow with the cluster. A large cluster relays at once only what
- * others act on, and refreshes the rest a few at a time along the replication tree. In any cluster,
- * a batch of entries leaves routine changes to the heartbeats. Withholding a fact is equivalent to
+ * others act on, and refreshes the rest a few at a time along the replication tree. A small cluster
+ * relays routine changes only while a server lacks a link or a leader, and never in a batch of
+ * entries. Withholding a fact is equivalent to
  * losing a message, so no safety rule depends on this choice.
  */
 
@@ -23,6 +24,23 @@ const downwardRefreshesMax = 8;
 /** How often a settled server sends a digest to one peer, in election timeouts. */
 const digestElectionTimeouts = 10;
 
+/** A link needs relays after this many intervals without a reply, long before it counts as down. */
+const silentHeartbeatsMax = 1.5;
+
+/** Whether this member of a small cluster has a leader, and hears from every other member itself. */
+export function isFullyConnected(replica: Replica, now: MonotonicMs): boolean {
+  if (usesTree(replica) || replica.leader === undefined) return false;
+  const heardSince = now - silentHeartbeatsMax * replica.timings.heartbeatIntervalMs;
+  for (const { confirmedAt } of replica.peers.values()) if (confirmedAt < heardSince) return false;
+  return true;
+}
+
+/** Whether no member needs relays. Servers of release 0.9.0 and earlier always do. */
+function isEveryoneConnected({ facts, peers, identity }: Replica): boolean {
+  for (const id of peers.keys()) if (facts.get(id)?.fact.isFullyConnected !== true) return false;
+  return facts.get(identity.id)?.fact.isFullyConnected === true;
+}
+
 /** Returns the facts of third servers to send to the peer. */
 export function selectRelayedFacts(
   replica: Replica,
@@ -33,7 +51,8 @@ export function selectRelayedFacts(
   const { facts, identity, config, leader } = replica;
   const isTree = usesTree(replica);
   // Every write changes every fact, and followers would send the relayed ones back in their reports.
-  const relaysAll = !isTree && body.type !== 'pullBatch';
+  const needsRelays = !isEveryoneConnected(replica);
+  const relaysAll = needsRelays && !isTree && body.type !== 'pullBatch';
   // Acknowledgements travel toward the leader. Without one, votes must travel everywhere.
   const relaysVoters =
     isTree && (isSearching(replica, now) || chooseReportTarget(replica, now) === peer.id);
@@ -46,12 +65,12 @@ export function selectRelayedFacts(
     const isUrgent =
       relaysAll ||
       sentFact === undefined ||
-      fact.owner === leader ||
+      (needsRelays && fact.owner === leader) ||
       (relaysVoters && isTracked(config, fact.owner)) ||
       hasStructuralChange(sentFact, fact);
     (isUrgent ? urgentFacts : routineFacts).push(knownFact);
   }
-  const refreshCount = routineFacts.length === 0 ? 0 : countRefreshes(replica, peer, body);
+  const refreshCount = isTree && routineFacts.length > 0 ? countRefreshes(replica, peer, body) : 0;
   if (refreshCount === 0) return urgentFacts;
   return [...urgentFacts, ...takeRefreshes(peer, routineFacts, refreshCount)];
 }
@@ -101,7 +120,7 @@ export function takeDigestTurn(
   peer: Peer | undefined,
   now: MonotonicMs,
 ): boolean {
-  if (peer === undefined || !usesTree(replica)) return true;
+  if (peer === undefined || !(usesTree(replica) || isEveryoneConnected(replica))) return true;
   const { role, timings } = replica;
   const intervalMs =
     role === 'fresh' || isSearching(replica, now)

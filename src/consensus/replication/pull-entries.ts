@@ -11,7 +11,7 @@ import {
 } from '../state/log.ts';
 import { isSamePosition } from '../state/position.ts';
 import { isQuorum } from '../state/quorum.ts';
-import { type Replica, usesTree } from '../state/replica.ts';
+import { distantPast, type Replica, usesTree } from '../state/replica.ts';
 import type { PullStream } from '../state/replica-state.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import type {
@@ -57,6 +57,7 @@ export function openPullStream(
     ackedBytes: 0,
     awaitsCommits: false,
     requestedAt: step.now,
+    paddedAt: distantPast,
     heardAt: isSameSource ? (replica.pulling.stream?.heardAt ?? step.now) : step.now,
     openedAt: step.now,
     hasGap: false,
@@ -77,12 +78,21 @@ function sendPullRequest(replica: Replica, step: StepContext, pullStream: PullSt
     // The source sends one batch beyond the window, which is enough to test for room again.
     windowBytes: replica.disk.isOutOfRoom ? 1 : replica.limits.pullWindowBytes,
     awaitsCommits: pullStream.awaitsCommits,
-    isPadded: pullStream.source === replica.leader && isLeaderReplaceable(replica, step.now),
+    isPadded: isPaddingDue(replica, pullStream, step.now),
   };
+  if (body.isPadded) pullStream.paddedAt = step.now;
   pullStream.ackedBytes = pullStream.consumedBytes;
   pullStream.requestedAt = step.now;
   send(step, pullStream.source, body);
 }
+
+/** Requests are more frequent under load, but the path is tested only as often as while idle. */
+const isPaddingDue = (replica: Replica, pullStream: PullStream, now: MonotonicMs): boolean =>
+  pullStream.source === replica.leader &&
+  (!pullStream.isMatched || now - pullStream.paddedAt >= getRequestIntervalMs(replica)) &&
+  isLeaderReplaceable(replica, now);
+
+const getRequestIntervalMs = ({ timings }: Replica): number => timings.electionTimeoutMs / 2;
 
 /**
  * Whether the voters could elect another leader. Only then is it worth losing the stream to a leader
@@ -108,7 +118,7 @@ export function keepPullAlive(replica: Replica, step: StepContext): void {
     return;
   }
   const isWindowUpdateDue = pullStream.ackedBytes < pullStream.consumedBytes;
-  const isKeepaliveDue = step.now - pullStream.requestedAt >= timings.electionTimeoutMs / 2;
+  const isKeepaliveDue = step.now - pullStream.requestedAt >= getRequestIntervalMs(replica);
   const isUnanswered =
     !pullStream.isMatched && step.now - pullStream.requestedAt >= 2 * timings.heartbeatIntervalMs;
   if (isWindowUpdateDue || isKeepaliveDue || isUnanswered)

@@ -1,4 +1,11 @@
 import type { SourceReason } from '../../common/events/cluster-event.ts';
+import {
+  getDistanceMs,
+  getUpstreamMs,
+  isDetour,
+  isDistant,
+  sharesZone,
+} from '../gossip/distance.ts';
 import { lastPosition } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
 import { isMember } from '../state/quorum.ts';
@@ -6,12 +13,12 @@ import { isLinkUp, linkTimeoutMs, type Replica, usesTree } from '../state/replic
 import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import { getGossipTimeoutMs } from '../state/topology.ts';
-import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
+import type { Fact, KnownFact, MonotonicMs, NodeId } from '../state/types.ts';
 import { getPullTimeoutMs, startLatencySample } from './pull-timeout.ts';
 import {
-  getDistanceMs,
   getTreeCost,
   hasFailedRecently,
+  needsSnapshot,
   shouldAvoidSource,
   treeCosts,
 } from './tree.ts';
@@ -35,9 +42,13 @@ const hopCostMs = 2;
 const pullerCostMs = 1;
 const pullersWithoutPenalty = 4;
 const leaderBonusMs = 20;
+/** Outweighs the leader's bonus and the hysteresis, because another zone may be 1 ms away. */
+const zoneBonusMs = 60;
 const lastResortCostMs = 1000;
 /** How many possible sources a follower in a large cluster probes at a time. */
 const probedSourcesMax = 2;
+/** How long a snapshot from another zone waits for a nearer source, in election timeouts. */
+const nearSourceElectionTimeouts = 3;
 
 export type SourceChoice = { readonly source: NodeId; readonly reason: SourceReason };
 
@@ -60,6 +71,30 @@ export function chooseSource(replica: Replica, now: MonotonicMs): SourceChoice |
   return bestSource === undefined
     ? undefined
     : { source: bestSource.owner, reason: getChoiceReason(replica, bestSource, now) };
+}
+
+/**
+ * Returns whether to put off a snapshot from another zone, because a server that may be in ours has
+ * yet to respond. A download never changes its source.
+ */
+export function awaitNearSource(replica: Replica, source: NodeId, now: MonotonicMs): boolean {
+  const { facts, identity, pulling, timings } = replica;
+  const sourceFact = facts.get(source)?.fact;
+  const mayBeNear = ({ fact, writtenAt }: KnownFact): boolean =>
+    fact.owner !== identity.id &&
+    now - writtenAt < getGossipTimeoutMs(timings, facts.size) &&
+    receivesEntries(replica, fact) &&
+    !isDistant(replica, fact.owner);
+  const isWorthWaiting =
+    sourceFact !== undefined &&
+    needsSnapshot(replica, sourceFact) &&
+    isDistant(replica, source) &&
+    [...facts.values()].some(mayBeNear);
+  const since = pulling.awaitsNearSourceSince ?? now;
+  const waits =
+    isWorthWaiting && now - since < nearSourceElectionTimeouts * timings.electionTimeoutMs;
+  pulling.awaitsNearSourceSince = waits ? since : undefined;
+  return waits;
 }
 
 /**
@@ -151,9 +186,22 @@ function getSourceCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
   const hopCost = fact.depth * hopCostMs;
   const depthPenalty = fact.depth >= replica.limits.depthMax ? lastResortCostMs : 0;
   // Prefer a source that still has the entries we need over one that would send a snapshot.
-  const snapshotCost = fact.firstIndex > replica.log.lastIndex + 1 ? lastResortCostMs : 0;
-  const bonusMs = fact.owner === replica.leader ? leaderBonusMs : 0;
-  return delayMs + hopCost + loadCost + depthPenalty + snapshotCost - bonusMs;
+  const snapshotCost = needsSnapshot(replica, fact) ? lastResortCostMs : 0;
+  return delayMs + hopCost + loadCost + depthPenalty + snapshotCost + getPlaceCost(replica, fact);
+}
+
+/**
+ * Returns the cost of the source's own path from the leader. That of a neighbour is free, because
+ * the entries enter our zone anyway.
+ */
+function getPlaceCost(replica: Replica, source: Fact): number {
+  const { leader } = replica;
+  if (source.owner === leader) return -leaderBonusMs;
+  if (isDistant(replica, source.owner) || isDetour(replica, source))
+    return getUpstreamMs(replica, source);
+  const savesCrossing =
+    leader !== undefined && sharesZone(replica, source.owner) && isDistant(replica, leader);
+  return savesCrossing ? -zoneBonusMs : 0;
 }
 
 /**
@@ -172,7 +220,10 @@ export function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs):
   if (fact.owner === leader) return 'leader';
   if (!usesTree(replica)) return isLinkUp(replica, leader, now) ? 'closer' : 'leaderUnreachable';
   if (hasFailedRecently(replica, leader, now)) return 'leaderUnreachable';
-  return getDistanceMs(replica, leader) > getDistanceMs(replica, fact.owner) ? 'closer' : 'fanOut';
+  const isCloser = isDistant(replica, fact.owner)
+    ? getDistanceMs(replica, fact.owner) < getDistanceMs(replica, leader)
+    : isDistant(replica, leader);
+  return isCloser ? 'closer' : 'fanOut';
 }
 
 /** Closes the pull stream. `ensureSyncSource` picks another source in the same step. */

@@ -1,7 +1,8 @@
+import { getPathMs, isDetour, isDistant, sharesZone } from '../gossip/distance.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { getVoters, quorumSize } from '../state/quorum.ts';
 import { type Replica, usesTree } from '../state/replica.ts';
-import { getFanOut, getRank, planDepth, planParent } from '../state/topology.ts';
+import { getFanOut, getRank, isTracked, planDepth, planParent } from '../state/topology.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 
 /*
@@ -10,8 +11,6 @@ import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
  * by rank, which makes the tree converge: a follower never loses its place to a lower-ranked one.
  */
 
-/** Sources that are closer than this count as being in the same zone. */
-const zoneRoundTripMs = 20;
 /** How long a source is avoided after it failed, in election timeouts. */
 const avoidanceElectionTimeouts = 5;
 
@@ -20,8 +19,11 @@ export const treeCosts = {
   /** The smallest gain that justifies a switch. It exceeds the tie-break and is below a hop. */
   hysteresis: 5,
   hop: 6,
+  /** Exceeds the hops of a deep tree, because another zone may be only a millisecond away. */
+  otherZone: 60,
   lowerRank: 400,
   full: 800,
+  detour: 1000,
   lastResort: 1600,
   failed: 3200,
 } as const;
@@ -47,11 +49,9 @@ export function hasFailedRecently(replica: Replica, source: NodeId, now: Monoton
   return failedAt !== undefined && now - failedAt < avoidanceMs;
 }
 
-/** Returns the round-trip time to another zone, and 0 within our zone or if it is unknown. */
-export function getDistanceMs({ peers }: Replica, source: NodeId): number {
-  const roundTripMs = peers.get(source)?.baseRoundTripMs ?? 0;
-  return roundTripMs < zoneRoundTripMs ? 0 : roundTripMs;
-}
+/** Whether the source has compacted the entries that we need next. */
+export const needsSnapshot = ({ log }: Replica, source: Fact): boolean =>
+  source.firstIndex > log.lastIndex + 1;
 
 /** Returns a member's index among the followers, or -1 for the leader. */
 function getFollowerIndex({ config, leader }: Replica, id: NodeId): number {
@@ -61,29 +61,39 @@ function getFollowerIndex({ config, leader }: Replica, id: NodeId): number {
 }
 
 export function getTreeCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
-  const { identity, limits, log } = replica;
+  const { identity, limits } = replica;
   const { owner, depth, cutoffPuller } = fact;
   const fanOut = getOwnFanOut(replica);
   const ownIndex = getFollowerIndex(replica, identity.id);
   const sourceIndex = getFollowerIndex(replica, owner);
-  const distanceMs = getDistanceMs(replica, owner);
+  const isOutside = isDistant(replica, owner);
   // Within a zone, a place above the planned depth gains nothing. Otherwise all followers would
   // compete for every free place near the leader.
-  const hops = distanceMs > 0 ? depth : Math.max(depth, planDepth(ownIndex, fanOut) - 1);
+  const hops = isOutside ? depth : Math.max(depth, planDepth(ownIndex, fanOut) - 1);
   const isPlanned = sourceIndex === planParent(ownIndex, fanOut);
   // Differs between followers, so that those whose planned parent is down spread out.
   const tieBreak = isPlanned ? 0 : 1 + ((ownIndex + sourceIndex + 1) % fanOut) / fanOut;
   const isFull = cutoffPuller !== undefined && getFollowerIndex(replica, cutoffPuller) < ownIndex;
-  const isLastResort = depth >= limits.depthMax || fact.firstIndex > log.lastIndex + 1;
+  const isLastResort = depth >= limits.depthMax || needsSnapshot(replica, fact);
   return (
-    distanceMs +
+    (isOutside ? treeCosts.otherZone + getPathMs(replica, fact) : 0) +
     hops * treeCosts.hop +
     tieBreak +
-    (sourceIndex > ownIndex ? treeCosts.lowerRank : 0) +
+    // A snapshot should come from our own zone, whatever the ranks.
+    (sourceIndex > ownIndex && !needsSnapshot(replica, fact) ? treeCosts.lowerRank : 0) +
     (isFull ? treeCosts.full : 0) +
+    (isHarmfulDetour(replica, fact) ? treeCosts.detour : 0) +
     (isLastResort ? treeCosts.lastResort : 0) +
     (hasFailedRecently(replica, owner, now) ? treeCosts.failed : 0)
   );
+}
+
+/** Whether the source is worse than a full leader: commits would wait, or entries reenter a zone. */
+function isHarmfulDetour(replica: Replica, source: Fact): boolean {
+  const { config, identity, leader } = replica;
+  if (isTracked(config, identity.id) && isDetour(replica, source)) return true;
+  const isBesideLeader = leader !== undefined && sharesZone(replica, leader) === true;
+  return isBesideLeader && isDistant(replica, source.owner);
 }
 
 /**

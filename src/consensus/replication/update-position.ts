@@ -1,6 +1,6 @@
 import { termAt } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
-import { isLinkUp, linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
+import { isLinkUp, type Replica, usesTree } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
 import { type StepContext, send } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
@@ -20,9 +20,6 @@ export function reportPositions(replica: Replica, step: StepContext): void {
   const target = chooseReportTarget(replica, step.now);
   const peer = target === undefined ? undefined : replica.peers.get(target);
   if (peer === undefined) return;
-  const isAwaitingReply =
-    peer.reportedAt !== undefined && step.now - peer.reportedAt < linkTimeoutMs(replica.timings);
-  if (isAwaitingReply) return;
   if (step.now < (heldUntil ?? Number.POSITIVE_INFINITY) && expectsMorePositions(replica)) {
     replica.reportHeldUntil =
       heldUntil ?? addMs(step.now, replica.timings.heartbeatIntervalMs / 20);
@@ -31,12 +28,8 @@ export function reportPositions(replica: Replica, step: StepContext): void {
   replica.isReportDue = false;
   // Without this check, a report would circulate forever while sync sources form a cycle.
   if (!hasUnsentPositions(replica, peer)) return;
-  // On a high-latency link, wait for a reply before sending the next position report, which batches
-  // updates. On a fast link, request no reply: disk syncs already limit the report rate.
-  const isLowLatency = peer.roundTripMs < replica.timings.heartbeatIntervalMs / 4;
-  const isOneWay = peer.isReachable && isLowLatency;
-  peer.reportedAt = isOneWay ? undefined : step.now;
-  send(step, peer.id, { type: 'updatePosition', isOneWay });
+  // Disk syncs limit the rate of reports. Waiting for a reply would delay commits by a round trip.
+  send(step, peer.id, { type: 'updatePosition', isOneWay: true });
 }
 
 /**
@@ -95,9 +88,4 @@ export function onUpdatePosition(
 ): void {
   if (replica.role !== 'leader') replica.isReportDue = true;
   if (!isOneWay) send(step, from, { type: 'updatePositionReply' });
-}
-
-export function onUpdatePositionReply(replica: Replica, from: NodeId): void {
-  const peer = replica.peers.get(from);
-  if (peer !== undefined) peer.reportedAt = undefined;
 }

@@ -105,6 +105,7 @@ export type Event =
   | { readonly type: 'skipToSnapshot'; readonly source: NodeId }
   /** A peer has named a committed position outside its gossip. */
   | { readonly type: 'commitLearned'; readonly position: Position }
+  | { readonly type: 'zone'; readonly zone: string | undefined }
   /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
   /** Like `note`, for the hashes of this server's replicated state. */

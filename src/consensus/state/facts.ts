@@ -128,6 +128,15 @@ export type Fact = {
   readonly source: NodeId | undefined;
   /** The number of hops to the root of the replication chain; 0 without a sync source. */
   readonly depth: number;
+  /**
+   * The sum of the round-trip times between zones along that chain. At least 1; undefined without a
+   * sync source, and up to release 0.9.0.
+   */
+  readonly pathMs?: number | undefined;
+  /** The server's `zone` setting. */
+  readonly zone?: string | undefined;
+  /** Whether the server has a leader and working links to all members, so that it needs no relays. */
+  readonly isFullyConnected?: boolean;
   readonly pullerCount: number;
   /**
    * In a large cluster, set if the server feeds as many followers as it should: the lowest-ranked

@@ -45,8 +45,6 @@ export type Peer = {
   baseRoundTripMs: number | undefined;
   /** How many consecutive round trips took about equally long. */
   steadySampleCount: number;
-  /** When the unanswered UpdatePosition was sent, if there is one. At most one is in flight. */
-  reportedAt: MonotonicMs | undefined;
   /** The last term in which we denied the peer a vote, so that each denial is logged once. */
   deniedTerm: Term;
   /**
@@ -134,6 +132,8 @@ export type PullStream = {
   /** The value of `awaitsCommits` last sent to the source. */
   awaitsCommits: boolean;
   requestedAt: MonotonicMs;
+  /** When a request on this stream last carried padding. */
+  paddedAt: MonotonicMs;
   heardAt: MonotonicMs;
   /** When this stream was opened. */
   readonly openedAt: MonotonicMs;
@@ -321,6 +321,8 @@ export type PullState = {
   sourceChangedAt: MonotonicMs;
   /** Whether the source was chosen only because no leader was reachable. */
   isDetour: boolean;
+  /** Since when this server has put off a download from another zone. */
+  awaitsNearSourceSince: MonotonicMs | undefined;
   /** The number of streams opened since startup, used to generate pull IDs. */
   streamCount: number;
   /** Sources not to be chosen before the given time. */
@@ -415,6 +417,7 @@ export type OwnGossipState = {
   note: string | undefined;
   /** Like `note`, for the hashes of this server's replicated state. */
   hashNote?: string;
+  zone?: string | undefined;
   diskRoom?: Fact['diskRoom'];
   isSavingSnapshot?: boolean;
   journalLimits?: JournalLimits;

@@ -153,7 +153,6 @@ export function syncPeers(replica: Replica): void {
       roundTripMs: 0,
       baseRoundTripMs: undefined,
       steadySampleCount: 0,
-      reportedAt: undefined,
       deniedTerm: 0 as Term,
       isRollbackChecked: false,
       hasOtherTiming: false,

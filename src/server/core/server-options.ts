@@ -61,6 +61,7 @@ const serverOptionsSchema = optionsSchema({
     }).optional(),
     hasTimes: optionalFlagSchema,
     featureLevelMax: z.int().min(heldLevelMin).optional(),
+    zone: stringSchema.optional(),
   } satisfies Record<keyof ServerSettings, z.ZodType>).optional(),
   hasTextRecords: optionalFlagSchema,
   hasDatabase: optionalFlagSchema,

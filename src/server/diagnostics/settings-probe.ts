@@ -41,7 +41,7 @@ export function createSettingsProbe(configuration: LoadedConfiguration): () => S
     const listedNonVoters = listedServers.filter(id => file.nodes[id]?.voter === false);
     const listedAddresses = Object.values(file.nodes).map(node => formatAddress(node));
     return {
-      values: { ...values, ...listPriorities(file) },
+      values: { ...values, ...listOwnSettings(file) },
       listedServers,
       listedNonVoters,
       listedAddresses,
@@ -50,12 +50,13 @@ export function createSettingsProbe(configuration: LoadedConfiguration): () => S
   };
 }
 
-/** A server reads only its own priority, so an edit of another server's file would go unnoticed. */
-const listPriorities = ({ nodes }: LoadedConfiguration): Record<string, string> =>
+/** A server reads only its own values, so an edit of another server's file would go unnoticed. */
+const listOwnSettings = ({ nodes }: LoadedConfiguration): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(nodes)
-      .filter(([, { voter }]) => voter !== false)
-      .map(([id, { priority = defaultPriority }]) => [`nodes.${id}.priority`, String(priority)]),
+    Object.entries(nodes).flatMap(([id, { voter, zone, priority = defaultPriority }]) => [
+      [`nodes.${id}.zone`, zone || 'unset'],
+      ...(voter === false ? [] : [[`nodes.${id}.priority`, String(priority)]]),
+    ]),
   );
 
 function tryLoad(path: string): LoadedConfiguration | StartupError {

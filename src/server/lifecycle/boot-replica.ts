@@ -19,12 +19,13 @@ import { memoryBudgetBytes, tailBudgetBytes } from '../core/memory-budget.ts';
 import type { ServerOptions } from '../core/server-options.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
 import { systemClock } from './environment.ts';
+import { getOwnZone } from './own-settings.ts';
 
 type BootOptions = Pick<ServerOptions, 'configuration' | 'nodeId' | 'settings'>;
 
 /** Creates the consensus replica from the persisted state and the configuration. */
 export function bootReplica(
-  { configuration, nodeId, settings: { featureLevelMax } = {} }: BootOptions,
+  { configuration, nodeId, settings = {} }: BootOptions,
   { metadata, recovered, loaded }: ServerStorage<LoadedState>,
 ): Replica {
   const listedServers = Object.entries(configuration.nodes).map(([id, node]) => ({
@@ -32,7 +33,10 @@ export function bootReplica(
     address: encodeAddress(node),
     staysNonVoter: node.voter === false,
   }));
-  const heldLevel = Math.min(featureLevelMax ?? supportedFeatureLevel, supportedFeatureLevel);
+  const heldLevel = Math.min(
+    settings.featureLevelMax ?? supportedFeatureLevel,
+    supportedFeatureLevel,
+  );
   if (metadata.config === undefined) assertHoldAllowsNonVoters(heldLevel, listedServers);
   return createReplica({
     identity: {
@@ -59,6 +63,7 @@ export function bootReplica(
       log: recovered,
     },
     priority: configuration.nodes[nodeId]?.priority,
+    zone: getOwnZone({ nodeId, settings }, configuration),
     timings: toTimings(configuration),
     limits: toLimits(configuration),
     seed: Math.floor(Math.random() * 2 ** 31),

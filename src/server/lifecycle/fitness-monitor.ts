@@ -1,5 +1,3 @@
-import { defaultPriority } from '../../common/types.ts';
-import type { ClusterConfiguration } from '../../config/cluster-configuration.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
@@ -8,15 +6,6 @@ const sampleIntervalMs = 1000;
 const littleCpuShare = 0.15;
 
 type FitnessContext = Pick<ServerContext, 'host' | 'applyLoop' | 'nodeId'>;
-
-/** Applies this server's own `priority`. The priorities of the others arrive by gossip. */
-export function applyPriority(
-  { host, nodeId }: FitnessContext,
-  { nodes }: Pick<ClusterConfiguration, 'nodes'>,
-): void {
-  const priority = nodes[nodeId]?.priority ?? defaultPriority;
-  host.dispatch({ type: 'fitness', change: { priority } });
-}
 
 /**
  * Tells the consensus core about this server's CPU use, and whether it is cordoned or drained. The

@@ -63,6 +63,7 @@ export function openTransport(
     idleMs: idleElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
     listener,
     security,
+    isDistant: peer => raftView.isDistant(peer),
     fetchSnapshot: (call, envelope) => snapshotSource.serve(call, envelope),
   });
   if (faults === undefined) return { transport, service, faults: { dropped: 0, delayed: 0 } };

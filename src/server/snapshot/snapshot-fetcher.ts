@@ -14,6 +14,7 @@ import type { FetchSnapshotReply__Output as Reply } from '../../transport/genera
 import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ServerToServer } from '../../transport/grpc/proto-definitions.ts';
+import { offerEncodings } from '../../transport/peer/encodings.ts';
 import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
 import { ChunkAssembler } from '../../transport/wire/chunks.ts';
 import { readPosition, writeEnvelope } from '../../transport/wire/gossip.ts';
@@ -102,7 +103,10 @@ export class SnapshotFetcher {
   async fetchTrims(source: NodeId, lastIndex: number, minIndex: number): Promise<PeerTrims> {
     const trims = await this.#withClient(source, client => {
       const envelope = writeEnvelope(this.#options.envelope(source));
-      this.#trimsCall = client.fetchSnapshot({ envelope, trimsForIndex: lastIndex, minIndex });
+      this.#trimsCall = client.fetchSnapshot(
+        { envelope, trimsForIndex: lastIndex, minIndex },
+        offerEncodings(),
+      );
       return withReplies(this.#trimsCall, replies => receiveTrims(source, replies));
     });
     if (trims === undefined) throw new Error(`the address of ${source} is unknown`);
@@ -128,13 +132,16 @@ export class SnapshotFetcher {
     store: (batches: AsyncIterable<ArchivedBatch>) => Promise<Result>,
   ): Promise<Result | undefined> {
     return this.#withClient(source, client => {
-      this.#journalCall = client.fetchSnapshot({
-        envelope: writeEnvelope(this.#options.envelope(source)),
-        afterSeq: firstSeq - 1,
-        throughSeq: lastSeq,
-        takesParts: true,
-        takesGroups: true,
-      });
+      this.#journalCall = client.fetchSnapshot(
+        {
+          envelope: writeEnvelope(this.#options.envelope(source)),
+          afterSeq: firstSeq - 1,
+          throughSeq: lastSeq,
+          takesParts: true,
+          takesGroups: true,
+        },
+        offerEncodings(),
+      );
       return withReplies(this.#journalCall, async received => {
         const replies = this.#guardSpace(received);
         return await store(receiveBatches(await nextReply(replies), replies));
@@ -188,14 +195,17 @@ export class SnapshotFetcher {
       partialSnapshot === undefined
         ? {}
         : { position: partialSnapshot.position, offset: partialSnapshot.sizeBytes };
-    const call = client.fetchSnapshot({
-      envelope: writeEnvelope(envelope),
-      ...resumePoint,
-      afterSeq: minIndex > 0 ? 0 : this.#options.archive.lastSeq,
-      minIndex,
-      takesParts: true,
-      takesGroups: true,
-    });
+    const call = client.fetchSnapshot(
+      {
+        envelope: writeEnvelope(envelope),
+        ...resumePoint,
+        afterSeq: minIndex > 0 ? 0 : this.#options.archive.lastSeq,
+        minIndex,
+        takesParts: true,
+        takesGroups: true,
+      },
+      offerEncodings(),
+    );
     this.#snapshotCall = call;
     const count = (bytes: number): void => this.#progress?.add(bytes, performance.now());
     const fetchedSnapshot = await withReplies(call, replies =>

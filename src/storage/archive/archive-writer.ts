@@ -4,6 +4,7 @@ import { type ArchivedBatch, encodeBatchHeader } from '../../formats/journal-bat
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import { FrameWriter } from '../fs/frames.ts';
 import { type ArchiveFile, archiveMagic } from './archive-file.ts';
+import { BrokenTransfer } from './broken-transfer.ts';
 import { IndexBuilder } from './index/builder.ts';
 
 const flushThresholdBytes = mebibyte;
@@ -42,8 +43,24 @@ export class ArchiveWriter {
     this.#fileMaxBytes = fileMaxBytes;
   }
 
-  /** Writes consecutive batches, and yields each file once it is durable. After a failure, call `abort`. */
+  /**
+   * Writes consecutive batches, and yields each file once it is durable. It finishes the last file
+   * before it passes on a BrokenTransfer. After any failure, call `abort`.
+   */
   async *write(
+    batches: AsyncIterable<ArchivedBatch>,
+    options: WriteOptions,
+  ): AsyncGenerator<ArchiveFile> {
+    try {
+      yield* this.#write(batches, options);
+    } catch (error) {
+      if (!(error instanceof BrokenTransfer)) throw error;
+      if (this.#pendingFile !== undefined) yield await this.#finish(this.#pendingFile);
+      throw error.cause;
+    }
+  }
+
+  async *#write(
     batches: AsyncIterable<ArchivedBatch>,
     { range, canSplitAt = () => true, name }: WriteOptions,
   ): AsyncGenerator<ArchiveFile> {

@@ -21,6 +21,7 @@ import {
 } from './archive-manifest.ts';
 import { type ArchiveOptions, defaultArchiveOptions } from './archive-options.ts';
 import { ArchiveWriter, temporaryName } from './archive-writer.ts';
+import { inWholeLogEntries } from './broken-transfer.ts';
 
 /*
  * Journal batches are copied to archive files before the log is compacted. A file gets its final
@@ -168,12 +169,17 @@ export class JournalArchive {
     return this.#enqueue(() => this.#add(batches, throughIndex));
   }
 
-  /** Like `add`. If the batches begin later, the entries in between are missing unless the floor covers them. */
+  /**
+   * Like `add`, but keeps the whole log entries before a failure of the source. If the batches begin
+   * later, the entries in between are missing unless the floor covers them.
+   */
   receive({ batches, throughIndex, lastSeq, floor, replacesAll }: ReceivedJournal): Promise<void> {
     return this.#enqueue(async () => {
       if (replacesAll) await this.#clear();
       await this.#add(
-        beforeFirst(batches, batch => this.#advanceTo(batch?.firstSeq ?? lastSeq + 1, floor)),
+        beforeFirst(inWholeLogEntries(batches), batch =>
+          this.#advanceTo(batch?.firstSeq ?? lastSeq + 1, floor),
+        ),
         throughIndex,
       );
     });

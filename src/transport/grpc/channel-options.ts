@@ -11,6 +11,12 @@ import { initialConcurrentStreams } from './stream-limiter.ts';
 /** The gRPC message size limit. It exceeds any batch with its envelope and all gateway limits. */
 export const messageMaxBytes = 32 * mebibyte;
 
+/** A connection is closed after this long without progress: the interval of its pings, and 5 s. */
+export const clientSilenceMs = 10_000;
+export const serverSilenceMs = 15_000;
+/** On a slow link, the reply to a ping can wait for a whole window of data. */
+const pingTimeoutMs = 600_000;
+
 /**
  * Options for client channels: fast reconnects (the default backoff grows to two minutes), fast
  * detection of dead peers, and no connection sharing between clients in one process.
@@ -20,7 +26,7 @@ export const channelOptions: ChannelOptions = {
   'grpc.min_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1000,
   'grpc.keepalive_time_ms': 5000,
-  'grpc.keepalive_timeout_ms': 5000,
+  'grpc.keepalive_timeout_ms': pingTimeoutMs,
   'grpc.keepalive_permit_without_calls': 1,
   'grpc.use_local_subchannel_pool': 1,
   // Channelz would track every connection and call, but its service is not exposed.
@@ -45,7 +51,7 @@ export const serverOptions: ChannelOptions = {
   'grpc.max_connection_idle_ms': 300_000,
   'grpc.enable_channelz': 0,
   'grpc.keepalive_time_ms': 10_000,
-  'grpc.keepalive_timeout_ms': 5000,
+  'grpc.keepalive_timeout_ms': pingTimeoutMs,
   'grpc.max_receive_message_length': requestMaxBytes,
   'grpc.max_send_message_length': messageMaxBytes,
 };

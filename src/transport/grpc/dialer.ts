@@ -12,8 +12,10 @@ import { clientTlsOptions, shouldDialTls } from '../../security/client-tls.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { getDialMaterial, type TlsMaterial } from '../../security/credentials.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
-import { channelOptions } from './channel-options.ts';
+import { channelOptions, clientSilenceMs } from './channel-options.ts';
+import { closeWhenDead } from './dead-connections.ts';
 import { handshakeTimeoutMs, superviseHandshakes } from './handshakes.ts';
+import { hookConnections } from './internals.ts';
 import { repeatCancel } from './repeat-cancel.ts';
 import { tlsRequiredMessage } from './tls-required.ts';
 
@@ -57,7 +59,8 @@ export function prepareChannel(
   checkCertificate?: (certificate: CertificateInfo) => string | undefined,
 ): [ChannelCredentials, ClientOptions] {
   const tlsMaterial = selectTls(dial);
-  if (tlsMaterial === undefined) return [credentials.createInsecure(), clientOptions];
+  if (tlsMaterial === undefined)
+    return [watchConnections(credentials.createInsecure()), clientOptions];
   const options = clientTlsOptions(tlsMaterial, { kind: 'server', name: server });
   const tlsCredentials = credentials.createFromSecureContext(options.secureContext, {
     rejectUnauthorized: true,
@@ -70,9 +73,21 @@ export function prepareChannel(
   });
   superviseHandshakes(tlsCredentials);
   return [
-    tlsCredentials,
+    watchConnections(tlsCredentials),
     { ...clientOptions, 'grpc.ssl_target_name_override': options.servername },
   ];
+}
+
+function watchConnections(channelCredentials: ChannelCredentials): ChannelCredentials {
+  hookConnections(channelCredentials, () => ({
+    async connect(socket, secure) {
+      const result = await secure(socket);
+      closeWhenDead(socket, clientSilenceMs);
+      return result;
+    },
+    close: () => undefined,
+  }));
+  return channelCredentials;
 }
 
 /** Explains a call that failed because of TLS. Returns undefined for any other status. */

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { ChannelCredentials, Server, ServerInterceptingCall } from '@grpc/grpc-js';
 
 /*
- * The private members of the pinned grpc-js that we use, because it does not expose its sockets,
+ * The private members of the pinned grpc-js and of Node.js that we use, because they hide their sockets,
  * streams and buffers. With a version that lacks those of the server, calls still work, without the
  * limits that need them.
  */
@@ -16,6 +16,8 @@ export type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendM
     /** Each message gets a new array. */
     readonly readPartialMessage: readonly Buffer[];
   };
+  /** Encodes a reply, with the five bytes of its frame header. */
+  serializeMessage?(message: unknown): Buffer;
   /** Decodes a complete message. The stream stays paused until that is done. */
   decompressAndMaybePush(entry: { readonly compressedMessage: Buffer }): Promise<void>;
 };
@@ -42,6 +44,18 @@ export function findBaseCall(call: object): BaseCall | undefined {
 export function findServerInternals(server: Server): ServerInternals | undefined {
   const found = server as unknown as Partial<ServerInternals>;
   return found.commonServerOptions && found.createHttp2Server && (found as ServerInternals);
+}
+
+type SocketHandle = { readonly bytesWritten?: number; readonly writeQueueSize?: number };
+
+/**
+ * Returns how many bytes the kernel has accepted, and whether more wait for room. The socket's own
+ * counters miss the writes of HTTP/2, which go straight to its handle.
+ */
+export function readSendProgress(socket: Socket): { acceptedBytes: number; isBacklogged: boolean } {
+  const { bytesWritten = 0, writeQueueSize = 0 } =
+    (socket as { _handle?: SocketHandle | null })._handle ?? {};
+  return { acceptedBytes: bytesWritten - writeQueueSize, isBacklogged: writeQueueSize > 0 };
 }
 
 /** Supervises the connection attempts of one subchannel. */

@@ -4,7 +4,9 @@ import { handshakeRecordType } from '../../common/network.ts';
 import { ConnectionLimiter } from '../../common/platform/connection-limiter.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
+import { serverSilenceMs } from './channel-options.ts';
 import { closeAtEnd } from './close-at-end.ts';
+import { closeWhenDead } from './dead-connections.ts';
 import { type ListenRetryOptions, listenWithRetry } from './listen-retry.ts';
 import { rejectPlaintext } from './tls-required.ts';
 
@@ -89,6 +91,7 @@ export class Listener {
       this.#options.refused(address, refusal);
       return;
     }
+    closeWhenDead(socket, Math.max(serverSilenceMs, this.#options.prefaceTimeoutMs));
     if (this.#acceptor !== undefined) {
       this.#acceptor.accept(socket);
       return;

@@ -10,12 +10,14 @@ import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import type { Ports } from '../../common/memory/send-queues.ts';
 import { scheduler } from '../../common/scheduling/scheduler.ts';
 import { type BaseCall, findBaseCall } from './internals.ts';
+import { ReceiveWindow } from './receive-window.ts';
 
 const peerPathPrefix = '/gossipraft.ServerToServer/';
 const clientPathPrefix = '/gossipraft.ClientToServer/';
 /** Decoding a shorter request takes less than a millisecond. */
 const inlineDecodeMaxBytes = 16 * 1024;
 const connectionsBySession = new WeakMap<Http2Session, Ports>();
+const windowsBySession = new WeakMap<Http2Session, ReceiveWindow>();
 
 /**
  * Resets a stream and discards its unsent data. A gRPC status would wait behind that data. Clients
@@ -42,7 +44,7 @@ function describeStream(call: BaseCall): { connection: Ports; evict(): void } {
  * Counts half-received requests and unsent replies in the buffer budget, and lets large requests take
  * turns.
  */
-export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) => {
+export const countBuffers: ServerInterceptor = ({ path, requestStream, responseStream }, call) => {
   const baseCall = findBaseCall(call);
   if (baseCall === undefined) return call as ServerInterceptingCall;
   const open = (stage: BufferStage): BufferHolder => {
@@ -51,7 +53,9 @@ export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) 
     return getBufferBudget().open({ ...describeStream(baseCall), describe }, stage);
   };
   const isPeer = path.startsWith(peerPathPrefix);
-  countRequests(baseCall, open, isPeer);
+  const window = isPeer ? undefined : findWindow(baseCall);
+  if (requestStream) window?.addRequestStream(baseCall.stream);
+  countRequests(baseCall, open, isPeer, window);
   if (!isPeer) decodeInTurns(baseCall, open);
   // The handlers of our own streams count their replies, including those that grpc-js has queued.
   if (!isPeer && !(responseStream && path.startsWith(clientPathPrefix)))
@@ -60,17 +64,35 @@ export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) 
   return call as ServerInterceptingCall;
 };
 
+function findWindow(call: BaseCall): ReceiveWindow | undefined {
+  const { session } = call.stream;
+  if (session === undefined) return undefined;
+  let window = windowsBySession.get(session);
+  if (window === undefined) {
+    const caller = call.getConnectionInfo().remoteAddress ?? 'an unknown address';
+    window = new ReceiveWindow(session, getBufferBudget(), {
+      connection: describeStream(call).connection,
+      describe: () => ({ caller, request: 'an upload' }),
+      evict: () => session.destroy(),
+    });
+    windowsBySession.set(session, window);
+  }
+  return window;
+}
+
 function countRequests(
   { stream, decoder }: BaseCall,
   open: (stage: BufferStage) => BufferHolder,
   isPeer: boolean,
+  window: ReceiveWindow | undefined,
 ): void {
   let upload: { readonly holder: BufferHolder; readonly message: object } | undefined;
   const finish = (): void => {
     upload?.holder.close();
     upload = undefined;
   };
-  stream.on('close', finish).on('data', () => {
+  stream.on('close', finish).on('data', ({ length }: Buffer) => {
+    window?.count(length);
     const { readMessageSize: expectedBytes, readMessageRemaining, readPartialMessage } = decoder;
     if (readMessageRemaining === 0 || upload?.message !== readPartialMessage) finish();
     const receivedBytes = expectedBytes - readMessageRemaining;

@@ -1,8 +1,8 @@
 import type { NodeId } from '../../common/types.ts';
 import { type ClusterReference, isSameCluster } from '../../consensus/state/cluster-identity.ts';
-import type { ClusterId, Identity, Message, MessageBody } from '../../consensus/state/types.ts';
+import type { ClusterId, Envelope, Identity } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
-import { readEnvelope } from '../wire/gossip.ts';
+import { type Addressing, EnvelopeReader } from '../wire/envelope-stream.ts';
 import { MalformedMessage, requirePresent } from '../wire/validate.ts';
 import type { PeerSecurity } from './peer-identity.ts';
 
@@ -35,25 +35,20 @@ export class ForeignClusterMessage extends MalformedMessage {
 }
 
 /**
- * Checks a message's cluster and recipient, then decodes it. Throws a MalformedMessage if it is not
+ * Checks an envelope's cluster and recipient, then decodes it. Throws a MalformedMessage if it is not
  * for this server. Non-members are admitted, so that the consensus core can send them the
- * configuration.
+ * configuration. All envelopes of a stream need the same `reader`.
  */
-export function admitMessage(
+export const admitEnvelope = (
   admission: AdmissionContext,
   wireEnvelope: WireEnvelope | null,
-  readBody: () => MessageBody,
-): Message {
-  const envelope = admitEnvelope(admission, wireEnvelope);
-  return { envelope: readEnvelope(envelope), body: readBody() };
-}
+  reader = new EnvelopeReader(),
+): Envelope =>
+  reader.read(requirePresent(wireEnvelope, 'envelope'), addressing =>
+    assertAddressedToUs(admission, addressing),
+  );
 
-/** Throws a MalformedMessage if the message header names another cluster or recipient. */
-export function admitEnvelope(
-  { cluster, self }: AdmissionContext,
-  wireEnvelope: WireEnvelope | null,
-): WireEnvelope {
-  const envelope = requirePresent(wireEnvelope, 'envelope');
+function assertAddressedToUs({ cluster, self }: AdmissionContext, envelope: Addressing): void {
   assertSameCluster(cluster(), envelope);
   if (envelope.to !== self) {
     const quotedSender = quoteUntrusted(envelope.from);
@@ -61,10 +56,9 @@ export function admitEnvelope(
       `${quotedSender} addressed its message to another server; check the configured ports`,
     );
   }
-  return envelope;
 }
 
-function assertSameCluster(ownCluster: ClusterReference, envelope: WireEnvelope): void {
+function assertSameCluster(ownCluster: ClusterReference, envelope: Addressing): void {
   const { clusterName, from } = envelope;
   const clusterId = (envelope.clusterId || undefined) as ClusterId | undefined;
   if (isSameCluster(ownCluster, { clusterId, clusterName })) return;

@@ -3,7 +3,7 @@ import { isRequest } from '../../consensus/index.ts';
 import type { GrpcService } from '../grpc/grpc-server.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
 import type { AdmissionContext } from './cluster-id-check.ts';
-import { InboundStreams, type ServeSnapshot } from './inbound-streams.ts';
+import { InboundStreams, type TransferOptions } from './inbound-streams.ts';
 import { type LinkTimeouts, PeerLink } from './peer-link.ts';
 import type { Transport, TransportListener } from './transport.ts';
 
@@ -11,11 +11,8 @@ import type { Transport, TransportListener } from './transport.ts';
 const permanentLinksMax = 4;
 
 export type GrpcTransportOptions = AdmissionContext &
-  LinkTimeouts & {
-    readonly listener: TransportListener;
-    /** Handles FetchSnapshot calls, which bypass the consensus core. */
-    readonly fetchSnapshot: ServeSnapshot;
-  };
+  LinkTimeouts &
+  TransferOptions & { readonly listener: TransportListener };
 
 /**
  * Creates the peer transport. Requests use our outbound links; replies use the streams that peers
@@ -27,7 +24,7 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
 } {
   const { self, listener } = options;
   const admission: AdmissionContext = options;
-  const inboundStreams = new InboundStreams(admission, listener, options.fetchSnapshot);
+  const inboundStreams = new InboundStreams(admission, listener, options);
   const links = new Map<NodeId, PeerLink>();
   const transport: Transport = {
     send(message) {

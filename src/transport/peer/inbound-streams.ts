@@ -7,16 +7,17 @@ import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/E
 import type { RequestVoteReply } from '../generated/gossipraft/RequestVoteReply.ts';
 import type { ServerToServerHandlers } from '../generated/gossipraft/ServerToServer.ts';
 import { getCallSecurity } from '../grpc/call-security.ts';
-import { readEnvelope, writeEnvelope } from '../wire/gossip.ts';
+import { EnvelopeReader, EnvelopeWriter } from '../wire/envelope-stream.ts';
+import { writeEnvelope } from '../wire/gossip.ts';
 import { readPullEntries, writeHeartbeatReply } from '../wire/messages.ts';
 import { getMalformedReason, requireDuration } from '../wire/validate.ts';
 import {
   type AdmissionContext,
   admitEnvelope,
-  admitMessage,
   clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
+import { accepts, sendHeaders } from './encodings.ts';
 import {
   authenticateSender,
   findConnectionError,
@@ -39,14 +40,23 @@ export type ServeSnapshot = (
   envelope: Envelope,
 ) => void;
 
+/** How this server sends log entries and snapshots. */
+export type TransferOptions = {
+  /** Handles FetchSnapshot calls, which bypass the consensus core. */
+  readonly fetchSnapshot: ServeSnapshot;
+  /** Whether the peer is in another zone, so that large messages to it are compressed. */
+  readonly isDistant?: (peer: NodeId) => boolean;
+};
+
 type VoteCall = Parameters<ServerToServerHandlers['RequestVote']>[0];
 type PeerCall = Pick<VoteCall, 'metadata' | 'getPeer'>;
 type StreamKind = 'heartbeat' | 'pull' | 'update';
 /** The writable side of an inbound stream. */
-type ReplyStream = Pick<
+type ReplyCall = Pick<
   ServerDuplexStream<object, object>,
   'write' | 'end' | 'emit' | 'cancelled' | 'writableEnded' | 'writableLength'
 >;
+type ReplyStream = { readonly call: ReplyCall; readonly envelopes: EnvelopeWriter };
 type InboundPeer = {
   readonly directoryId: DirectoryId;
   readonly streams: Map<StreamKind, ReplyStream>;
@@ -59,17 +69,17 @@ type InboundPeer = {
 export class InboundStreams {
   readonly #admission: AdmissionContext;
   readonly #listener: TransportListener;
-  readonly #fetchSnapshot: ServeSnapshot;
+  readonly #transfers: TransferOptions;
   readonly #peers = new Map<NodeId, InboundPeer>();
 
   constructor(
     admission: AdmissionContext,
     listener: TransportListener,
-    fetchSnapshot: ServeSnapshot,
+    transfers: TransferOptions,
   ) {
     this.#admission = admission;
     this.#listener = listener;
-    this.#fetchSnapshot = fetchSnapshot;
+    this.#transfers = transfers;
   }
 
   /** Returns the handlers of the ServerToServer gRPC service. */
@@ -113,23 +123,19 @@ export class InboundStreams {
   reply({ envelope, body }: Message): void {
     const inboundPeer = this.#peers.get(envelope.to);
     if (inboundPeer === undefined) return;
-    const wireReply = { envelope: writeEnvelope(envelope) };
     switch (body.type) {
       case 'heartbeatReply':
-        writeOrDrop(inboundPeer.streams.get('heartbeat'), {
-          envelope: wireReply.envelope,
-          ...writeHeartbeatReply(body),
-        });
+        writeOrDrop(inboundPeer.streams.get('heartbeat'), envelope, writeHeartbeatReply(body));
         break;
       case 'pullBatch':
       case 'pullRefused':
         inboundPeer.pullReplies?.send(envelope, body);
         break;
       case 'updatePositionReply':
-        writeOrDrop(inboundPeer.streams.get('update'), wireReply);
+        writeOrDrop(inboundPeer.streams.get('update'), envelope, {});
         break;
       case 'requestVoteReply':
-        inboundPeer.votes.shift()?.(null, wireReply);
+        inboundPeer.votes.shift()?.(null, { envelope: writeEnvelope(envelope) });
         break;
       default:
         break;
@@ -142,10 +148,17 @@ export class InboundStreams {
     readBody: (request: Request) => Message['body'],
   ): void {
     if (!this.#checkConnection(call, error => call.emit('error', error))) return;
-    call.sendMetadata(new Metadata());
     let senderId: NodeId | undefined;
+    sendHeaders(call, kind === 'pull' ? () => this.#isDistant(senderId) : undefined);
+    const reader = new EnvelopeReader();
+    const stream = { call, envelopes: new EnvelopeWriter(accepts(call.metadata, 'progress')) };
     call.on('data', (request: Request) => {
-      const message = this.#admit(call.getPeer(), request.envelope, () => readBody(request));
+      const message = this.#admit(
+        call.getPeer(),
+        request.envelope,
+        () => readBody(request),
+        reader,
+      );
       if (typeof message === 'string') {
         call.emit('error', this.#permissionDeniedError(message));
         return;
@@ -154,7 +167,7 @@ export class InboundStreams {
       const authFailure = this.#authenticate(call, sender);
       if (authFailure !== undefined) {
         unregister();
-        this.#rejectMessage(call, message, authFailure);
+        this.#rejectMessage(stream, message, authFailure);
         return;
       }
       // Allow one sender per stream. Closing it cleans up only that sender, so others would leak.
@@ -162,14 +175,14 @@ export class InboundStreams {
       senderId ??= sender.from;
       const problem = hasSenderChanged
         ? `this stream belongs to ${senderId}, not to ${sender.from}`
-        : this.#registerStream(sender, kind, call);
+        : this.#registerStream(sender, kind, stream);
       if (problem !== undefined) {
         call.emit('error', this.#permissionDeniedError(problem));
         return;
       }
       this.#listener.received(message);
     });
-    const unregister = (): void => this.#unregisterStream(senderId, kind, call);
+    const unregister = (): void => this.#unregisterStream(senderId, kind, stream);
     call.on('end', () => {
       unregister();
       call.end();
@@ -208,7 +221,7 @@ export class InboundStreams {
    * current membership, so that it learns of its removal.
    */
   #rejectMessage(
-    call: ReplyStream,
+    stream: ReplyStream,
     { envelope, body }: Message,
     authFailure: UnauthenticatedPeer,
   ): void {
@@ -218,20 +231,22 @@ export class InboundStreams {
       // link before the removal notice arrives.
       if (body.type !== 'heartbeat') return;
       const reply = { probeMs: body.probeMs, staleMs: undefined, upTo: noPosition };
-      writeOrDrop(call, {
-        envelope: writeEnvelope(security.buildRemovalNotice(envelope.from)),
-        ...writeHeartbeatReply({ type: 'heartbeatReply', ...reply }),
-      });
+      const notice = security.buildRemovalNotice(envelope.from);
+      writeOrDrop(stream, notice, writeHeartbeatReply({ type: 'heartbeatReply', ...reply }));
     }
-    call.emit('error', unauthenticatedError(authFailure.message));
+    stream.call.emit('error', unauthenticatedError(authFailure.message));
   }
 
   #admit(
     address: string,
     envelope: WireEnvelope | null,
     readBody: () => Message['body'],
+    reader?: EnvelopeReader,
   ): Message | string {
-    return this.#tryAdmit(address, () => admitMessage(this.#admission, envelope, readBody));
+    return this.#tryAdmit(address, () => ({
+      envelope: admitEnvelope(this.#admission, envelope, reader),
+      body: readBody(),
+    }));
   }
 
   /**
@@ -266,15 +281,23 @@ export class InboundStreams {
     const fail = (error: object) => call.emit('error', error);
     if (!this.#checkConnection(call, fail)) return;
     const envelope = this.#tryAdmit(call.getPeer(), () =>
-      readEnvelope(admitEnvelope(this.#admission, call.request.envelope)),
+      admitEnvelope(this.#admission, call.request.envelope),
     );
     if (typeof envelope === 'string') {
       fail(this.#permissionDeniedError(envelope));
       return;
     }
     const authFailure = this.#authenticate(call, envelope);
-    if (authFailure !== undefined) fail(unauthenticatedError(authFailure.message));
-    else this.#fetchSnapshot(call, envelope);
+    if (authFailure !== undefined) {
+      fail(unauthenticatedError(authFailure.message));
+      return;
+    }
+    sendHeaders(call, () => this.#isDistant(envelope.from));
+    this.#transfers.fetchSnapshot(call, envelope);
+  }
+
+  #isDistant(peer: NodeId | undefined): boolean {
+    return peer !== undefined && this.#transfers.isDistant?.(peer) === true;
   }
 
   /**
@@ -283,27 +306,28 @@ export class InboundStreams {
   #getOrCreatePeer({ from, fromDirectoryId: directoryId }: Envelope): InboundPeer {
     const knownPeer = this.#peers.get(from);
     if (knownPeer?.directoryId === directoryId) return knownPeer;
-    for (const stream of knownPeer?.streams.values() ?? []) stream.end();
+    for (const stream of knownPeer?.streams.values() ?? []) stream.call.end();
     const inboundPeer = { directoryId, streams: new Map(), pullReplies: undefined, votes: [] };
     this.#peers.set(from, inboundPeer);
     return inboundPeer;
   }
 
   /**
-   * Makes `call` the sender's current stream and ends the previous one, which may be half-open.
+   * Makes `stream` the sender's current stream and ends the previous one, which may be half-open.
    * Returns an error message instead if a non-member would take over the streams of a member with
    * the same ID.
    */
-  #registerStream(sender: Envelope, kind: StreamKind, call: ReplyStream): string | undefined {
+  #registerStream(sender: Envelope, kind: StreamKind, stream: ReplyStream): string | undefined {
     if (this.#conflictsWithMember(sender)) {
       return `member ${sender.from} is already connected with another data directory`;
     }
     const inboundPeer = this.#getOrCreatePeer(sender);
     const previousStream = inboundPeer.streams.get(kind);
-    if (previousStream === call) return undefined;
-    inboundPeer.streams.set(kind, call);
-    if (kind === 'pull') inboundPeer.pullReplies = new PullReplyQueue(call);
-    previousStream?.end();
+    if (previousStream === stream) return undefined;
+    inboundPeer.streams.set(kind, stream);
+    if (kind === 'pull')
+      inboundPeer.pullReplies = new PullReplyQueue(stream.call, stream.envelopes);
+    previousStream?.call.end();
     return undefined;
   }
 
@@ -316,11 +340,11 @@ export class InboundStreams {
     return isIdTaken && !isMember({ id: from, directoryId: fromDirectoryId });
   }
 
-  #unregisterStream(peer: NodeId | undefined, kind: StreamKind, call: ReplyStream): void {
+  #unregisterStream(peer: NodeId | undefined, kind: StreamKind, stream: ReplyStream): void {
     if (peer === undefined) return;
     const inboundPeer = this.#peers.get(peer);
     if (inboundPeer === undefined) return;
-    if (inboundPeer.streams.get(kind) === call) {
+    if (inboundPeer.streams.get(kind) === stream) {
       inboundPeer.streams.delete(kind);
       if (kind === 'pull') inboundPeer.pullReplies = undefined;
     }
@@ -359,7 +383,9 @@ export class InboundStreams {
 
 const unauthenticatedError = (details: string) => ({ code: status.UNAUTHENTICATED, details });
 
-function writeOrDrop(stream: ReplyStream | undefined, message: object): void {
-  if (stream === undefined || stream.cancelled || stream.writableEnded) return;
-  if (stream.writableLength < backlogMaxMessages) stream.write(message);
+function writeOrDrop(stream: ReplyStream | undefined, envelope: Envelope, fields: object): void {
+  if (stream === undefined) return;
+  const { call, envelopes } = stream;
+  if (call.cancelled || call.writableEnded || call.writableLength >= backlogMaxMessages) return;
+  call.write({ envelope: envelopes.write(envelope), ...fields });
 }

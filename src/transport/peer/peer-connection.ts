@@ -1,23 +1,30 @@
-import { type ClientDuplexStream, Metadata, type ServiceError } from '@grpc/grpc-js';
+import type { ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { PeerRequest } from '../../consensus/state/messages.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
 import { probeTls } from '../grpc/dialer.ts';
 import { ChunkAssembler } from '../wire/chunks.ts';
+import { EnvelopeReader, EnvelopeWriter } from '../wire/envelope-stream.ts';
 import { writeEnvelope } from '../wire/gossip.ts';
 import { readHeartbeatReply, readPullReply, writePullEntries } from '../wire/messages.ts';
+import { type AdmissionContext, admitEnvelope } from './cluster-id-check.ts';
+import { accepts, offerEncodings } from './encodings.ts';
 
 /** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
 const backlogMaxMessages = 64;
 const voteTimeoutMs = 2000;
 
-type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'end'>;
+type Stream = {
+  readonly call: Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'end'>;
+  readonly envelopes: EnvelopeWriter;
+};
 
 /** Receives the events of a connection until it is closed. */
 type ConnectionListener = {
   opened(): void;
-  received(envelope: WireEnvelope | null, readBody: () => Message['body']): void;
+  /** `decode` throws a MalformedMessage if the message is invalid or not for this server. */
+  received(decode: () => Message): void;
   /** Called when any stream fails or ends. */
   failed(error: ServiceError | undefined): void;
 };
@@ -28,6 +35,7 @@ type ConnectionListener = {
  * streams open with their first request, which gRPC buffers meanwhile.
  */
 export class PeerConnection {
+  readonly #admission: AdmissionContext;
   readonly #createClient: () => ServerToServerClient;
   readonly #listener: ConnectionListener;
   readonly #client: ServerToServerClient;
@@ -37,11 +45,16 @@ export class PeerConnection {
   #updateStream: Stream | undefined;
   #isClosed = false;
 
-  constructor(createClient: () => ServerToServerClient, listener: ConnectionListener) {
+  constructor(
+    admission: AdmissionContext,
+    createClient: () => ServerToServerClient,
+    listener: ConnectionListener,
+  ) {
+    this.#admission = admission;
     this.#createClient = createClient;
     this.#listener = listener;
     this.#client = createClient();
-    const heartbeatStream = this.#client.heartbeat(new Metadata({ waitForReady: true }));
+    const heartbeatStream = this.#client.heartbeat(offerEncodings({ waitForReady: true }));
     this.#heartbeatStream = this.#readReplies(heartbeatStream, readHeartbeatReply);
     // The peer sends its headers immediately, which confirms that the stream is open.
     heartbeatStream.once('metadata', () => {
@@ -61,19 +74,18 @@ export class PeerConnection {
   }
 
   send(envelope: Message['envelope'], body: PeerRequest): void {
-    const wireEnvelope = writeEnvelope(envelope);
-    if (body.type === 'requestVote') this.#requestVote({ envelope: wireEnvelope });
-    else if (body.type === 'heartbeat') {
-      writeOrDrop(this.#heartbeatStream, { envelope: wireEnvelope, probeMs: body.probeMs });
-    } else if (body.type === 'pullEntries') {
-      writeOrDrop(this.#openPullStream(), { envelope: wireEnvelope, ...writePullEntries(body) });
-    } else writeOrDrop(this.#openUpdateStream(), { envelope: wireEnvelope, oneWay: body.isOneWay });
+    if (body.type === 'requestVote') this.#requestVote({ envelope: writeEnvelope(envelope) });
+    else if (body.type === 'heartbeat')
+      writeOrDrop(this.#heartbeatStream, envelope, { probeMs: body.probeMs });
+    else if (body.type === 'pullEntries')
+      writeOrDrop(this.#openPullStream(), envelope, writePullEntries(body));
+    else writeOrDrop(this.#openUpdateStream(), envelope, { oneWay: body.isOneWay });
   }
 
   /** Ends the streams. The peer then ends its side, which lets `close` release the sockets. */
   endStreams(): void {
     for (const stream of [this.#heartbeatStream, this.#pullStream, this.#updateStream]) {
-      stream?.end();
+      stream?.call.end();
     }
   }
 
@@ -88,14 +100,14 @@ export class PeerConnection {
   #openPullStream(): Stream {
     if (this.#pullStream !== undefined) return this.#pullStream;
     this.#pullClient = this.#createClient();
-    const call = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
+    const call = this.#pullClient.pullEntries(offerEncodings({ waitForReady: true }));
     const assembler = new ChunkAssembler();
     this.#pullStream = this.#readReplies(call, reply => readPullReply(reply, assembler));
     return this.#pullStream;
   }
 
   #openUpdateStream(): Stream {
-    this.#updateStream ??= this.#readReplies(this.#client.updatePosition(), () => ({
+    this.#updateStream ??= this.#readReplies(this.#client.updatePosition(offerEncodings()), () => ({
       type: 'updatePositionReply',
     }));
     return this.#updateStream;
@@ -105,24 +117,40 @@ export class PeerConnection {
     call: ClientDuplexStream<object, Reply>,
     readBody: (reply: Reply) => Message['body'],
   ): Stream {
+    const [reader, envelopes] = [new EnvelopeReader(), new EnvelopeWriter(false)];
+    call.once('metadata', (metadata: Metadata) => {
+      envelopes.mayAbbreviate = accepts(metadata, 'progress');
+    });
     call.on('data', (reply: Reply) => {
-      if (!this.#isClosed) this.#listener.received(reply.envelope, () => readBody(reply));
+      if (this.#isClosed) return;
+      this.#listener.received(() => ({
+        envelope: admitEnvelope(this.#admission, reply.envelope, reader),
+        body: readBody(reply),
+      }));
     });
     const fail = (error?: ServiceError): void => {
       if (!this.#isClosed) this.#listener.failed(error);
     };
-    return call.on('error', fail).on('end', fail);
+    return { call: call.on('error', fail).on('end', fail), envelopes };
   }
 
   #requestVote(wireRequest: object): void {
     const deadline = Date.now() + voteTimeoutMs;
     this.#client.requestVote(wireRequest, { deadline }, (error, reply) => {
       if (error !== null || reply === undefined || this.#isClosed) return;
-      this.#listener.received(reply.envelope, () => ({ type: 'requestVoteReply' }));
+      this.#listener.received(() => ({
+        envelope: admitEnvelope(this.#admission, reply.envelope),
+        body: { type: 'requestVoteReply' },
+      }));
     });
   }
 }
 
-function writeOrDrop(stream: Stream, message: object): void {
-  if (stream.writableLength < backlogMaxMessages) stream.write(message);
+function writeOrDrop(
+  { call, envelopes }: Stream,
+  envelope: Message['envelope'],
+  fields: object,
+): void {
+  if (call.writableLength < backlogMaxMessages)
+    call.write({ envelope: envelopes.write(envelope), ...fields });
 }

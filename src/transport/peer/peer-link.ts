@@ -6,7 +6,6 @@ import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { PeerRequest } from '../../consensus/state/messages.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
-import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
 import { toGrpcAddress } from '../grpc/channel-options.ts';
 import { toChannelTarget } from '../grpc/channel-target.ts';
@@ -17,7 +16,6 @@ import { probeTcp } from '../grpc/tcp-probe.ts';
 import { getMalformedReason } from '../wire/validate.ts';
 import {
   type AdmissionContext,
-  admitMessage,
   clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
@@ -186,9 +184,9 @@ export class PeerLink {
     this.#openedAtMs = performance.now();
     // The pull channel may open later, and must reach the same address even after `moveTo`.
     const address = toChannelTarget(this.#address);
-    this.#connection = new PeerConnection(() => this.#createClient(address), {
+    this.#connection = new PeerConnection(this.#admission, () => this.#createClient(address), {
       opened: () => this.#onConnected(),
-      received: (envelope, readBody) => this.#receive(envelope, readBody),
+      received: decode => this.#receive(decode),
       // If any stream fails, the entire link reconnects, so that it is never partly open.
       failed: error => this.#reconnect(error),
     });
@@ -319,10 +317,10 @@ export class PeerLink {
     this.#reconnectProbe.stop();
   }
 
-  #receive(envelope: WireEnvelope | null, readBody: () => Message['body']): void {
+  #receive(decode: () => Message): void {
     this.#recordResponse();
     try {
-      const message = admitMessage(this.#admission, envelope, readBody);
+      const message = decode();
       for (const certificate of this.#certificates.values()) {
         authenticateSender(this.#admission.security, certificate, message.envelope);
       }

@@ -3,7 +3,7 @@ import type { Envelope, PullBatch, PullRefused } from '../../consensus/state/typ
 import type { PullEntriesReply as WireReply } from '../generated/gossipraft/PullEntriesReply.ts';
 import { CountedWriter, type MessageStream } from '../grpc/counted-writer.ts';
 import { chunkMaxBytes } from '../wire/chunks.ts';
-import { writeEnvelope } from '../wire/gossip.ts';
+import type { EnvelopeWriter } from '../wire/envelope-stream.ts';
 import { writePullReply } from '../wire/messages.ts';
 
 type QueuedReply = {
@@ -28,13 +28,15 @@ const messageOverheadBytes = 512;
  */
 export class PullReplyQueue {
   readonly #writer: CountedWriter<WireReply>;
+  readonly #envelopes: EnvelopeWriter;
   #pullId = 0;
   #queuedReplies: QueuedReply[] = [];
   #queuedBytes = 0;
   /** The remaining chunks of the reply being sent. */
   #chunks: Iterator<WireReply> | undefined;
 
-  constructor(stream: MessageStream<WireReply>) {
+  constructor(stream: MessageStream<WireReply>, envelopes: EnvelopeWriter) {
+    this.#envelopes = envelopes;
     this.#writer = new CountedWriter(stream);
   }
 
@@ -70,14 +72,16 @@ export class PullReplyQueue {
       const reply = this.#queuedReplies.shift();
       if (reply === undefined) return undefined;
       this.#queuedBytes -= reply.sizeBytes;
-      this.#chunks = encodeReply(reply);
+      this.#chunks = encodeReply(reply, this.#envelopes);
     }
   }
 }
 
-function* encodeReply({ envelope, body }: QueuedReply): Generator<WireReply> {
-  const wireEnvelope = writeEnvelope(envelope);
-  for (const chunk of writePullReply(body)) yield { envelope: wireEnvelope, ...chunk };
+function* encodeReply(
+  { envelope, body }: QueuedReply,
+  envelopes: EnvelopeWriter,
+): Generator<WireReply> {
+  for (const chunk of writePullReply(body)) yield { envelope: envelopes.write(envelope), ...chunk };
 }
 
 const replySizeBytes = (body: PullBatch | PullRefused): number =>

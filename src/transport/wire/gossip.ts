@@ -103,32 +103,43 @@ const readDigestEntry = (wire: WireDigestEntry): DigestEntry => ({
   sequence: requireCount(wire.sequence, 'digest.sequence'),
 });
 
-export function writeEnvelope(envelope: Envelope): WireEnvelope {
-  const { config, digest, clusterId } = envelope;
-  return asWireMessage<WireEnvelope>({
-    clusterId,
+/** Encodes the parts of an envelope that follow its header. */
+export const writeAttachments = (
+  { digest, config }: Envelope,
+  facts: readonly GossipEntry[],
+): WireEnvelope =>
+  asWireMessage<WireEnvelope>({
+    facts: facts.map(writeGossipEntry),
+    digest: digest && [...digest],
+    hasDigest: digest && true,
+    config: config && writeConfig(config),
+  });
+
+export const writeEnvelope = (envelope: Envelope): WireEnvelope =>
+  asWireMessage<WireEnvelope>({
+    clusterId: envelope.clusterId,
     clusterName: envelope.clusterName,
     from: envelope.from,
     fromDirectoryId: envelope.fromDirectoryId,
     to: envelope.to,
     term: envelope.term,
-    facts: envelope.facts.map(writeGossipEntry),
-    digest: [...(digest ?? [])],
-    hasDigest: digest !== undefined,
-    config: config === undefined ? undefined : writeConfig(config),
+    ...writeAttachments(envelope, envelope.facts),
   });
-}
 
-export function readEnvelope(wire: WireEnvelopeRead): Envelope {
-  return {
-    clusterId: optionalName(wire.clusterId, 'clusterId'),
-    clusterName: requireName(wire.clusterName, 'clusterName'),
-    from: requireName(wire.from, 'from'),
-    fromDirectoryId: requireName(wire.fromDirectoryId, 'fromDirectoryId'),
-    to: requireName(wire.to, 'to'),
-    term: requireCount(wire.term, 'term'),
-    facts: wire.facts.map(readGossipEntry),
-    digest: wire.hasDigest ? wire.digest.map(readDigestEntry) : undefined,
-    config: wire.config === null ? undefined : readConfig(wire.config),
-  };
-}
+export const readAttachments = (
+  wire: WireEnvelopeRead,
+): Pick<Envelope, 'facts' | 'digest' | 'config'> => ({
+  facts: wire.facts.map(readGossipEntry),
+  digest: wire.hasDigest ? wire.digest.map(readDigestEntry) : undefined,
+  config: wire.config === null ? undefined : readConfig(wire.config),
+});
+
+export const readEnvelope = (wire: WireEnvelopeRead): Envelope => ({
+  clusterId: optionalName(wire.clusterId, 'clusterId'),
+  clusterName: requireName(wire.clusterName, 'clusterName'),
+  from: requireName(wire.from, 'from'),
+  fromDirectoryId: requireName(wire.fromDirectoryId, 'fromDirectoryId'),
+  to: requireName(wire.to, 'to'),
+  term: requireCount(wire.term, 'term'),
+  ...readAttachments(wire),
+});

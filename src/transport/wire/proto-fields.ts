@@ -1,4 +1,4 @@
-import type { ByteReader } from '../../common/codec/byte-reader.ts';
+import { ByteReader } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 
 /*
@@ -20,7 +20,11 @@ export class FieldWriter {
   readonly #byteWriter = new ByteWriter();
 
   count(field: number, value: number): void {
-    if (value === 0) return;
+    if (value !== 0) this.explicitCount(field, value);
+  }
+
+  /** Like `count`, but also writes 0. */
+  explicitCount(field: number, value: number): void {
     this.#byteWriter.count(makeTag(field, 'count'));
     this.#byteWriter.count(value);
   }
@@ -30,7 +34,10 @@ export class FieldWriter {
   }
 
   float(field: number, value: number): void {
-    if (value === 0) return;
+    if (value !== 0) this.explicitFloat(field, value);
+  }
+
+  explicitFloat(field: number, value: number): void {
     this.#byteWriter.count(makeTag(field, 'float'));
     this.#byteWriter.float(value);
   }
@@ -98,6 +105,21 @@ export function readFields<Message>(
     else readField(reader, message);
   }
   return message;
+}
+
+/** Returns the parts of a valid message that remain without the fields that `readers` has. */
+export function omitFields<Message>(
+  bytes: Uint8Array,
+  readers: FieldReaders<Message>,
+): Uint8Array[] {
+  const parts: Uint8Array[] = [];
+  for (const reader = new ByteReader(bytes); !reader.isAtEnd; ) {
+    const start = bytes.length - reader.remainingBytes;
+    const tag = reader.count();
+    skipField(reader, tag);
+    if (!(tag in readers)) parts.push(bytes.subarray(start, bytes.length - reader.remainingBytes));
+  }
+  return parts;
 }
 
 function skipField(reader: ByteReader, tag: number): void {

@@ -15,6 +15,7 @@ import { watch } from '../../../src/server/rpc/reads/watch.ts';
 import { AckStream } from '../../../src/server/rpc/writes/ack-stream.ts';
 import { writeWithBackpressure } from '../../../src/transport/grpc/backpressure.ts';
 import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
+import { EnvelopeWriter } from '../../../src/transport/wire/envelope-stream.ts';
 import { at, fact, makeEntries, makeMessage } from '../../consensus/fixtures.ts';
 import { putKey, transactCommand, txn } from '../../fixtures/commands.ts';
 import { createOpenAccess } from '../../fixtures/open-access.ts';
@@ -170,7 +171,7 @@ test('the Watch RPC stops sending while the client does not read, and delivers e
 
 test('PullReplyQueue limits the log entries buffered for a slow follower, and drops those queued for its previous replication request', t => {
   const call = new SlowStream();
-  const answers = new PullReplyQueue(call as never);
+  const answers = new PullReplyQueue(call as never, new EnvelopeWriter(false));
   const { envelope } = makeMessage({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
   const send = (pullId: number, index: number): void => {
     const entries = makeEntries([1], index).map(entry => ({

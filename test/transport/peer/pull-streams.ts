@@ -5,6 +5,7 @@ import type { PullEntriesReply } from '../../../src/transport/generated/gossipra
 import type { MessageStream } from '../../../src/transport/grpc/counted-writer.ts';
 import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
 import { ChunkAssembler, chunkMaxBytes } from '../../../src/transport/wire/chunks.ts';
+import { EnvelopeWriter } from '../../../src/transport/wire/envelope-stream.ts';
 import { readPullReply } from '../../../src/transport/wire/messages.ts';
 import { MalformedMessage } from '../../../src/transport/wire/validate.ts';
 import {
@@ -65,7 +66,7 @@ function pullOnce(random: Random): string | undefined {
   const entries = randomEntries(random);
   const puller = new Puller(entries);
   const wire = new FakeStream();
-  const replies = new PullReplyQueue(wire);
+  const replies = new PullReplyQueue(wire, new EnvelopeWriter(false));
   const loss = random.pick([0, 0.1, 0.4] as const);
   /** How often to deliver a message: 0 if it is lost, 2 if it is duplicated, otherwise 1. */
   const copies = (): number => (random.chance(loss) ? 2 * random.below(2) : 1);

@@ -27,7 +27,7 @@ export function createInboundStreams() {
       foreign: () => undefined,
       refused: () => undefined,
     },
-    () => undefined,
+    { fetchSnapshot: () => undefined },
   );
   return { inbound, handlers: inbound.handlers(), received };
 }

@@ -68,6 +68,10 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # Kubernetes 1.35 copies this label from the node. Without it, the variable is empty.
+            - name: GOSSIP_RAFT_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             - name: GOSSIP_RAFT_CONFIG
               value: /etc/gossip-raft/config/cluster-configuration.json
             # For commands under "kubectl exec". The server does not use it.

@@ -25,7 +25,7 @@ export const checkConfiguration: Check = (view, { servers }) => {
   const drift = names.flatMap(name => {
     const groups = groupServers(settings.map(({ id, values }) => [id, values[name]]));
     if (groups.size < 2) return [];
-    const remedy = name.endsWith('.priority')
+    const remedy = name.startsWith('nodes.')
       ? `Set ${name} to the same value everywhere. Only the value in that server's own file counts.`
       : `Set ${name} to the same value everywhere, and restart the changed servers one at a time.`;
     const cause = `${name} differs: ${formatGroups(groups)}`;
