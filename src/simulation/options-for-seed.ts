@@ -73,6 +73,7 @@ const variations = [
   withDivergence,
   withShippedClients,
   withFaultSchedules,
+  withZones,
 ];
 
 /** Picks the basic options for a seed. */
@@ -154,6 +155,15 @@ function withLargerCluster(options: SimulationOptions): SimulationOptions {
   if (options.serverCount < 7) return options;
   const serverCount = new Random(mixSeed(options.seed, 3401)).pick([7, 7, 7, 7, 9, 11] as const);
   return { ...options, serverCount };
+}
+
+/** Spreads the servers of some seeds over zones, and leaves a few without one. */
+function withZones(options: SimulationOptions): SimulationOptions {
+  const random = new Random(mixSeed(options.seed, 12_401));
+  if (!random.chance(0.4)) return options;
+  const length = options.serverCount + options.spareCount;
+  const names = ['a', 'a', 'b', 'b', 'c', undefined] as const;
+  return { ...options, zones: Array.from({ length }, () => random.pick(names)) };
 }
 
 /**

@@ -127,7 +127,7 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'an idle leader stays although no large write can reach it',
-    inFile(pullEntries, 'isPadded: pullStream.source', 'isPadded: false && pullStream.source'),
+    inFile(pullEntries, 'isPadded: isPaddingDue', 'isPadded: false && isPaddingDue'),
   ),
   mutant(
     'an idle leader writes because a follower pulls through another server',

@@ -51,7 +51,7 @@ export const optimizationMutants: readonly Mutant[] = [
   ),
   mutant(
     'encoded gossip facts are cached per server and become stale',
-    inFile(wireFact, 'new WeakMap<Fact, Buffer>()', 'new Map()'),
+    inFile(wireFact, 'encodedFacts = new WeakMap<Fact, Buffer>()', 'encodedFacts = new Map()'),
     inFile(wireFact, 'encodedFacts.get(fact)', 'encodedFacts.get(fact.owner)'),
     inFile(
       wireFact,

@@ -15,11 +15,7 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'a follower in a tree ignores the distance to its source',
-    inFile(
-      tree,
-      'roundTripMs < zoneRoundTripMs ? 0 : roundTripMs',
-      'roundTripMs < zoneRoundTripMs ? 0 : 1',
-    ),
+    inFile(tree, 'isOutside = isDistant(replica, owner)', 'isOutside = false'),
   ),
   treeMutant(
     'a source keeps feeding a follower that has switched',
@@ -65,7 +61,7 @@ export const treeMutants: readonly Mutant[] = [
     'every change is relayed at once in a large cluster',
     inFile(
       relay,
-      "const relaysAll = !isTree && body.type !== 'pullBatch';",
+      "const relaysAll = needsRelays && !isTree && body.type !== 'pullBatch';",
       'const relaysAll = true;',
     ),
   ),

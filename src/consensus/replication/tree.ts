@@ -1,8 +1,15 @@
-import { getPathMs, isDetour, isDistant, sharesZone } from '../gossip/distance.ts';
+import { getPathMs, isDetour, isDistant } from '../gossip/distance.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { getVoters, quorumSize } from '../state/quorum.ts';
 import { type Replica, usesTree } from '../state/replica.ts';
-import { getFanOut, getRank, isTracked, planDepth, planParent } from '../state/topology.ts';
+import {
+  getFanOut,
+  getGossipTimeoutMs,
+  getRank,
+  isTracked,
+  planDepth,
+  planParent,
+} from '../state/topology.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 
 /*
@@ -73,7 +80,10 @@ export function getTreeCost(replica: Replica, fact: Fact, now: MonotonicMs): num
   const isPlanned = sourceIndex === planParent(ownIndex, fanOut);
   // Differs between followers, so that those whose planned parent is down spread out.
   const tieBreak = isPlanned ? 0 : 1 + ((ownIndex + sourceIndex + 1) % fanOut) / fanOut;
-  const isFull = cutoffPuller !== undefined && getFollowerIndex(replica, cutoffPuller) < ownIndex;
+  const isFull =
+    cutoffPuller !== undefined &&
+    getFollowerIndex(replica, cutoffPuller) < ownIndex &&
+    !(sourceIndex < 0 && mayExceedFanOut(replica, owner, now));
   const isLastResort = depth >= limits.depthMax || needsSnapshot(replica, fact);
   return (
     (isOutside ? treeCosts.otherZone + getPathMs(replica, fact) : 0) +
@@ -82,18 +92,26 @@ export function getTreeCost(replica: Replica, fact: Fact, now: MonotonicMs): num
     // A snapshot should come from our own zone, whatever the ranks.
     (sourceIndex > ownIndex && !needsSnapshot(replica, fact) ? treeCosts.lowerRank : 0) +
     (isFull ? treeCosts.full : 0) +
-    (isHarmfulDetour(replica, fact) ? treeCosts.detour : 0) +
+    (isTracked(replica.config, identity.id) && isDetour(replica, fact) ? treeCosts.detour : 0) +
     (isLastResort ? treeCosts.lastResort : 0) +
     (hasFailedRecently(replica, owner, now) ? treeCosts.failed : 0)
   );
 }
 
-/** Whether the source is worse than a full leader: commits would wait, or entries reenter a zone. */
-function isHarmfulDetour(replica: Replica, source: Fact): boolean {
-  const { config, identity, leader } = replica;
-  if (isTracked(config, identity.id) && isDetour(replica, source)) return true;
-  const isBesideLeader = leader !== undefined && sharesZone(replica, leader) === true;
-  return isBesideLeader && isDistant(replica, source.owner);
+/**
+ * Whether this server has a place at the leader beyond the fan-out: it is the first of its zone, and
+ * either commits may wait for it, or the entries would leave the leader's zone and return.
+ */
+function mayExceedFanOut(replica: Replica, leader: NodeId, now: MonotonicMs): boolean {
+  const { config, identity, facts, timings } = replica;
+  if (!isTracked(config, identity.id) && isDistant(replica, leader)) return false;
+  const oldestAt = now - getGossipTimeoutMs(timings, facts.size);
+  const ownRank = getRank(config, identity.id);
+  for (const [id, { writtenAt }] of facts) {
+    const couldFeedUs = id !== leader && getRank(config, id) < ownRank && writtenAt > oldestAt;
+    if (couldFeedUs && !isDistant(replica, id)) return false;
+  }
+  return true;
 }
 
 /**

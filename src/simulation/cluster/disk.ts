@@ -245,6 +245,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
         applied: this.snapshotPosition,
         log: this.#recoverLog(),
       },
+      zone: options.zones?.[Number(this.#serverId.slice(1))],
       timings: options.timings,
       limits: options.limits,
       seed,

@@ -145,6 +145,8 @@ export type SimulationOptions = {
   readonly serverCount: number;
   /** How many of those `serverCount` servers, the last ones, are non-voters. Defaults to 0. */
   readonly nonVoterCount?: number;
+  /** The `zone` of each server, by its number. A server beyond the list has none. */
+  readonly zones?: readonly (string | undefined)[];
   /** Whether membership changes include promotions, demotions and new non-voters. */
   readonly changesVoters?: boolean;
   /** The number of extra servers that may join later. */

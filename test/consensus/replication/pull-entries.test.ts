@@ -111,7 +111,7 @@ test('a follower appends entries that continue its log and acknowledges them onl
   t.deepEqual(sentMessages(persistEffects), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
 });
 
-test('on a high-latency link, a follower waits for the reply to one log acknowledgement (UpdatePosition) before sending the next', t => {
+test('on a high-latency link, a follower sends each log acknowledgement (UpdatePosition) without waiting for a reply', t => {
   const server = createFollower([1, 1], 2);
   const leader = server.peers.get(nodeId('n1'));
   if (leader !== undefined) leader.roundTripMs = 90;
@@ -120,11 +120,9 @@ test('on a high-latency link, a follower waits for the reply to one log acknowle
     sentMessages(
       stepAt(server, now, { type: 'persisted', logGeneration: 0, index: index as never }),
     );
-  const report = { type: 'updatePosition', isOneWay: false, to: 'n1' };
+  const report = { type: 'updatePosition', isOneWay: true, to: 'n1' };
   t.deepEqual(persistUpTo(21, 3), [report]);
-  t.deepEqual(persistUpTo(22, 4), []);
-  const effects = receive(server, 111, { type: 'updatePositionReply' }, leaderFact(2, 3));
-  t.deepEqual(sentMessages(effects), [report]);
+  t.deepEqual(persistUpTo(22, 4), [report]);
 });
 
 test('a server sends a new commit index in an empty batch to a follower that replicates from it, if it has no entries to send', t => {

@@ -8,6 +8,7 @@ import { safetyScenarios } from '../../consensus/safety-scenarios.ts';
 import { explore } from '../../simulation/explorer/explorer.ts';
 import { checkPullStreams, checkTailBytes } from '../../transport/peer/pull-streams.ts';
 import { streamOwnerScenarios } from '../../transport/peer/stream-owner-scenarios.ts';
+import { envelopeStreamCases } from '../../transport/wire/envelope-stream-cases.ts';
 import { factCases } from '../../transport/wire/fact-cases.ts';
 import { type Checker, scenarioCases } from '../checker.ts';
 import { listUnitTests } from './unit-tests.ts';
@@ -47,6 +48,11 @@ export const checkers: readonly Checker[] = [
     run: () => checkPullStreams(300) ?? checkTailBytes(),
   },
   { name: 'gossip fact encoding', modules: ['transport'], cases: () => factCases },
+  {
+    name: 'envelope streams',
+    modules: ['transport', 'consensus'],
+    cases: () => envelopeStreamCases,
+  },
   {
     name: 'inbound stream ownership',
     modules: ['transport'],

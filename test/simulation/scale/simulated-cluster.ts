@@ -18,6 +18,8 @@ export type ClusterShape = {
   readonly depthMax?: number;
   readonly seed?: number;
   readonly compactionKeeps?: number;
+  readonly snapshotInterval?: number;
+  readonly zones?: readonly string[];
 };
 
 /** Uses the server's default settings on a fast network without faults. */
@@ -27,6 +29,8 @@ function buildOptions({
   depthMax = 3,
   seed = 1,
   compactionKeeps,
+  snapshotInterval = 0,
+  zones = [],
 }: ClusterShape): SimulationOptions {
   const base = chooseBaseOptions(1, new Random(1));
   const [batchMaxBytes, windowBytes] = [2 ** 20, 2 ** 23];
@@ -48,7 +52,7 @@ function buildOptions({
     workload: { ...base.workload, ttlMs: 0, hasStore: false, hasJobs: false, hasServices: false },
     clients: { count: 1, pauseMs: 100, timeoutMs: 1000, batchMax: 1, readerCount: 0 },
     ...{ faultKinds: [], upgradesAtMs: [], neighbour: 'none', hasUnequalLeases: false },
-    ...{ clockDrift: 0, snapshotInterval: 0, compactionKeeps },
+    ...{ clockDrift: 0, snapshotInterval, compactionKeeps, zones },
   };
 }
 
@@ -184,6 +188,11 @@ export class SimulatedCluster {
   cut(a: NodeId, b: NodeId): void {
     this.env.network.block(a, b);
     this.env.network.block(b, a);
+  }
+
+  mend(a: NodeId, b: NodeId): void {
+    this.env.network.unblock(a, b);
+    this.env.network.unblock(b, a);
   }
 
   /** Returns the idle traffic per follower and second, over `seconds`. */

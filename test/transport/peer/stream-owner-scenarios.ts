@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { Metadata } from '@grpc/grpc-js';
 import type { Message } from '../../../src/consensus/state/types.ts';
 import { InboundStreams } from '../../../src/transport/peer/inbound-streams.ts';
 import { writeEnvelope } from '../../../src/transport/wire/gossip.ts';
@@ -37,6 +38,7 @@ class FakeCall extends EventEmitter {
   isEnded = false;
   problem: string | undefined;
   readonly writableLength = 0;
+  readonly metadata = new Metadata();
 
   constructor() {
     super();

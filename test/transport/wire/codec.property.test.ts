@@ -1,15 +1,8 @@
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import test from 'ava';
 import fc from 'fast-check';
-import { counterMax, leaseMaxMs } from '../../../src/common/types.ts';
-import type {
-  Entry,
-  Envelope,
-  Fact,
-  MessageBody,
-  PullBatch,
-  Role,
-} from '../../../src/consensus/state/types.ts';
+import { leaseMaxMs } from '../../../src/common/types.ts';
+import type { Entry, Fact, MessageBody, PullBatch } from '../../../src/consensus/state/types.ts';
 import { ServerToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 import { ChunkAssembler, chunkMaxBytes } from '../../../src/transport/wire/chunks.ts';
 import { readFact, writeFact } from '../../../src/transport/wire/fact.ts';
@@ -28,6 +21,7 @@ import {
   fullEnvelope,
   withEachNumber,
 } from '../../consensus/gossip/validation-scenarios.ts';
+import { anyCount, anyEnvelope, anyFact, name, position } from './any-envelope.ts';
 
 /* Round-trip tests through the real protobuf encoder and decoder. */
 
@@ -72,112 +66,6 @@ const toLibraryFact = ({
   ...(hashNote === undefined ? {} : { hashNote: Buffer.from(hashNote, 'latin1') }),
 });
 
-const anyCount = fc.integer({ min: 0, max: counterMax });
-const name = fc.string({ minLength: 1, maxLength: 20 });
-const position = fc.record({ term: anyCount, index: anyCount });
-const roles: Role[] = ['fresh', 'follower', 'preCandidate', 'candidate', 'leader'];
-const leases = fc.double({ min: 0, max: leaseMaxMs, noNaN: true });
-const anyFact = fc.record({
-  owner: name,
-  directoryId: name,
-  incarnation: anyCount,
-  sequence: anyCount,
-  term: anyCount,
-  role: fc.constantFrom(...roles),
-  leader: fc.option(name, { nil: undefined }),
-  vote: fc.option(name, { nil: undefined }),
-  support: fc.option(name, { nil: undefined }),
-  seen: fc.record({ term: anyCount, round: anyCount }),
-  seenAgeMs: fc.double({ min: 0, max: 1e9, noNaN: true }),
-  durable: position,
-  last: position,
-  commit: position,
-  applied: anyCount,
-  firstIndex: anyCount,
-  logGeneration: anyCount,
-  configId: fc.record({ term: anyCount, version: anyCount }),
-  source: fc.option(name, { nil: undefined }),
-  depth: fc.nat(100),
-  pullerCount: fc.nat(100),
-  memoryBudgetBytes: fc.nat(),
-  isDiskStalled: fc.boolean(),
-  neededTimeoutMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
-  isReplaying: fc.boolean(),
-  isSavingSnapshot: fc.boolean(),
-  journalMaxBytes: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
-  journalStart: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
-  journalMaxAgeMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
-  delayMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
-  isSlow: fc.boolean(),
-  isDrained: fc.boolean(),
-  priority: fc.nat(1000),
-  transferReason: fc.option(name, { nil: undefined }),
-  relievedLeader: fc.option(name, { nil: undefined }),
-  isRecovering: fc.boolean(),
-  divergedAt: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
-  olderLeaseMs: fc.double({ min: 0, max: 1e9, noNaN: true }),
-  seenLeaseMs: leases,
-  timing: fc.record({
-    heartbeatIntervalMs: fc.double({ min: 0, max: 1e9, noNaN: true }),
-    electionTimeoutMs: fc.double({ min: 0, max: 1e9, noNaN: true }),
-    leaseMs: leases,
-  }),
-  transferee: fc.option(name, { nil: undefined }),
-  isTransferee: fc.boolean(),
-  sponsor: fc.option(name, { nil: undefined }),
-  commandLevel: anyCount,
-  note: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
-  machines: fc.option(fc.constant('bank@1 bank@2'), { nil: undefined }),
-  machineNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
-  hashNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
-  diskRoom: fc.option(
-    fc
-      .tuple(fc.nat(), fc.boolean())
-      .map(([roomBytes, isReserveLow]) => ({ roomBytes, isReserveLow })),
-    { nil: undefined },
-  ),
-  wallMs: fc.option(fc.integer({ min: 1, max: counterMax }), { nil: undefined }),
-  cutoffPuller: fc.option(name, { nil: undefined }),
-  membersHash: fc.option(name, { nil: undefined }),
-}) as unknown as fc.Arbitrary<Fact>;
-const anyEnvelope = fc.record({
-  clusterId: fc.option(name, { nil: undefined }),
-  clusterName: name,
-  from: name,
-  fromDirectoryId: name,
-  to: name,
-  term: anyCount,
-  facts: fc.array(
-    fc.record({ fact: anyFact, ageMs: fc.double({ min: 0, max: 1e9, noNaN: true }) }),
-  ),
-  digest: fc.option(
-    fc.array(fc.record({ owner: name, incarnation: anyCount, sequence: anyCount })),
-    {
-      nil: undefined,
-    },
-  ),
-  config: fc.option(
-    fc.record({
-      clusterId: fc.option(name, { nil: undefined }),
-      id: fc.record({ term: anyCount, version: anyCount }),
-      members: fc.array(
-        fc.record(
-          {
-            staysNonVoter: fc.constant(true),
-            id: name,
-            address: name,
-            hasMoved: fc.boolean(),
-            directoryId: fc.option(name, { nil: undefined }),
-            isVoter: fc.boolean(),
-            isLeaving: fc.boolean(),
-          },
-          { requiredKeys: ['id', 'address', 'hasMoved', 'directoryId', 'isVoter', 'isLeaving'] },
-        ),
-      ),
-    }),
-    { nil: undefined },
-  ),
-}) as unknown as fc.Arbitrary<Envelope>;
 const entry = fc.record({
   index: anyCount,
   term: anyCount,
@@ -328,8 +216,11 @@ test('peer message decoders reject out-of-range numbers, unknown Raft roles and 
 
 test('heartbeat and replication message decoders reject NaN, negative and oversized values in every numeric field', t => {
   const envelope = writeEnvelope(fullEnvelope());
+  // The age of progress has no meaning in a whole envelope.
+  const { progressAgeMs: _, ...whole } =
+    overWire('Heartbeat', 'request', { envelope }).envelope ?? {};
   const readers: (readonly [string, unknown, (wire: never) => unknown])[] = [
-    ['envelope', overWire('Heartbeat', 'request', { envelope }).envelope, readEnvelope],
+    ['envelope', whole, readEnvelope],
   ];
   for (const body of bodies) {
     if (body.type === 'heartbeatReply') {
