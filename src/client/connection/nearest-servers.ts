@@ -1,4 +1,5 @@
 import { system } from '../../common/platform/system.ts';
+import { waitAtMost } from '../../common/platform/time-limit.ts';
 import { RoundTrips } from '../../common/round-trips.ts';
 import type { LocalServer, Readiness } from '../../transport/local/local-server.ts';
 import type { ServerConnection } from './server-connection.ts';
@@ -12,6 +13,7 @@ const silencePenaltyMs = 10_000;
 /** How long a server that was behind for a read gets none that need current data. */
 const lagPenaltyMs = 5000;
 const rankingMaxAgeMs = 100;
+const measuringMaxMs = 250;
 
 /** `current` data needs a server that follows a leader. A server that is cut off has `any`. */
 export type ReadNeed = 'any' | 'current';
@@ -33,7 +35,8 @@ type Members = {
 class ServerRecord {
   roundTrips = new RoundTrips();
   status: Readiness | 'unmeasured' | 'silent' = 'unmeasured';
-  isMeasuring = false;
+  /** Set while its first samples are being taken. */
+  settling: Promise<void> | undefined;
   silentUntilMs = 0;
   behindUntilMs = 0;
 }
@@ -86,6 +89,16 @@ export class NearestServers {
       return status === 'silent' || (roundTrips.isSettled && roundTrips.lowestMs > nearEnoughMs);
     });
     return areAllFar ? connections : usual;
+  }
+
+  /** Waits briefly for the non-voters, because each client's first watch would otherwise use a voter. */
+  async measureNonVoters(): Promise<void> {
+    this.#isUsed = true;
+    const voters = this.#members.voterConnections;
+    const pending = this.candidates
+      .filter(connection => !voters.includes(connection))
+      .flatMap(connection => this.#settle(connection) ?? []);
+    if (pending.length > 0) await waitAtMost(measuringMaxMs, Promise.all(pending));
   }
 
   /** Returns the usual round trip to a server, or 0 if it is unknown. */
@@ -172,13 +185,15 @@ export class NearestServers {
   }
 
   /** Takes a server's first samples at once, because the directory polls only one a second. */
-  async #settle(connection: ServerConnection): Promise<void> {
+  #settle(connection: ServerConnection): Promise<void> | undefined {
     const record = this.#get(connection);
-    if (record.isMeasuring) return;
-    record.isMeasuring = true;
-    while (record.status !== 'silent' && !record.roundTrips.isSettled)
-      await this.#members.measure(connection);
-    record.isMeasuring = false;
+    const needsSample = (): boolean => record.status !== 'silent' && !record.roundTrips.isSettled;
+    const measure = async (): Promise<void> => {
+      while (needsSample()) await this.#members.measure(connection);
+      record.settling = undefined;
+    };
+    if (needsSample()) record.settling ??= measure();
+    return record.settling;
   }
 
   get #rotated(): readonly ServerConnection[] {

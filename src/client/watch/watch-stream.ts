@@ -87,13 +87,16 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#options = options;
     this.#deliveredRevision = options.after;
     // Without the cluster ID, a server of another cluster with the same name could serve the watch.
-    options.directory.identify().then(
-      () => {
-        this.#isIdentified = true;
-        this.#open();
-      },
-      () => this.close(),
-    );
+    options.directory
+      .identify()
+      .then(() => options.directory.nearest.measureNonVoters())
+      .then(
+        () => {
+          this.#isIdentified = true;
+          this.#open();
+        },
+        () => this.close(),
+      );
   }
 
   close(): void {

@@ -5,6 +5,8 @@ import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
 type ProbeReply = { readonly description: { readonly leadsTerm?: number; readonly facts: [] } };
 type Probe = { readonly leadsWithinMs: number; readonly reply: (leadsTerm?: number) => void };
 
+const nearest = { getRoundTripMs: () => 0 };
+
 /** Creates a finder over fake servers whose probes the test answers. */
 function createFinder(ids: readonly string[]): {
   finder: LeaderFinder;
@@ -26,6 +28,7 @@ function createFinder(ids: readonly string[]): {
       get: () => undefined,
       connections,
       voterConnections: connections,
+      nearest,
     } as never),
     probes,
   };
@@ -60,6 +63,7 @@ test('the probe of a new path counts as the claim of its server, but only once',
     get: () => undefined,
     connections,
     voterConnections: connections,
+    nearest,
   } as never);
   await finder.find();
   t.is(finder.leader, 'n0');
@@ -82,6 +86,7 @@ test('LeaderFinder tries the relay that a follower names after its search has en
     addresses: [{ id: 'n0' }, { id: 'n1' }],
     connections,
     voterConnections: connections,
+    nearest,
   } as never);
   await finder.find();
   reply({ description: { facts: [], pathToLeader: ['n1'] } });

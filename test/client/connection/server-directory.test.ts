@@ -3,7 +3,7 @@ import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
 import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
 import { ServerConnection } from '../../../src/client/connection/server-connection.ts';
 import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
-import { wait } from '../../../src/common/platform/system.ts';
+import { replaceSystem, wait } from '../../../src/common/platform/system.ts';
 import { writeConfig } from '../../../src/transport/wire/gossip.ts';
 import { threeServers } from '../../consensus/fixtures.ts';
 
@@ -60,28 +60,44 @@ test('a client learns the cluster ID from a non-voter if no voter responds', asy
   t.is(directory.cluster.clusterId, 'cluster');
 });
 
-test('a client spreads its reads over 7 of 50 servers', async t => {
-  const { directory } = createDirectory(() => true);
-  t.teardown(() => directory.close());
-  const calls = new ServerCalls(directory);
-  const used = new Set<string>();
-  for (let count = 0; count < 100; count += 1) {
-    await calls.callAny(1000, ({ id }) => {
-      used.add(id);
-      return Promise.resolve({});
-    });
-  }
-  t.is(used.size, 7);
-});
+test.serial(
+  'a client spreads its reads over 7 of 50 servers, and asks no other non-voter',
+  async t => {
+    t.teardown(replaceSystem({ now: () => 0 }));
+    const { directory, asked } = createDirectory(() => true);
+    t.teardown(() => directory.close());
+    const calls = new ServerCalls(directory);
+    await directory.identify();
+    await directory.nearest.measureNonVoters();
+    const used = new Set<string>();
+    for (let count = 0; count < 100; count += 1) {
+      await calls.callAny(1000, ({ id }) => {
+        used.add(id);
+        return Promise.resolve({});
+      });
+    }
+    t.is(used.size, 7);
+    t.deepEqual(
+      [...asked].slice(3).filter(id => !used.has(id)),
+      [],
+    );
+  },
+);
 
-test('a new watch avoids a server that has not answered its poll', async t => {
-  const { directory } = createDirectory(id => id !== 'n0');
-  t.teardown(() => directory.close());
-  await directory.identify();
-  const picked = new Set(
-    Array.from({ length: 2000 }, () => directory.nearest.list('current')[0]?.id),
-  );
-  t.deepEqual([picked.has('n0'), picked.size], [false, 49]);
+test.serial('the first watches of many clients use all servers but a silent one', async t => {
+  t.teardown(replaceSystem({ now: () => 0 }));
+  const picked = new Set<string | undefined>();
+  for (let client = 0; client < 50; client += 1) {
+    const restore = replaceSystem({ random: () => (client + 0.5) / 50 });
+    const { directory } = createDirectory(id => id !== 'n0');
+    restore();
+    await directory.identify();
+    await directory.nearest.measureNonVoters();
+    picked.add(directory.nearest.list('current')[0]?.id);
+    directory.close();
+  }
+  t.false(picked.has('n0'));
+  t.true(picked.size > 40);
 });
 
 test.serial(

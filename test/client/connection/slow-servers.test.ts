@@ -24,6 +24,7 @@ const leader = {
 const directory = {
   connections: [leader],
   voterConnections: [leader],
+  nearest: { list: () => [leader], getRoundTripMs: () => 0, recordRead: () => undefined },
   identify: () => Promise.resolve(),
   get: (id: string) => (id === leader.id ? leader : undefined),
 } as unknown as ServerDirectory;

@@ -91,9 +91,7 @@ for (const [title, read] of leaders) {
       page.entries.map(({ seq, data }) => [seq, Buffer.from(data).toString()]),
       [2, 3, 4, 5, 6, 7].map(seq => [seq, `{"n":${seq}}`]),
     );
-    // The bounds still come from the leader, so the read stays linearizable.
-    t.is(page.server, 'n0');
-    t.is(page.lastSeq, lastSeq);
+    t.like(page, { server: 'n2', lastSeq, consistency: 'quorum' });
   });
 }
 
@@ -113,23 +111,23 @@ test.serial(
     if (!(error instanceof ClusterError)) return;
     t.is(error.code, 'unreadable');
     t.is(error.outcome, 'rejected');
-    t.regex(
-      error.message,
-      /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/,
-    );
+    t.regex(error.message, /^n0 is missing journal entry 2; /);
+    t.regex(error.message, /object 2 cannot be read here/);
+    t.regex(error.message, /n2 is missing/);
   },
 );
 
 test.serial(
-  "when readEntries falls back to a follower, it returns no journal entries beyond the leader's last sequence number",
+  "when readEntries falls back to a follower, the entries and the bounds are those of the follower's newer state",
   async t => {
     const leader = createFakeServer({ id: 'n0', leads: true, read: () => undefined, last: 6 });
     const client = await connectToFakeServers(t, [leader, ...followers]);
     const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
     t.deepEqual(
       page.entries.map(({ seq }) => seq),
-      [4, 5, 6],
+      [4, 5, 6, 7, 8, 9, 10],
     );
+    t.is(page.lastSeq, lastSeq);
   },
 );
 

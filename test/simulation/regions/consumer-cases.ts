@@ -49,6 +49,20 @@ function delayLinks({ cluster, near }: Regions, delayMs: number): void {
     cluster.env.network.degrade(id, near.id, { loss: 0, delayMs });
 }
 
+function beforeFirst(
+  transport: GrpcTransport,
+  name: 'listConsumers' | 'waitForConsumers',
+  run: () => Promise<unknown>,
+): void {
+  const method = transport[name];
+  const intercept = async (...call: unknown[]): Promise<unknown> => {
+    Object.assign(transport, { [name]: method });
+    await run();
+    return await Reflect.apply(method, transport, call);
+  };
+  Object.assign(transport, { [name]: intercept });
+}
+
 export const consumerCases: readonly Case[] = [
   inRegions('a consumer gets an entry without a round trip to the leader', {}, async regions => {
     const seqs = consume(regions.sdk);
@@ -119,25 +133,20 @@ export const consumerCases: readonly Case[] = [
     'untilCaughtUp includes the entries that the nearest server lacks',
     {},
     async regions => {
-      const { home, sdk } = regions;
+      const { home, client } = regions;
+      const transport = new GrpcTransport(client);
       await home.log.append(createEntries(2), { stream });
-      let next = 2;
-      const loadPosition = async () => {
-        // The consumer now commits this position, and then reads.
-        if (next === 2) {
-          system.setTimeout(() => {
-            delayLinks(regions, 400);
-            void home.log.append(createEntries(2), { stream });
-          }, 0);
-          await wait(0);
-        }
-        return { next, history: null };
-      };
-      const handler: ConsumerHandler = (_, { end }) => {
-        next = end;
-      };
-      await sdk.log.consume('c', handler, { stream, untilCaughtUp: true, loadPosition });
-      assert.equal(next, 5);
+      beforeFirst(transport, 'listConsumers', async () => {
+        delayLinks(regions, 600);
+        await home.log.append(createEntries(2), { stream });
+      });
+      const seqs: number[] = [];
+      const handler: ConsumerHandler = entries => void seqs.push(...entries.map(({ seq }) => seq));
+      await createSdk(transport, timeoutMs).log.consume('c', handler, {
+        stream,
+        untilCaughtUp: true,
+      });
+      assert.deepEqual(seqs, [1, 2, 3, 4]);
     },
   ),
   inRegions(
@@ -148,21 +157,17 @@ export const consumerCases: readonly Case[] = [
       const [transport, homeTransport] = [new GrpcTransport(client), new GrpcTransport(homeClient)];
       transport.waitForConsumers = (...call) => homeTransport.waitForConsumers(...call);
       await home.log.append(createEntries(2), { stream });
-      await wait(100);
-      delayLinks(regions, 900);
-      await home.log.append(createEntries(2), { stream });
-      let next = 5;
-      const seqs = consume(
-        createSdk(transport, timeoutMs),
-        { from: 5, loadPosition: () => ({ next, history: null }) },
-        (_, { end }) => {
-          next = end;
-        },
-      );
-      await wait(100);
-      await home.log.append(createEntries(1), { stream });
-      await until('the new entry', () => seqs.includes(5));
-      assert.deepEqual(seqs, [5]);
+      // Another process has handled the entries up to 4, so this one has made no commit.
+      beforeFirst(transport, 'listConsumers', async () => {
+        delayLinks(regions, 600);
+        await home.log.append(createEntries(2), { stream });
+        await home.transaction({ success: [{ op: 'moveConsumer', name: 'c', next: 5 }] });
+      });
+      beforeFirst(transport, 'waitForConsumers', () => home.log.append([{}], { stream }));
+      const loadPosition = () => ({ next: 5, history: null });
+      const seqs = consume(createSdk(transport, timeoutMs), { loadPosition });
+      await until('an entry', () => seqs.length > 0);
+      assert.equal(seqs[0], 5);
     },
   ),
   inRegions(
@@ -181,6 +186,24 @@ export const consumerCases: readonly Case[] = [
       };
       const { consumers } = await waitForConsumers(client, request, timeoutMs);
       assert.deepEqual(consumers, [{ from: 3, ready: false, changed: false }]);
+    },
+  ),
+  inRegions(
+    'a wait leaves a follower whose data is too old, before any poll shows that',
+    {},
+    async ({ cluster, near, home, client }) => {
+      await home.log.consume('c', () => undefined, { stream, from: 1, untilCaughtUp: true });
+      await wait(100);
+      for (const { id } of cluster.servers) cluster.cut(id, near.id);
+      await home.log.append([{}], { stream });
+      await wait(400);
+      const request = {
+        consumers: [{ name: 'c', stream, next: 1, from: 1 }],
+        waitMs: 0,
+        ...readAfter(0),
+        maxStalenessMs: 300,
+      };
+      assert.equal((await waitForConsumers(client, request, timeoutMs)).consumers[0]?.ready, true);
     },
   ),
 ];
