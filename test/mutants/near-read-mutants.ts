@@ -51,15 +51,11 @@ export const nearReadMutants: readonly Mutant[] = [
   ),
   nearMutant(
     'near consumers: a page may lag although the handler has worked since its commit',
-    inFile('sdk/client/read-ahead.ts', 'wasWoken || hasJustCommitted', 'true'),
+    inFile(consumer, 'batch.entries.length === 0 || this.#reader.hasJustCommitted', 'true'),
   ),
   nearMutant(
     'near consumers: untilCaughtUp takes its end from a follower',
-    inFile(
-      'sdk/client/read-ahead.ts',
-      'wasWoken || hasJustCommitted',
-      'wasWoken || hasJustCommitted || !range.from',
-    ),
+    inFile(consumer, 'from: stored.next }', 'from: stored.next, mayLag: true }'),
   ),
   nearMutant(
     'near consumers: a page that ends before the position moves it back',

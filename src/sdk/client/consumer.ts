@@ -59,8 +59,8 @@ type Position = {
   readonly next: number;
   readonly from: number;
   readonly history?: string | undefined;
-  /** Whether a wait has just reported an entry at or after `from`. */
-  readonly wasWoken?: boolean;
+  /** Whether the next page need only reflect the last commit, because no handler has worked since. */
+  readonly mayLag?: boolean;
 };
 
 /** Runs one call of `client.log.consume`. */
@@ -198,12 +198,12 @@ export class Consumer<Data> {
   }
 
   async #readBatch(
-    { next, from, history, wasWoken }: Position,
+    { next, from, history, mayLag }: Position,
     signal: AbortSignal,
   ): Promise<Batch<Data>> {
     const range = { from: from || undefined, history, limit: this.#size.value };
     try {
-      const page = await this.#reader.read(range, signal, wasWoken);
+      const page = await this.#reader.read(range, signal, mayLag);
       // A restore that takes back only entries of other streams must not affect the application.
       const end = this.#application ? (page.entries.at(-1)?.seq ?? next - 1) + 1 : findEnd(page);
       return { ...page, from: next, end };
@@ -218,7 +218,7 @@ export class Consumer<Data> {
     const options = { stream, prefix, timeoutMs, signal, ...range };
     if (mayLag) {
       const page = await readPage<Data>(this.#session, options, readAfter(this.#commitIndex));
-      // The server may be behind the one that reported the entry.
+      // The server may be behind the one that has reported an entry there.
       if (page.last >= (range.from ?? 0)) return page;
     }
     return await readPage(this.#session, options);
@@ -237,7 +237,7 @@ export class Consumer<Data> {
     const outcome = await Promise.race(waits).finally(() => scope.abort());
     if (outcome !== undefined) waiter.stop();
     else await waiter.wait({ from: position.from, history: position.history }, idleCheckMs);
-    return outcome?.ready ? { ...position, from: outcome.from, wasWoken: true } : undefined;
+    return outcome?.ready ? { ...position, from: outcome.from } : undefined;
   }
 
   #waitInCluster({ next, from, history }: Position, signal: AbortSignal) {
@@ -323,7 +323,9 @@ export class Consumer<Data> {
     this.#failures = 0;
     this.#storedError = undefined;
     // After a restore, the cluster's position is right, but the application's may be ahead.
-    return { next: batch.end, from: findEnd(batch), history: this.#application && batch.history };
+    const history = this.#application && batch.history;
+    const mayLag = batch.entries.length === 0 || this.#reader.hasJustCommitted;
+    return { next: batch.end, from: findEnd(batch), history, mayLag };
   }
 
   async #moveToFirstEntry(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {

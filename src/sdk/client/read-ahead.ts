@@ -44,14 +44,18 @@ export class ReadAhead<Data> {
     });
   }
 
-  /** `wasWoken` says that a wait has just reported the batch. */
-  async read(range: BatchRange, signal: AbortSignal, wasWoken = false): Promise<LogPage<Data>> {
+  /** Whether the last commit is so recent that the handler cannot have trimmed since. */
+  get hasJustCommitted(): boolean {
+    const { atMs = Number.NEGATIVE_INFINITY } = this.#confirmation ?? {};
+    return system.now() - atMs <= confirmationMaxAgeMs;
+  }
+
+  async read(range: BatchRange, signal: AbortSignal, mayLag = false): Promise<LogPage<Data>> {
     const isSteady = this.#takeEpoch();
     const batch = isSteady ? await this.#backlog?.take(range) : undefined;
     if (batch !== undefined) return batch;
     this.stop();
-    const hasJustCommitted = this.#epoch !== undefined;
-    const page = await this.#readPage(range, signal, wasWoken || hasJustCommitted);
+    const page = await this.#readPage(range, signal, mayLag);
     if (isSteady) this.#backlog = new Backlog(this.#readPage, page, range.limit, signal);
     return page;
   }
@@ -64,9 +68,8 @@ export class ReadAhead<Data> {
 
   /** Returns whether a commit has just shown that no entry was removed since the previous batch. */
   #takeEpoch(): boolean {
-    const { epoch, atMs = 0 } = this.#confirmation ?? {};
     const previousEpoch = this.#epoch;
-    this.#epoch = system.now() - atMs <= confirmationMaxAgeMs ? epoch : undefined;
+    this.#epoch = this.hasJustCommitted ? this.#confirmation?.epoch : undefined;
     this.#confirmation = undefined;
     return this.#epoch !== undefined && this.#epoch === previousEpoch;
   }

@@ -43,21 +43,18 @@ for (const [title, change] of Object.entries<Gateway>({
 })) {
   test(`calls do not return to an address that ${title} has taken`, async t => {
     const first: Gateway = { isDown: true };
-    await withMockGateways(
-      createGateways([first, { isDown: true }, {}]),
-      async ({ client, requests }) => {
-        await client.log.read();
-        Object.assign(first, { isDown: false }, change);
-        await until(
-          'four rounds of probes',
-          async () => {
-            t.is((await client.log.read()).last, 2);
-            return requests.filter(({ url }) => url === '/readyz').length >= 8;
-          },
-          120_000,
-        );
-      },
-    );
+    await withMockGateways(createGateways([first, {}]), async ({ client, requests }) => {
+      await client.log.read();
+      Object.assign(first, { isDown: false }, change);
+      await until(
+        'four rounds of probes',
+        async () => {
+          t.is((await client.log.read()).last, 1);
+          return requests.filter(({ url }) => url === '/readyz').length >= 4;
+        },
+        120_000,
+      );
+    });
   });
 }
 

@@ -130,6 +130,25 @@ export const consumerCases: readonly Case[] = [
     ),
   ),
   inRegions(
+    'a woken handler gets no entry that it has trimmed after its commit',
+    {},
+    async regions => {
+      const { home, sdk } = regions;
+      await home.log.append([{}], { stream });
+      const seqs = consume(sdk, {}, async ([entry], { commit }) => {
+        if (entry?.seq !== 1) return;
+        await commit({});
+        await home.log.append([{}], { stream });
+        await wait(100);
+        delayLinks(regions, 400);
+        await home.log.trim({ stream });
+        await home.log.append([{}], { stream });
+      });
+      await until('the last entry', () => seqs.includes(3));
+      assert.deepEqual(seqs, [1, 3]);
+    },
+  ),
+  inRegions(
     'untilCaughtUp includes the entries that the nearest server lacks',
     {},
     async regions => {
