@@ -30,17 +30,16 @@ export class EndpointDistances {
     if (!this.#isMeasuring && system.now() >= this.#nextRoundAtMs)
       void this.#measure([url, currentUrl]);
     const [other, current] = [this.#get(url), this.#get(currentUrl)];
-    return other.isSettled && !current.isNearerThan(other);
+    return other.isSettled && current.isSettled && !current.isNearerThan(other);
   }
 
   async #measure(urls: readonly string[]): Promise<void> {
     this.#isMeasuring = true;
     this.#nextRoundAtMs = system.now() + computeBackoffMs(this.#roundCount++, roundBackoff);
-    for (let count = 0; count < probesPerRound; count += 1) {
-      for (const url of urls) {
-        const result = await probeEndpoint(this.#send, `${url}/livez`, this.#closing);
-        if (result !== undefined) this.#get(url).record(result.roundTripMs);
-      }
+    for (const url of Array.from({ length: probesPerRound }, () => urls).flat()) {
+      const result = await probeEndpoint(this.#send, `${url}/livez`, this.#closing);
+      if (result === undefined) break;
+      this.#get(url).record(result.roundTripMs);
     }
     this.#isMeasuring = false;
   }
