@@ -25,6 +25,7 @@ await runNamed('bench', {
   machine: () => import('./custom-machine.ts'),
   'many-jobs': async args => (await import('./many-jobs.ts')).benchManyJobs(...args),
   moves: async args => (await import('./moves.ts')).benchMoves(...args),
+  regions: async args => (await import('./regions/run.ts')).benchRegions(...args),
   regression: async args => (await import('./comparison/regression.ts')).benchRegression(...args),
   report: async args => (await import('./report.ts')).benchReport(...args),
   scale: async args => (await import('./report.ts')).benchScale(...args),

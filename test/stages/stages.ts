@@ -57,6 +57,7 @@ const exclusive = [
   'e2e/machine-mistakes.',
   'e2e/many-watches.',
   'e2e/partition.',
+  'e2e/regions/',
   'e2e/relay.',
   'e2e/replication-tree.',
   'e2e/retry-records.',

@@ -104,7 +104,7 @@ const downloadsNearby = (title: string, layout: Layout): Case => ({
     for (const { id } of neighbours) cluster.cut(id, returning.id);
     returning.start();
     const getDonor = (): NodeId | undefined => returning.replica?.pulling.fetchingFrom;
-    await cluster.run(1500, () => getDonor() !== undefined);
+    await cluster.run(800, () => getDonor() !== undefined);
     for (const { id } of neighbours) cluster.mend(id, returning.id);
     assert.ok(await cluster.run(5000, () => getDonor() !== undefined));
     assert.equal(getSite(getDonor() ?? ''), getSite(returning.id));
