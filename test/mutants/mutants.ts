@@ -38,6 +38,7 @@ import { optimizationMutants } from './optimization-mutants.ts';
 import { promiseMutants } from './promise-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
+import { regionMutants } from './region-mutants.ts';
 import { regressionMutants } from './regression-mutants.ts';
 import { relayMutants } from './relay-mutants.ts';
 import { repairMutants } from './repair-mutants.ts';
@@ -108,6 +109,7 @@ export const mutants: readonly Mutant[] = [
   ...keptDataMutants,
   ...livenessMutants,
   ...treeMutants,
+  ...regionMutants,
   ...statefulSetMutants,
   ...slownessMutants,
   ...handOverMutants,

@@ -6,6 +6,7 @@ const chunks = 'transport/wire/chunks.ts';
 /** Mutants of TLS, message chunking, stream ownership and buffer retention. */
 export const transportMutants: readonly Mutant[] = [
   ...tlsMutants,
+
   mutant(
     'small payloads retain their entire network buffers',
     inFile(

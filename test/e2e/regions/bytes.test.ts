@@ -76,13 +76,10 @@ await testAcrossSites(import.meta.url, {
 
   async 'doctor names a zone that every majority needs'(t) {
     const cluster = await RegionalCluster.start(t, { sites: 'aab', roundTrips: zoneRoundTrips });
-    const listFindings = async (): Promise<{ code: string; servers: string[] }[]> => {
-      const args = [mainPath, 'doctor', '--json', '--config', cluster.configurationPath];
-      const { stdout } = await promisify(execFile)(process.execPath, args).catch(error => error);
-      const { checks } = JSON.parse(stdout) as { checks: { findings: [] }[] };
-      return checks.flatMap(({ findings }) => findings);
-    };
-    const finding = (await listFindings()).find(({ code }) => code === 'zoneNeededForQuorum');
+    const args = [mainPath, 'doctor', '--json', '--config', cluster.configurationPath];
+    const { stdout } = await promisify(execFile)(process.execPath, args).catch(error => error);
+    const { findings } = JSON.parse(stdout) as { findings: { code: string }[] };
+    const finding = findings.find(({ code }) => code === 'zoneNeededForQuorum');
     t.like(finding, { servers: ['n0', 'n1'], severity: 'warning' });
   },
 });

@@ -22,32 +22,35 @@ await testAcrossSites(import.meta.url, {
       { ...access, path: cluster.configurationPath },
     );
     /** Waits for more key operations, and for more reads of the journal in these regions. */
-    const waitForWork = async (regions: readonly number[]): Promise<void> => {
+    const waitForWork = async (phase: string, regions = [0, 1, 2]): Promise<void> => {
       const [size, counts] = [store.history.size, [...journal.readCounts]];
       const hasRead = (region: number): boolean =>
         (journal.readCounts[region] ?? 0) >= (counts[region] ?? 0) + 15;
       const isDone = (): boolean => store.history.size >= size + 150 && regions.every(hasRead);
-      await until('more operations', isDone, 120_000);
+      await until(`operations ${phase}`, isDone, 120_000).finally(() =>
+        t.log(
+          `${phase}: ${store.history.size} key operations, ${journal.readCounts} reads of the journal`,
+        ),
+      );
     };
-    const faults: [inject: () => Promise<void>, servedRegions: number[]][] = [
-      [() => network.cut('ac'), [0, 1, 2]],
-      [() => network.cut('ab'), [0, 1, 2]],
-      [() => network.setRoundTrips(regionRoundTrips, 0.03), [0, 1, 2]],
-      [() => network.cut('ab', 'ac'), [1, 2]],
-      [() => network.cut('ac', 'bc'), [0, 1]],
+    const faults: [name: string, inject: () => Promise<void>, servedRegions?: number[]][] = [
+      ['a cut between a and c', () => network.cut('ac')],
+      ['a cut between a and b', () => network.cut('ab')],
+      ['a loss of 3 % of all packets', () => network.setRoundTrips(regionRoundTrips, 0.03)],
+      ["the loss of the leader's region", () => network.cut('ab', 'ac'), [1, 2]],
+      ['the loss of c', () => network.cut('ac', 'bc'), [0, 1]],
     ];
     try {
-      await waitForWork([0, 1, 2]);
-      for (const [inject, servedRegions] of faults) {
+      await waitForWork('at the start');
+      for (const [name, inject, servedRegions] of faults) {
         await inject();
-        await waitForWork(servedRegions);
+        await waitForWork(`during ${name}`, servedRegions);
         await network.setRoundTrips(regionRoundTrips);
-        await waitForWork([0, 1, 2]);
+        await waitForWork(`after ${name}`);
       }
     } finally {
       await Promise.all([store.stop(), journal.stop()]);
     }
-    t.log(`${store.history.size} key operations, and ${journal.readCounts} reads of the journal`);
     t.like(store.history.getVerdict(20_000_000), { type: 'linearizable' });
     t.true((await cluster.view(cluster.get(2))).term > 1);
   },

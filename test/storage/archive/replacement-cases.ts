@@ -26,7 +26,7 @@ async function* interrupt(batches: readonly ArchivedBatch[]): AsyncGenerator<Arc
   throw new Error('interrupted');
 }
 
-export const replacementCases = Object.entries(writes).flatMap(([name, write]) =>
+const overlapCases = Object.entries(writes).flatMap(([name, write]) =>
   [false, true].map(isInterrupted => ({
     title: `${name} stores no entry twice after ${isInterrupted ? 'an interrupted' : 'a complete'} replacement of the archive`,
     async run(): Promise<void> {
@@ -59,3 +59,29 @@ export const replacementCases = Object.entries(writes).flatMap(([name, write]) =
     },
   })),
 );
+
+const brokenDownloadCase = {
+  title: 'a broken download keeps its whole log entries, and the next one continues after them',
+  async run(): Promise<void> {
+    const subject = await IndexedArchive.create();
+    const { archive } = subject;
+    // Each log entry has two batches.
+    const batches = times(10, at => ({
+      ...{ index: (at >> 1) + 1, term: 1, wallMs: 1, firstSeq: at + 1, count: 1 },
+      data: Buffer.from(`[${at}]`),
+    }));
+    const journal = { throughIndex: 5, lastSeq: 10, floor: floorAt(1) };
+    const download = interrupt(batches.slice(0, 5));
+    await assert.rejects(archive.receive({ ...journal, batches: download }), /^Error: interrupted/);
+    assert.deepEqual([archive.lastSeq, archive.throughIndex], [4, 2]);
+    await archive.receive({ ...journal, batches: toAsync(batches.slice(4)) });
+    const seqs: number[] = [];
+    for await (const { firstSeq } of archive.read(1)) seqs.push(firstSeq);
+    assert.deepEqual(
+      seqs,
+      times(10, at => at + 1),
+    );
+  },
+};
+
+export const replacementCases = [...overlapCases, brokenDownloadCase];
