@@ -35,5 +35,4 @@ await runNamed('bench', {
   slow: async args => (await import('./slow/slow.ts')).benchSlow(...args),
   steps: async args => (await import('./steps.ts')).benchSteps(...args),
   trim: () => import('./stream-trim.ts'),
-  zones: async () => (await import('../zones/run.ts')).benchZones(),
 });

@@ -4,6 +4,7 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import test from 'ava';
 import { parse, parseAllDocuments } from 'yaml';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
+import { readServerSettings } from '../../src/config/environment.ts';
 import { captureAll, readPage } from '../docs/pages.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { renderValuesSchema, valuesSchemaFile } from './values-schema.ts';
@@ -50,6 +51,15 @@ testWithHelm('the chart renders the same each time, without hooks or lookups', a
   t.notRegex(rendering, /helm\.sh\/hook/);
   for (const name of readdirSync(`${chart}/templates`))
     t.notRegex(readPage(`${chart}/templates/${name}`), /\blookup\b|\.Release\.(Is|Revision)/, name);
+});
+
+testWithHelm("a server's zone is its pod's label, and a pod without one starts too", async t => {
+  const { env } = findPodTemplate(await render())['spec'].containers[0];
+  const { name, valueFrom } = env.find((variable: Manifest) => /ZONE/.test(variable['name']));
+  t.is(valueFrom.fieldRef.fieldPath, "metadata.labels['topology.kubernetes.io/zone']");
+  // The kubelet passes a missing label as an empty value.
+  const zones = ['eu-west-1a', ''].map(zone => readServerSettings(chart, { [name]: zone }).zone);
+  t.deepEqual(zones, ['eu-west-1a', undefined]);
 });
 
 testWithHelm('a change of replicas changes nothing else', async t => {
