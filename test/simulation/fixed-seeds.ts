@@ -36,6 +36,7 @@ export const requiredCoverage = [
   'client tried a relay',
   'client served within its bound',
   'entry consumed',
+  'page served by a follower',
   'consumer stopped within a batch',
   'read model restored',
   'consumer overtaken',
