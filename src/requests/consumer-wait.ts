@@ -1,8 +1,7 @@
 import type { ConsumerWait } from '../api/journal/fields.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
-import { linkKey } from '../client/link-key.ts';
-import { ignoreClusterError, sendQuery } from '../client/read/query.ts';
 import { isUnknownQuery } from '../client/read/select-entries.ts';
+import { waitNearby } from '../client/read/wait-nearby.ts';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
 import { system } from '../common/platform/system.ts';
 import { startTimeLimit } from '../common/platform/time-limit.ts';
@@ -10,10 +9,8 @@ import type { QueryFields, QueryResult } from '../machines/runtime/registry.ts';
 
 const name = 'journal.awaitConsumers';
 const consistency = 'lease';
-/** A server that has not ended a wait this long after its time is probably hung. */
+/** A leader that has not ended a wait this long after its time is probably hung. */
 const graceMs = 500;
-/** A follower checks the age of its data only as a wait begins, so a long one is split. */
-const sliceMs = 1000;
 
 /** A search for the leader allows only short attempts, so a wait goes to the one that it last found. */
 const leaders = new WeakMap<ClusterClient, string>();
@@ -24,53 +21,17 @@ export async function waitForConsumers(
   request: ConsumerWait,
   timeoutMs: number,
 ): Promise<QueryResult<typeof name>> {
-  const endsAtMs = system.now() + request.waitMs;
-  const answer =
-    request.consistency === 'bounded' &&
-    linkKey in client &&
-    (await waitNearby(client, request, endsAtMs));
-  if (answer) return answer;
-  const waitMs = Math.max(0, Math.ceil(endsAtMs - system.now()));
-  return await waitAtLeader(
+  const { consumers, waitMs } = request;
+  if (request.consistency !== 'bounded')
+    return await waitAtLeader(client, { consumers, waitMs }, timeoutMs);
+  const startedAtMs = system.now();
+  const answer = await waitNearby(
     client,
-    { consumers: request.consumers, waitMs: Math.min(request.waitMs, waitMs) },
-    timeoutMs,
+    { consumers, waitMs } as QueryFields<typeof name>,
+    request,
   );
-}
-
-/** Waits at a follower that is nearer than the leader. Returns undefined if the leader must answer. */
-async function waitNearby(
-  client: ClusterClient,
-  { consumers: requested, maxStalenessMs = 0, minIndex }: ConsumerWait,
-  endsAtMs: number,
-): Promise<QueryResult<typeof name> | undefined> {
-  const { calls, token } = client[linkKey];
-  let consumers = requested as QueryFields<typeof name>['consumers'];
-  for (let server = calls.findNearerThanLeader(); server; server = calls.findNearerThanLeader()) {
-    const waitMs = Math.max(0, Math.min(sliceMs, Math.ceil(endsAtMs - system.now())));
-    const attemptMs = waitMs + graceMs;
-    const options = {
-      consistency: 'bounded',
-      server,
-      minIndex,
-      token,
-      // A server counts the wait as part of the data's age.
-      maxStalenessMs: maxStalenessMs + waitMs,
-      standIn: { lagMaxMs: graceMs / 2, attemptMs },
-    } as const;
-    const read = await sendQuery(calls, name, { consumers, waitMs }, options, attemptMs).catch(
-      ignoreClusterError,
-    );
-    const outcomes = read?.answer.consumers;
-    // A follower may only lack the consumer's latest move.
-    if (outcomes === undefined || outcomes.some(({ changed }) => changed)) return undefined;
-    if (waitMs < sliceMs || outcomes.some(({ ready }) => ready)) return read?.answer;
-    consumers = consumers.map((consumer, at) => ({
-      ...consumer,
-      from: outcomes[at]?.from ?? consumer.from,
-    }));
-  }
-  return undefined;
+  const restMs = Math.max(0, waitMs - Math.floor(system.now() - startedAtMs));
+  return answer ?? (await waitAtLeader(client, { consumers, waitMs: restMs }, timeoutMs));
 }
 
 async function waitAtLeader(

@@ -63,11 +63,11 @@ export const nearReadMutants: readonly Mutant[] = [
   ),
   nearMutant(
     'near consumers: a follower reports that the consumer has moved',
-    inFile('requests/consumer-wait.ts', ' || outcomes.some(({ changed }) => changed)', ''),
+    inFile('client/read/wait-nearby.ts', ' || outcomes.some(({ changed }) => changed)', ''),
   ),
   nearMutant(
     'near consumers: a wait stays at a server that gets no entries',
-    inFile('requests/consumer-wait.ts', "consistency: 'bounded',", "consistency: 'local',"),
+    inFile('client/read/wait-nearby.ts', "consistency: 'bounded',", "consistency: 'local',"),
   ),
   nearMutant(
     'nearest server: one that has not caught up serves reads',

@@ -203,7 +203,9 @@ export class NearestServers {
   }
 
   #get(connection: ServerConnection): ServerRecord {
-    const record = this.#records.get(connection) ?? new ServerRecord();
+    const known = this.#records.get(connection);
+    if (known !== undefined) return known;
+    const record = new ServerRecord();
     this.#records.set(connection, record);
     return record;
   }

@@ -91,8 +91,8 @@ function describeBriefly(context: ServerContext): Description {
   const readiness = getReadiness(context);
   return {
     server: context.nodeId,
-    isUnready: readiness === 'unready',
-    isLeaderless: readiness === 'leaderless',
+    ...(readiness === 'unready' ? { isUnready: true } : {}),
+    ...(readiness === 'leaderless' ? { isLeaderless: true } : {}),
     pathToLeader: [...pathToLeader],
     ...(role === 'leader' ? { leadsTerm: term } : {}),
     ...(config === undefined ? {} : { config: writeConfig(config) }),
