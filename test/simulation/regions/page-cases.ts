@@ -74,13 +74,13 @@ export const pageCases: readonly Case[] = [
     {},
     async regions => {
       const { home, near } = regions;
-      await home.log.append(createEntries(30));
+      await home.log.append(createEntries(30), { stream: 's' });
       setLagging(regions, true);
-      await home.log.trim({ before: 11 });
+      await home.log.trim({ stream: 's', before: 11 });
       for (const limitMs of [600, 200]) {
         const startMs = system.now();
-        const { server, firstKept } = await readAll(regions);
-        assert.deepEqual([server, firstKept], ['n0', 11]);
+        const { server, entries } = await readAll(regions);
+        assert.deepEqual([server, entries[0]?.seq], ['n0', 11]);
         assert.ok(system.now() - startMs < limitMs);
       }
       setLagging(regions, false);
