@@ -4,7 +4,7 @@ import { zoneCases } from '../../simulation/scale/zone-cases.ts';
 import { type Checker, scenarioCases } from '../checker.ts';
 
 export const checkers: readonly Checker[] = [
-  { name: 'zones', focus: 'tree', cases: () => zoneCases },
   { name: 'relay paths', focus: 'tree', cases: () => relayCases },
   { name: 'replication tree', focus: 'tree', cases: () => scenarioCases(treeScenarios) },
+  { name: 'zones', focus: 'tree', cases: () => zoneCases },
 ];

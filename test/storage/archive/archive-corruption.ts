@@ -192,7 +192,8 @@ export async function checkInterruptedTransfer(): Promise<string | undefined> {
   const next = { lastSeq: lastSeq + 8, throughIndex: 200, floor: floorAt(1) };
   const attempts = [
     () => archive.fill(lostFile, interruptedBatches(1)),
-    () => archive.receive({ ...next, batches: interruptedBatches(lastSeq + 1) }),
+    // It would keep a log entry that is known to be whole.
+    () => archive.receive({ ...next, batches: interruptedBatches(lastSeq + 1, 1) }),
     () => archive.add(interruptedBatches(lastSeq + 1), 200),
   ];
   for (const [index, attempt] of attempts.entries()) {
@@ -208,8 +209,8 @@ export async function checkInterruptedTransfer(): Promise<string | undefined> {
   return archive.findMissing().length > 0 ? 'a retry did not fill the gap' : undefined;
 }
 
-async function* interruptedBatches(firstSeq: number): AsyncGenerator<ArchivedBatch> {
-  yield* batches(firstSeq, 2);
+async function* interruptedBatches(firstSeq: number, count = 2): AsyncGenerator<ArchivedBatch> {
+  yield* batches(firstSeq, count);
   throw new Error('interrupted');
 }
 

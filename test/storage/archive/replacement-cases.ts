@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
+import { temporaryName } from '../../../src/storage/archive/archive-writer.ts';
 import type { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { toAsync } from './archive-corruption.ts';
 import { floorAt } from './floors.ts';
@@ -74,6 +75,7 @@ const brokenDownloadCase = {
     const download = interrupt(batches.slice(0, 5));
     await assert.rejects(archive.receive({ ...journal, batches: download }), /^Error: interrupted/);
     assert.deepEqual([archive.lastSeq, archive.throughIndex], [4, 2]);
+    assert.ok(!subject.disk.paths().some(path => path.endsWith(temporaryName)));
     await archive.receive({ ...journal, batches: toAsync(batches.slice(4)) });
     const seqs: number[] = [];
     for await (const { firstSeq } of archive.read(1)) seqs.push(firstSeq);
