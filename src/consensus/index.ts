@@ -9,6 +9,7 @@
  */
 
 export { createReplica, emptyMetadata, type ReplicaOptions } from './create-replica.ts';
+export { differOnlyInProgress } from './gossip/fact-equality.ts';
 export { isRequest } from './state/messages.ts';
 export { step } from './step.ts';
 export { nextDeadline } from './tick.ts';

@@ -1,4 +1,4 @@
-import { differOnlyInProgress } from '../../consensus/gossip/fact-equality.ts';
+import { differOnlyInProgress } from '../../consensus/index.ts';
 import type { Envelope, Fact } from '../../consensus/state/types.ts';
 import type {
   Envelope as WireEnvelope,
