@@ -1,4 +1,4 @@
-import { constants } from 'node:os';
+import { linuxSignals } from '../../common/linux-signals.ts';
 import { absolutePathSchema, unsafeVariablePattern } from '../../orchestrator/spec/field-rules.ts';
 import type { ServiceSpec } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach } from './fields.ts';
@@ -6,7 +6,7 @@ import { invalidValue, type Violation, validateEach } from './fields.ts';
 /** Applies the rules for a service in a Compose file to the form that its driver receives. */
 export function validateRuntime(service: ServiceSpec, driver: string): Violation {
   const { stopSignal, environment } = service;
-  if (!Object.hasOwn(constants.signals, stopSignal)) {
+  if (!Object.hasOwn(linuxSignals, stopSignal)) {
     return invalidValue('stopSignal', stopSignal, 'expected a signal such as "SIGTERM"');
   }
   for (const [name, value] of Object.entries(environment)) {

@@ -1,5 +1,5 @@
-import { constants } from 'node:os';
 import { z } from 'zod';
+import { linuxSignals } from '../../../common/linux-signals.ts';
 import {
   assignmentsSchema,
   namedMapOrList,
@@ -30,10 +30,10 @@ import { composeObject, ignoredKey, refusedKey, supportedKey } from './support.t
 const signalError = 'expected a signal such as "SIGTERM"';
 const signalSchema = scalarTextSchema
   .transform(text => {
-    const numbered = Object.entries(constants.signals).find(([, number]) => `${number}` === text);
+    const numbered = Object.entries(linuxSignals).find(([, number]) => `${number}` === text);
     return numbered?.[0] ?? text.toUpperCase().replace(/^(?!SIG)/, 'SIG');
   })
-  .refine(name => Object.hasOwn(constants.signals, name), { error: signalError });
+  .refine(name => Object.hasOwn(linuxSignals, name), { error: signalError });
 
 const commandSchema = z.union([textSchema, z.array(textSchema).max(10_000)], {
   error: 'expected the program and its arguments as strings, such as ["node", "server.js"]',
