@@ -62,7 +62,9 @@ export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNo
         ({ isLost, standing }) => !isLost && standing?.listensOn.includes(port),
       );
       const message =
-        listeningNodes.length > 0 ? '' : 'no node is listening on this port; it may be in use';
+        listeningNodes.length > 0
+          ? ''
+          : 'no node is listening on this port; it may be in use, or reserved by the system';
       return {
         host,
         port,

@@ -3,6 +3,7 @@ import { formatPlacement, listPlacedServices } from '../../api/services/placed-s
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { describeListenError } from '../../common/errors/listen-errors.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { parseDeploymentInTurn } from '../../gateway/services/parse-in-turn.ts';
@@ -48,7 +49,7 @@ export async function openDeploymentGateway(
     log(`accepts deployments on ${formatAddress({ host, port: listener.port })}`);
     return listener;
   } catch (error) {
-    log(`cannot accept deployments over TCP: ${(error as Error).message}`);
+    log(`cannot accept deployments over TCP: ${describeListenError(error)}`);
     return undefined;
   }
 }

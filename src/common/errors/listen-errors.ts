@@ -12,6 +12,14 @@ export const explainDeniedPort = (port: number): string =>
     : 'the system has reserved the port, as Hyper-V does with whole ranges; choose another port ' +
       `below ${ephemeralPortMin}`;
 
+/** Returns the message of an error from `listen`, with the cause if that is EACCES. */
+export function describeListenError(error: unknown): string {
+  const { code, message, port } = error as NodeJS.ErrnoException & { readonly port?: number };
+  return code === 'EACCES' && port !== undefined
+    ? `cannot listen on port ${port}: ${explainDeniedPort(port)}`
+    : message;
+}
+
 export function createGatewayListenError(
   endpoint: Endpoint,
   { code = '', message }: NodeJS.ErrnoException,

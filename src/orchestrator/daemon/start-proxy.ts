@@ -1,6 +1,7 @@
 import type { Server } from 'node:net';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canonicalHost, type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import { describeListenError } from '../../common/errors/listen-errors.ts';
 import { unprivilegedPortMin } from '../../common/network.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
@@ -77,7 +78,9 @@ export async function startProxy(
     inherited: await inheritAgentSocket(predecessor, agentKey),
     findTunnel: (target, protocol) => discovery.findTunnel(target, protocol),
   }).catch((error: Error) => {
-    process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
+    process.stderr.write(
+      `other nodes cannot reach the services of ${node}: ${describeListenError(error)}\n`,
+    );
     return undefined;
   });
   return {

@@ -219,7 +219,11 @@ test('only one deployment can publish a given port, and the API lists the nodes 
   const { body } = await app.get('/v1/deployments/shop');
   t.like(body['published'], [
     { host: '127.0.0.1', port: 8080, service: 'web', target: 80, nodes: ['n1'], message: '' },
-    { port: 8081, nodes: [], message: 'no node is listening on this port; it may be in use' },
+    {
+      port: 8081,
+      nodes: [],
+      message: 'no node is listening on this port; it may be in use, or reserved by the system',
+    },
   ]);
 });
 

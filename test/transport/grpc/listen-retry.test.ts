@@ -1,7 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import test from 'ava';
-import { createGatewayListenError } from '../../../src/common/errors/listen-errors.ts';
+import {
+  createGatewayListenError,
+  describeListenError,
+} from '../../../src/common/errors/listen-errors.ts';
 import { listenWithRetry } from '../../../src/transport/grpc/listen-retry.ts';
 
 /** Opens an outgoing connection. Returns its local port and a function that closes it. */
@@ -70,7 +73,7 @@ test('listenWithRetry fails immediately if another server is listening on the po
   );
 });
 
-test('a server and a gateway explain EACCES as a reserved port above 1023, and as a lack of permission below', async t => {
+test('a server, a gateway and an agent explain EACCES as a reserved port above 1023, and as a lack of permission below', async t => {
   const denied = Object.assign(new Error('listen EACCES'), { code: 'EACCES' });
   for (const [port, message] of [
     [1023, /permission is denied; choose a port above 1023/],
@@ -83,5 +86,6 @@ test('a server and a gateway explain EACCES as a reserved port above 1023, and a
       { message },
     );
     t.regex(createGatewayListenError(endpoint, denied).message, message);
+    t.regex(describeListenError({ ...denied, port }), message);
   }
 });
