@@ -187,4 +187,5 @@ export const faults = z.object({
   cuts: z
     .array(texts as unknown as z.ZodType<[string, string]>)
     .describe('The two servers of each link that is cut.'),
+  can_pause: z.boolean().describe('Whether a server can be paused. False on Windows.'),
 });

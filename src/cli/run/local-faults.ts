@@ -3,6 +3,7 @@ import type { LocalServers } from './local-servers.ts';
 
 /** Injects the faults that the console requests into the servers of `gossip-raft dev`. */
 export class LocalFaults implements FaultInjector {
+  readonly canPause = process.platform !== 'win32';
   readonly #servers: LocalServers;
   readonly #log: (message: string) => void;
   #cuts: readonly Link[] = [];

@@ -7,6 +7,8 @@ export type Link = readonly [string, string];
 
 /** Injects faults into the servers of a local cluster. Only `gossip-raft dev` has one. */
 export type FaultInjector = {
+  /** False on Windows, which has no SIGSTOP. */
+  readonly canPause: boolean;
   listProcesses(): readonly { readonly id: string; readonly state: ProcessState }[];
   listCuts(): readonly Link[];
   control(server: string, action: ProcessAction): void;

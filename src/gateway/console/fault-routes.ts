@@ -5,7 +5,11 @@ import { type FaultInjector, type Link, processActions } from './fault-injector.
 
 /** Creates the routes that inject faults. Each responds with the resulting state. */
 export function createFaultRoutes(injector: FaultInjector): Route[] {
-  const describe = () => ({ servers: injector.listProcesses(), cuts: injector.listCuts() });
+  const describe = () => ({
+    servers: injector.listProcesses(),
+    cuts: injector.listCuts(),
+    can_pause: injector.canPause,
+  });
   const stateRoute = route(faultsGroup, 'GET /v1/dev/faults', ctx => {
     ctx.body = describe();
   });
@@ -15,6 +19,7 @@ export function createFaultRoutes(injector: FaultInjector): Route[] {
       `POST /v1/dev/faults/servers/{server}/${action}`,
       (ctx, _, { params: { server } }) => {
         requireServer(injector, server);
+        if (action === 'pause') requirePausing(injector);
         if (action === 'kill' || action === 'pause') requireAnotherRunning(injector, server);
         injector.control(server, action);
         ctx.body = describe();
@@ -40,6 +45,12 @@ function requireServer(injector: FaultInjector, server: string): void {
   if (ids.includes(server)) return;
   const detail = `there is no local server ${JSON.stringify(server)}`;
   throw new RequestProblem('nodeNotFound', detail, `Use one of ${ids.join(', ')}.`);
+}
+
+function requirePausing({ canPause }: FaultInjector): void {
+  if (canPause) return;
+  const detail = 'this operating system cannot pause a process';
+  throw new RequestProblem('badParameter', detail, 'Kill the server, or cut its links.');
 }
 
 function requireLink(injector: FaultInjector, [from, to]: Link): void {

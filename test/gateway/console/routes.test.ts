@@ -62,6 +62,7 @@ test('a gateway that dev did not start has no fault routes', async t => {
 
 test('the fault routes reject unknown servers, the last running server and other sites', async t => {
   const injector: FaultInjector = {
+    canPause: true,
     listProcesses: () => [
       { id: 'n0', state: 'running' },
       { id: 'n1', state: 'paused' },
@@ -80,4 +81,18 @@ test('the fault routes reject unknown servers, the last running server and other
   t.is(await getCode('PUT', 'cuts/n0/n9'), 'nodeNotFound');
   t.is(await getCode('PUT', 'cuts/n0/n0'), 'badParameter');
   t.is(await getCode('POST', 'servers/n1/kill', { origin: 'http://site.test' }), 'foreignOrigin');
+});
+
+test('the fault routes refuse to pause a server on a system that cannot', async t => {
+  const faults: FaultInjector = {
+    canPause: false,
+    listProcesses: () => ['n0', 'n1'].map(id => ({ id, state: 'running' })),
+    listCuts: () => [],
+    control: () => t.fail('a fault was injected'),
+    setCut: () => t.fail('a link was cut'),
+  };
+  const url = await startGateway(t, options => runInternalGateway(options, { faults }));
+  t.like(await (await fetch(`${url}/v1/dev/faults`)).json(), { can_pause: false });
+  const response = await fetch(`${url}/v1/dev/faults/servers/n0/pause`, { method: 'POST' });
+  t.like(await response.json(), { code: 'badParameter' });
 });

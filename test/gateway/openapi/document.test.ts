@@ -9,6 +9,7 @@ import { InMemoryGateway } from '../in-memory-gateway.ts';
 import { ApiDocument } from './api-document.ts';
 
 const faults: FaultInjector = {
+  canPause: true,
   listProcesses: () => ['n0', 'n1'].map(id => ({ id, state: 'running' })),
   listCuts: () => [['n0', 'n1']],
   control: () => undefined,
