@@ -78,8 +78,8 @@ function formatUsageError(text: string): string {
   return `gossip-raft: ${[firstLine, ...otherLines.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
 }
 
-/** Commands that need a POSIX system, because they fsync directories or signal process groups. */
-const posixCommands = ['server', 'dev', 'evaluate', 'backup', 'restore', 'recover', 'worker'];
+/** Commands that need a POSIX system, because they signal process groups. */
+const posixCommands = ['evaluate', 'worker'];
 
 /** Rejects a command that cannot work on this operating system before it changes anything. */
 function checkPlatform(_program: Command, command: Command): void {

@@ -22,7 +22,7 @@ export type ServerProcessOptions = {
   readonly execArgv?: readonly string[];
   /** The whole environment. Defaults to that of this process. */
   readonly env?: NodeJS.ProcessEnv;
-  /** Keeps Ctrl-C from reaching the server, so that the caller decides when it stops. */
+  /** Keeps Ctrl-C from reaching the server, except on Windows. The caller then stops it. */
   readonly isDetached?: boolean;
   /**
    * Whether to open an IPC channel. Defaults to true. The server reports its state on the channel,
@@ -117,7 +117,7 @@ export class ServerProcess {
     await Promise.race([acknowledged, this.#exited, timeout]);
   }
 
-  /** Sends SIGTERM, then SIGKILL after `timeoutMs` (default: 10 s), and waits for the exit. */
+  /** Asks the server to stop, kills it after `timeoutMs` (default: 10 s), and waits for the exit. */
   async stop(timeoutMs?: number): Promise<void> {
     if (this.isRunning) await stopChild(this.child, timeoutMs);
   }
@@ -154,7 +154,9 @@ export class ServerProcess {
     return spawn(process.execPath, [...nodeFlags, ...execArgv, program, ...args], {
       stdio: hasIpc ? ['ignore', ...output, 'ipc'] : ['ignore', ...output],
       env,
-      detached: isDetached,
+      // On Windows, a detached process has no console to write to.
+      detached: isDetached && process.platform !== 'win32',
+      windowsHide: true,
     });
   }
 }

@@ -177,7 +177,7 @@ function createEventLogger(options: EventLogOptions, file: LogFile | undefined):
   const logger = createLogger({
     level: 'info',
     format: format.timestamp(),
-    transports: [new transports.Console({ format: terminalFormat })],
+    transports: [new transports.Console({ format: terminalFormat, eol: '\n' })],
   });
   // A line that cannot be written must not stop a server that can still serve.
   logger.on('error', () => undefined);
@@ -185,7 +185,7 @@ function createEventLogger(options: EventLogOptions, file: LogFile | undefined):
     process.stdout.on('error', ignoreFullDisk);
   if (file === undefined) return logger;
   const fileFormat = format.printf(line => formatLine(options, line));
-  return logger.add(new transports.Stream({ stream: file, format: fileFormat }));
+  return logger.add(new transports.Stream({ stream: file, format: fileFormat, eol: '\n' }));
 }
 
 /** Standard output may be redirected to a file on a full disk. */

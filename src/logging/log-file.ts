@@ -1,6 +1,7 @@
-import { appendFile, mkdir, rename, stat } from 'node:fs/promises';
+import { appendFile, mkdir, stat } from 'node:fs/promises';
 import { dirname, format, parse } from 'node:path';
 import { Writable } from 'node:stream';
+import { rename } from '../common/platform/held-files.ts';
 import { mebibyte } from '../common/types.ts';
 
 const fileMaxBytes = 10 * mebibyte;

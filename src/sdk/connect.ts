@@ -5,6 +5,7 @@ import { assertArgument, optionsSchema, stringSchema } from '../common/errors/ar
 import { assertSecrets } from '../common/errors/invalid-argument.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { loadClientConfiguration } from '../config/load-configuration.ts';
+import { assertOwnPorts } from '../config/port-claims.ts';
 
 export type ConnectOptions = {
   /**
@@ -37,6 +38,7 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   assertArgument('connect', 'options', connectSchema, options);
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
   const configuration = loadClientConfiguration(resolve(config));
+  assertOwnPorts(configuration);
   const { ca } = options;
   // Use GOSSIP_RAFT_TOKEN only for a secured cluster. With an unsecured one, the variable is
   // probably meant for another cluster.

@@ -8,7 +8,6 @@ import { formatAddress, type PeerAddress } from '../common/addresses.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { EventLevel } from '../common/events/messages.ts';
 import { keepHeapHeadroom } from '../common/memory/heap-headroom.ts';
-import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../common/types.ts';
 import { type View, view } from '../consensus/index.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
@@ -112,7 +111,6 @@ export async function runServerWithSource(
   serverOptions: ServerOptions,
   source: MachineSource,
 ): Promise<RunningServer> {
-  assertPosixPlatform('running a server');
   assertServerOptions(serverOptions);
   keepHeapHeadroom();
   const machines = parseDefinitions(serverOptions.machines ?? [], 'runServer: options.machines');
@@ -185,7 +183,7 @@ async function start(
     });
   const grpc = await closeOnFailure(listen, () => close(components, undefined, storage));
   grpc.setHealth('SERVING');
-  eventLog.log('info', `listens on ${formatAddress(endpoint)}, data in ${dataRoot}/${nodeId}`);
+  eventLog.log('info', `listens on ${formatAddress(endpoint)}, data in ${join(dataRoot, nodeId)}`);
   const { context, scrubber } = components;
   addresses.start(context.host.view(), grpc, endpoint);
   logWhenUpgraded(context);

@@ -1,5 +1,5 @@
-import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { rmSync } from '../common/platform/held-files.ts';
 import { disableDebuggerSignal, surviveHangUp } from '../common/platform/signals.ts';
 
 /*

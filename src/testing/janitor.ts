@@ -18,6 +18,7 @@ export class Janitor {
       // Yarn's Plug'n'Play loader, without which Node.js cannot read the program, is in NODE_OPTIONS.
       env: { NODE_OPTIONS: process.env['NODE_OPTIONS'] },
       detached: true,
+      windowsHide: true,
     });
     this.#exited = once(this.#child, 'exit');
     this.#child.stdin.on('error', error => process.emitWarning(error));

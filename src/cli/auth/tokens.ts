@@ -1,8 +1,9 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ClusterClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { rmSync } from '../../common/platform/held-files.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { createToken } from '../../security/token.ts';

@@ -1,9 +1,10 @@
-import { existsSync, fstatSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, fstatSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { rmSync } from '../../common/platform/held-files.ts';
 import { mebibyte } from '../../common/types.ts';
 import { hourMs } from '../../common/units.ts';
 import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';

@@ -1,6 +1,7 @@
-import { existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { rmdirSync } from '../../common/platform/held-files.ts';
 import type { LogIndex, Position } from '../../common/types.ts';
 import { counterMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
@@ -125,7 +126,7 @@ async function writeState(
   const dataDirectory = await openDataDirectory(path, owner, nodeFileSystem);
   try {
     const archive = new JournalArchive(nodeFileSystem, path, dataDirectory.metadata);
-    await beginJournal(archive, state, batches(), position.index);
+    await beginJournal(archive, state, batches(), position.index).finally(() => archive.close());
     const { clusterName } = owner;
     const config = createConfig?.(dataDirectory.metadata.directoryId);
     const restoredState = createRestoredState(state, position.index);

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { createWriteStream, existsSync, renameSync, rmSync } from 'node:fs';
+import { createWriteStream, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -7,6 +7,7 @@ import { serializeEntryLine } from '../../api/journal/entry-json.ts';
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { isHole } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
 import { scanJournal } from '../../host/journal/scan-journal.ts';

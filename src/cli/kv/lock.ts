@@ -118,6 +118,8 @@ async function runWhileHeld(
   });
   // Forward signals to the command. The lock is released only after the command exits.
   const forwardSignal = (signal: NodeJS.Signals): void => {
+    // On Windows, signals come from the console, which sends them to the command too.
+    if (process.platform === 'win32') return;
     // On Ctrl-C the terminal already sends SIGINT to the child. Do not forward it, because a second
     // SIGINT force-quits many programs.
     if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);

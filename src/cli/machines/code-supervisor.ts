@@ -66,6 +66,7 @@ class Supervisor {
     try {
       const child = spawn(process.execPath, [...nodeFlags, script, JSON.stringify(setup)], {
         stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'],
+        windowsHide: true,
       });
       child.on('error', () => undefined);
       if (child.pid === undefined) fail('the process cannot be started');

@@ -8,6 +8,7 @@ import { createGatewayListenError } from '../../common/errors/listen-errors.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import { claimPorts } from '../../config/port-claims.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import type { FaultInjector } from '../../gateway/console/fault-injector.ts';
 import {
@@ -18,12 +19,13 @@ import {
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { checkPort } from '../../transport/grpc/check-port.ts';
 import { loadMachines } from '../machines/load-machines.ts';
-import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
+import { prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { exitWithError } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { createDataFolders } from './data-folders.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
+import { formatFirstWrite } from './first-write.ts';
 import { LocalFaults } from './local-faults.ts';
 import { reconcileAsServer } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
@@ -104,6 +106,7 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   try {
     await waitForOwnServers(local, servers, isCancelled);
     if (isStopping) return;
+    claimPorts(local);
     gateway = await startGateway(configuration, options, log, faults);
   } catch (error) {
     await stop();
@@ -224,7 +227,6 @@ function printWelcome(
 ): void {
   const isSecured = security !== undefined && security.mode !== 'off';
   const url = `${isSecured ? 'https' : 'http'}://127.0.0.1:${port}`;
-  const curlCommand = isSecured ? `curl -s ${formatCurlFlags(security)}` : 'curl -s';
   const servers = health.members.map(({ id, address }) => `${id} ${address}`);
   const serverCountText = servers.length === 1 ? '1 server' : `${servers.length} servers`;
   const lines = [
@@ -240,7 +242,7 @@ function printWelcome(
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,
     '',
     `  open   ${pc.cyan(`${url}/ui`)}    the web console`,
-    `  try    ${curlCommand} ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,
+    `  try    ${formatFirstWrite(url, isSecured ? security : undefined)}`,
     '  stop   Ctrl-C',
     '',
   ];

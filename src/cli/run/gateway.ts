@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { surviveHangUp } from '../../common/platform/signals.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
+import { assertOwnPorts } from '../../config/port-claims.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { type HttpFlags, startGateway } from './start-gateway.ts';
@@ -15,6 +16,7 @@ export async function serveGateway(
 ): Promise<void> {
   surviveHangUp();
   const configuration = loadConfiguration(resolve(options.config));
+  assertOwnPorts(configuration);
   const log = new EventLog({ name: 'client', format: options.logFormat });
   for (const warning of configuration.warnings) log.log('warn', warning);
   const { port } = options;

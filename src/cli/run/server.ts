@@ -2,6 +2,8 @@ import { resolve } from 'node:path';
 import { type Endpoint, isWildcard } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
+import { assertPosixPlatform } from '../../common/platform/supported-platform.ts';
+import { findCaseConflict } from '../../common/server-name.ts';
 import {
   type HostOverride,
   readServerSettings,
@@ -19,6 +21,7 @@ import { type RunningServer, runServerWithSource } from '../../server/run-server
 import { openMachineFiles } from '../machines/machine-files.ts';
 import { disablePretenuring } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
+import { ignoreInProject } from '../support/project-folders.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
 import { ConfigReloader, type ReloadableServer } from './config-reloader.ts';
@@ -71,8 +74,14 @@ function resolveAddresses(
 /** Loads the configuration. For a pod of a StatefulSet, that may wait for Kubernetes. */
 async function loadServerConfiguration({ config, name, dataDir }: ServeOptions) {
   const file = loadConfiguration(resolve(config));
+  if (file.workloads !== undefined) assertPosixPlatform(`"workloads" in ${file.path}`);
   const nodeId = name ?? file.ownServer ?? throwMissingName(file);
   const dataRoot = dataDir === undefined ? file.dataRoot : resolve(dataDir);
+  // On Linux, clusters of earlier releases may have such names.
+  const conflict = findCaseConflict(nodeId, Object.keys(file.nodes));
+  if (conflict !== undefined && process.platform !== 'linux')
+    throw new StartupError(`${file.path}: ${conflict}`);
+  ignoreInProject(dataRoot);
   const pod =
     file.statefulSet &&
     (await (await import('./pod.ts')).preparePod(file.statefulSet, { nodeId, dataRoot }));

@@ -1,6 +1,7 @@
 import { dirname, join, relative, resolve } from 'node:path';
 import type { Endpoint } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { findCaseConflict } from '../../common/server-name.ts';
 import {
   type ClusterConfiguration,
   parseConfiguration,
@@ -48,6 +49,8 @@ export async function initCluster(
   const nodes = new Map<string, Endpoint & { readonly voter?: boolean }>();
   for (const [name, endpoint] of servers.map(parseServerArgument)) {
     if (nodes.has(name)) throw new StartupError(`the server ${name} is listed twice`);
+    const conflict = findCaseConflict(name, [...nodes.keys()]);
+    if (conflict !== undefined) throw new StartupError(conflict);
     nodes.set(name, endpoint);
   }
   for (const name of options.nonVoter ?? []) {

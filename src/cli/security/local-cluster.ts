@@ -1,11 +1,8 @@
 import { existsSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { quoteForShell } from '../../common/shell-quote.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
-import type { SecuritySettings } from '../../config/security-settings.ts';
 import { writeFiles } from '../../security/issuing/write-files.ts';
-import { caFile } from '../../security/tls-files.ts';
 import { createIgnoredFolder, hiddenDataDirectory } from '../support/project-folders.ts';
 import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
 
@@ -51,18 +48,4 @@ export async function prepareSecureConfiguration(
   }
   log(`using the configuration ${path}`);
   return path;
-}
-
-/**
- * Formats the curl flags for a secured cluster. They read the admin token from its file, so the
- * token is never printed.
- */
-export function formatCurlFlags({ tls }: SecuritySettings): string {
-  const tokenFile = quotePath(join(dirname(tls), 'admin.token'));
-  return `--cacert ${quotePath(caFile(tls))} -H "authorization: Bearer $(cat ${tokenFile})"`;
-}
-
-function quotePath(absolutePath: string): string {
-  const path = relative('.', absolutePath);
-  return quoteForShell(path);
 }

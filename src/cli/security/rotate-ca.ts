@@ -1,6 +1,7 @@
-import { existsSync, renameSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import {
   describeCertificate,
   findTrustPath,

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
@@ -6,6 +6,7 @@ import { ClusterClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
 import { parseAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { rmSync } from '../../common/platform/held-files.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { formatIdentity, type Identity, isSharedIdentity } from '../../security/identity.ts';
 import type { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';

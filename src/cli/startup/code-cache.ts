@@ -1,18 +1,10 @@
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import Module, { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { cachedDataVersionTag, deserialize, serialize } from 'node:v8';
 import { Script, type ScriptOptions } from 'node:vm';
 import zlib from 'node:zlib';
+import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { withDefaultFlags } from './v8-flags.ts';
 
 /*
@@ -50,9 +42,10 @@ export function requireWithCodeCache(path: string, directory: string): CachedMod
   const loader = new CachingLoader(path, readEntries(cachePath));
   const saveCache = (): void => {
     // Under sudo, the cache would leave files in the installation that its owner cannot delete.
+    // Windows reports the owner 0 for every file.
     if (
       loader.takeHasMisses() &&
-      statSync(path, { throwIfNoEntry: false })?.uid === process.geteuid?.()
+      statSync(path, { throwIfNoEntry: false })?.uid === (process.geteuid?.() ?? 0)
     ) {
       writeEntries(cachePath, () => loader.createEntries());
     }

@@ -3,10 +3,11 @@
  * It runs a temporary cluster, so that the cache also covers elections, replication and requests.
  */
 
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { rmSync } from '../../common/platform/held-files.ts';
 import { PortReservations } from '../../launcher/port-reservations.ts';
 import { buildServerArguments } from '../../launcher/server-arguments.ts';
 import { ServerProcess } from '../../launcher/server-process.ts';

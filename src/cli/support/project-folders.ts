@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
@@ -17,3 +17,15 @@ export function createIgnoredFolder(path: string): boolean {
   nodeFileSystem.syncDirectory(dirname(path));
   return true;
 }
+
+/** Creates a missing folder for data as an ignored one, if it lies in a git working tree. */
+export function ignoreInProject(path: string): void {
+  try {
+    if (isInWorkingTree(path)) createIgnoredFolder(path);
+  } catch {
+    // The command then fails to create its files in the same way, and reports the cause.
+  }
+}
+
+const isInWorkingTree = (path: string): boolean =>
+  existsSync(join(path, '.git')) || (dirname(path) !== path && isInWorkingTree(dirname(path)));

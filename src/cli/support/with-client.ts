@@ -7,6 +7,7 @@ import { EncodeError } from '../../common/codec/byte-writer.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import { assertOwnPorts } from '../../config/port-claims.ts';
 import type { Identity } from '../../security/identity.ts';
 import { type ClientOptions, readAccessOptions, tokenAdvice } from './access.ts';
 import { type Connected, discoverCluster } from './discover-cluster.ts';
@@ -33,6 +34,7 @@ export async function openClient(
     );
   }
   const configuration = loadConfiguration(path);
+  assertOwnPorts(configuration);
   const access = certificate ?? readAccessOptions(options);
   const client = createClusterClient(configuration, { connectsAtOnce: false, ...access });
   return { client, configuration };

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { join } from 'node:path/posix';
 import { listCgroups, readIfPresent } from '../platform/cgroups.ts';
 
 const limitFiles = ['memory.max', 'memory.high', 'memory.limit_in_bytes'];

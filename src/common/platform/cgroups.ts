@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join } from 'node:path/posix';
 
 /**
  * Returns the directories of this process's cgroup and its visible ancestors, in either version of

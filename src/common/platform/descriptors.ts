@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { bindLibcFunction } from './libc.ts';
 
 /** Descriptors kept for files, outgoing connections and the listeners' spare connections. */
 const [keptMin, keptMax, keptFraction] = [384, 2048, 1 / 8];
@@ -36,7 +37,7 @@ export class DescriptorBudget {
 
 let processBudget: DescriptorBudget | undefined;
 
-/** Returns the budget of this process. It is unlimited on systems other than Linux. */
+/** Returns the budget of this process. It is unlimited on Windows. */
 export function getDescriptorBudget(): DescriptorBudget {
   processBudget ??= new DescriptorBudget(readOpenFilesMax());
   return processBudget;
@@ -44,6 +45,7 @@ export function getDescriptorBudget(): DescriptorBudget {
 
 export function readOpenFilesMax(): number {
   try {
+    if (process.platform === 'darwin') return bindLibcFunction('int getdtablesize()').call();
     const limits = readFileSync('/proc/self/limits', 'latin1');
     return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
   } catch {

@@ -1,4 +1,5 @@
-import { renameSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { renameSync } from './held-files.ts';
 
 /** Returns the size of a file in bytes, or 0 if the file does not exist. */
 export const fileSize = (path: string): number =>

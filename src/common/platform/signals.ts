@@ -20,6 +20,11 @@ export function disableDebuggerSignal(): void {
  * has closed. In that case the process gets SIGTERM.
  */
 export function surviveHangUp(): void {
+  if (process.platform === 'win32') {
+    // There, SIGHUP always means that the console has closed, and sending SIGTERM would kill.
+    process.on('SIGHUP', () => process.emit('SIGTERM', 'SIGTERM'));
+    return;
+  }
   // `nohup` keeps the controlling terminal, but redirects the standard streams.
   const runsInTerminal = [0, 1, 2].some(fd => isatty(fd)) && hasControllingTerminal();
   const check = (checksLeft: number): void => {

@@ -1,6 +1,6 @@
 import { StartupError } from '../errors/startup-error.ts';
 
-/** Throws a StartupError on native Windows, which lacks directory fsync and process groups. */
+/** Throws a StartupError on native Windows, which lacks process groups. */
 export function assertPosixPlatform(feature: string): void {
   if (process.platform !== 'win32') return;
   throw new StartupError(

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
-import { chmodSync, closeSync, openSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, closeSync, openSync } from 'node:fs';
 import { connect, type Server, type Socket } from 'node:net';
+import { renameSync, rmSync } from './held-files.ts';
 
 /**
  * Listens on a Unix socket in a directory. It replaces a socket of that name without a gap, and closing

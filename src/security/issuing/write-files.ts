@@ -1,16 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import {
-  chmodSync,
-  chownSync,
-  existsSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, chownSync, existsSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
 import type { KeyPair } from '../certificates.ts';
 import type { Identity } from '../identity.ts';

@@ -1,6 +1,7 @@
-import { open, rm, statfs } from 'node:fs/promises';
+import { open, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { rm } from '../../common/platform/held-files.ts';
 import { convertBlockCounts } from '../../storage/fs/block-counts.ts';
 import { datasyncHandle } from '../../storage/fs/sync-handle.ts';
 import type { DiskProbe as DiskReport } from '../../transport/generated/gossipraft/DiskProbe.ts';

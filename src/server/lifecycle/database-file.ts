@@ -1,5 +1,6 @@
-import { readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { rm } from '../../common/platform/held-files.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import { isDatabaseFile } from '../../storage/directory/owned-files.ts';
 import type { ServerContext } from '../core/server-context.ts';

@@ -1,8 +1,8 @@
-import { rmSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import Database from 'libsql';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
+import { rmSync } from '../../common/platform/held-files.ts';
 import { jobStates } from '../../machines/jobs/job.ts';
 import { formatEntry } from './format-entry.ts';
 import {

@@ -1,6 +1,7 @@
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { getNodeNumber } from '../../common/events/dump-messages.ts';
+import { rmSync } from '../../common/platform/held-files.ts';
 
 /** The current, rotated and preserved text records that hold client data. */
 const recordNamePattern = /^(logs|dump)(\.1|\.diverged|\.before(\.\d+)?)?\.txt$/;

@@ -3,8 +3,6 @@ import {
   chmodSync,
   existsSync,
   readdirSync,
-  renameSync,
-  rmSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -13,6 +11,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import { DumpFormatter, getNodeNumber } from '../../common/events/dump-messages.ts';
+import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
 import { fileSize, rotateIfFull } from '../../common/platform/rotate-file.ts';

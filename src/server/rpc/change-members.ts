@@ -1,4 +1,5 @@
 import { parseAddress } from '../../common/addresses.ts';
+import { findCaseConflict } from '../../common/server-name.ts';
 import { type MemberChange, membersMax } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
@@ -45,7 +46,9 @@ export function changeMembers(
     const idsWithType = (type: MemberChange['type']) =>
       changes.filter(change => change.type === type).map(({ id }) => id);
     const error =
-      context.findMemberConflict?.(changes) ?? (await checkLeaderMove(host.view(), changes));
+      context.findMemberConflict?.(changes) ??
+      checkNewNames(host.view(), idsWithType('put')) ??
+      (await checkLeaderMove(host.view(), changes));
     if (error !== undefined) {
       reply({ refused: createRefusal('REFUSAL_UNSAFE', error) });
       return;
@@ -74,6 +77,15 @@ function formatChange(change: MemberChange): string {
     return `put ${change.id}=${change.address}${change.isForced === true ? ' forced' : ''}`;
   if (change.type === 'setVoter') return `${change.isVoter ? 'promote' : 'demote'} ${change.id}`;
   return `${change.type} ${change.id}`;
+}
+
+/** Checks only the names that are not members yet, because earlier releases allowed any. */
+function checkNewNames({ newestConfig }: View, names: readonly string[]): string | undefined {
+  const members: readonly string[] = newestConfig?.members.map(({ id }) => id) ?? [];
+  return names
+    .filter(name => !members.includes(name))
+    .map(name => findCaseConflict(name, [...members, ...names]))
+    .find(conflict => conflict !== undefined);
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { FileSystem, LogFile } from '../../storage/fs/file-system.ts';
 import type { Random } from '../core/random.ts';
+import { PathMap, toPosixPath } from './path-map.ts';
 
 type Change =
   | { readonly type: 'write'; readonly offset: number; readonly bytes: Buffer }
@@ -64,8 +65,8 @@ export class SimulatedFileSystem implements FileSystem {
       path,
       { synced: content, cached: content, unsynced: [] },
     ]);
-    this.#inodesByPath = new Map(inodes);
-    this.#durableNames = new Map(inodes);
+    this.#inodesByPath = new PathMap(inodes);
+    this.#durableNames = new PathMap(inodes);
   }
 
   /** True once the power has failed. */
@@ -75,7 +76,7 @@ export class SimulatedFileSystem implements FileSystem {
 
   /** Returns one possible state of the disk after a reboot. */
   afterPowerLoss(random: Random): SimulatedFileSystem {
-    const names = new Map(this.#durableNames);
+    const names = new PathMap(this.#durableNames);
     // A journaling file system persists directory changes in order, but others may not.
     const isInOrder = random.chance(0.5);
     const survivingCount = random.below(this.#unsyncedNames.length + 1);
@@ -173,7 +174,8 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   list(directory: string): readonly string[] {
-    const within = [...this.#inodesByPath.keys()].filter(path => path.startsWith(`${directory}/`));
+    const prefix = `${toPosixPath(directory)}/`;
+    const within = [...this.#inodesByPath.keys()].filter(path => path.startsWith(prefix));
     return [...new Set(within.map(path => path.slice(directory.length + 1).split('/')[0] ?? ''))];
   }
 
@@ -186,7 +188,8 @@ export class SimulatedFileSystem implements FileSystem {
     rename: async (from, to) => this.rename(from, to),
     remove: async path => this.remove(path),
     removeDirectory: async path => {
-      for (const file of this.paths()) if (file.startsWith(`${path}/`)) this.remove(file);
+      for (const file of this.paths())
+        if (file.startsWith(`${toPosixPath(path)}/`)) this.remove(file);
     },
     copy: async (from, to) => {
       this.#recordOperation();

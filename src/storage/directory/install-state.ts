@@ -39,7 +39,8 @@ export async function installState(
     throw error;
   }
   const timestamp = new Date().toISOString().replaceAll(':', '-');
-  fileSystem.rename(stagingPath, join(directory, `${stagedPrefix}${timestamp}`));
+  // Windows renames no folder with open files, and closing them may need the event loop.
+  await fileSystem.inBackground.rename(stagingPath, join(directory, `${stagedPrefix}${timestamp}`));
   return finishInstall(fileSystem, directory);
 }
 

@@ -1,15 +1,17 @@
 import { randomUUID } from 'node:crypto';
-import { linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { linkSync, readFileSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type FileLock, tryLock } from '../../common/platform/flock.ts';
+import { renameSync, rmSync } from '../../common/platform/held-files.ts';
+import { tryLockOnWindows } from './windows-lock.ts';
 
 /*
  * Mutual exclusion comes from flock(2) on the directory itself, which needs no free space and
  * cannot be deleted by mistake. The process that holds the lock also keeps a PID file, `lock`. It
  * identifies that process in errors, and it is the only lock that releases up to 0.3.0 take and
- * respect.
+ * respect. Windows has a lock of its own, without a PID file.
  */
 export type DirectoryLock = FileLock;
 
@@ -35,6 +37,7 @@ export function lockDirectory(directory: string, beforeWrite?: () => void): Dire
   const lock = acquireLock(directory, 'exclusive');
   try {
     beforeWrite?.();
+    if (process.platform === 'win32') return lock;
     const pidFile = createPidFile(directory);
     let isHeld = true;
     const release = (): void => {
@@ -81,6 +84,7 @@ function isStaleLegacyPidFile(name: string, path: string): boolean {
 }
 
 function acquireLock(directory: string, mode: 'shared' | 'exclusive'): FileLock {
+  if (process.platform === 'win32') return acquireWindowsLock(directory, mode);
   const lock = tryLock(directory, mode);
   try {
     const path = join(directory, 'lock');
@@ -93,6 +97,15 @@ function acquireLock(directory: string, mode: 'shared' | 'exclusive'): FileLock 
     lock?.release();
     throw error;
   }
+}
+
+function acquireWindowsLock(directory: string, mode: 'shared' | 'exclusive'): FileLock {
+  const path = join(directory, 'lock');
+  // Releasing the lock deletes this file.
+  if (mode === 'exclusive') assertPidFile(path, readIfPresent(path) ?? '');
+  const lock = tryLockOnWindows(directory, mode);
+  if (lock === undefined) throw directoryInUseError(directory, undefined);
+  return lock;
 }
 
 function createPidFile(directory: string): FileLock {
@@ -178,12 +191,7 @@ function removeStalePidFile(directory: string, path: string): void {
   const lockHolder = parseLockHolder(text);
   if (lockHolder !== undefined && isHeldBy(lockHolder, path))
     throw directoryInUseError(directory, lockHolder);
-  // A power loss can leave our own PID file empty or filled with zeros.
-  if (lockHolder === undefined && text.replaceAll('\0', '') !== '') {
-    throw new StartupError(
-      `${path} is not a gossip-raft lock file, but that name is reserved; move the file away`,
-    );
-  }
+  assertPidFile(path, text);
   // Rename before deleting, because another process may have replaced the file since it was read.
   const movedPath = join(directory, `${temporaryPidFilePrefix}${randomUUID()}`);
   try {
@@ -193,6 +201,14 @@ function removeStalePidFile(directory: string, path: string): void {
     // Another process won the race. The next attempt sees the new lock holder.
   }
   rmSync(movedPath, { force: true });
+}
+
+function assertPidFile(path: string, text: string): void {
+  // A power loss can leave our own PID file empty or filled with zeros.
+  if (parseLockHolder(text) !== undefined || text.replaceAll('\0', '') === '') return;
+  throw new StartupError(
+    `${path} is not a gossip-raft lock file, but that name is reserved; move the file away`,
+  );
 }
 
 function removeOwnPidFile(path: string, thisProcess: LockHolder): void {

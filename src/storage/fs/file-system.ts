@@ -1,7 +1,15 @@
 import * as fs from 'node:fs';
-import { copyFile, type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { copyFile, type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import {
+  rename,
+  renameSync,
+  retryWhileHeld,
+  retryWhileHeldSync,
+  rm,
+  rmSync,
+} from '../../common/platform/held-files.ts';
 import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
 import { convertBlockCounts } from './block-counts.ts';
 import { ReadThread } from './read-thread-client.ts';
@@ -163,8 +171,14 @@ class NodeLogFile implements LogFile {
   }
 }
 
+/** Windows syncs only what is open for writing, and other systems cannot open a directory so. */
+const directoryFlags = process.platform === 'win32' ? 'r+' : 'r';
+
+const openWhenFree = (path: string, flags: string | number, mode?: number): Promise<FileHandle> =>
+  retryWhileHeld(() => open(path, flags, mode));
+
 function syncPath(path: string, flags: string): void {
-  const descriptor = fs.openSync(path, flags);
+  const descriptor = retryWhileHeldSync(() => fs.openSync(path, flags));
   try {
     fs.fsyncSync(descriptor);
   } finally {
@@ -175,7 +189,8 @@ function syncPath(path: string, flags: string): void {
 /** Names the cause if the file system cannot sync directories, as VirtualBox's shared folders. */
 function explainDirectorySyncError(directory: string, cause: unknown): unknown {
   const { code = '' } = cause as NodeJS.ErrnoException;
-  if (!['EINVAL', 'ENOTSUP', 'ENOSYS'].includes(code)) return cause;
+  // EISDIR is libuv's name for the "invalid function" of Windows.
+  if (!['EINVAL', 'ENOTSUP', 'ENOSYS', 'EISDIR'].includes(code)) return cause;
   const message =
     `the file system of ${directory} cannot sync a directory (${code}), so a power failure ` +
     'could lose files; choose a directory on another file system, such as a local disk';
@@ -186,16 +201,16 @@ function explainDirectorySyncError(directory: string, cause: unknown): unknown {
 export const nodeFileSystem: FileSystem = {
   async openLogFile(path) {
     const flags = fs.constants.O_RDWR | fs.constants.O_CREAT;
-    return new NodeLogFile(await open(path, flags, 0o600));
+    return new NodeLogFile(await openWhenFree(path, flags, 0o600));
   },
   async openToRead(path) {
-    return new NodeLogFile(await open(path, fs.constants.O_RDONLY));
+    return new NodeLogFile(await openWhenFree(path, fs.constants.O_RDONLY));
   },
   readThread: new ReadThread(),
   list: directory => fs.readdirSync(directory),
   readTextIfPresent(path) {
     try {
-      return fs.readFileSync(path, 'utf8');
+      return retryWhileHeldSync(() => fs.readFileSync(path, 'utf8'));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
       throw error;
@@ -203,19 +218,20 @@ export const nodeFileSystem: FileSystem = {
   },
   syncDirectory(directory) {
     try {
-      syncPath(directory, 'r');
+      syncPath(directory, directoryFlags);
     } catch (error) {
       throw explainDirectorySyncError(directory, error);
     }
   },
   writeAndSync(path, text) {
-    fs.writeFileSync(path, text, { mode: 0o600 });
+    retryWhileHeldSync(() => fs.writeFileSync(path, text, { mode: 0o600 }));
     syncPath(path, 'r+');
   },
-  rename: (from, to) => fs.renameSync(from, to),
-  remove: path => fs.rmSync(path, { force: true }),
-  truncate: (path, sizeBytes) => fs.truncateSync(path, sizeBytes),
-  getSize: path => fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0,
+  rename: renameSync,
+  remove: path => rmSync(path, { force: true }),
+  truncate: (path, sizeBytes) => retryWhileHeldSync(() => fs.truncateSync(path, sizeBytes)),
+  getSize: path =>
+    retryWhileHeldSync(() => fs.statSync(path, { throwIfNoEntry: false }))?.size ?? 0,
   makeDirectory: path => fs.mkdirSync(path, { recursive: true, mode: 0o700 }),
   getSpace(path) {
     let existingAncestor = path;
@@ -225,19 +241,19 @@ export const nodeFileSystem: FileSystem = {
   },
   inBackground: {
     async syncDirectory(directory) {
-      const handle = await open(directory, 'r');
+      const handle = await openWhenFree(directory, directoryFlags);
       await syncHandle(handle)
         .catch((error: unknown) => {
           throw explainDirectorySyncError(directory, error);
         })
         .finally(() => handle.close());
     },
-    rename: (from, to) => rename(from, to),
+    rename,
     remove: path => rm(path, { force: true }),
     removeDirectory: path => rm(path, { force: true, recursive: true }),
     async copy(from, to) {
-      await copyFile(from, to);
-      const handle = await open(to, 'r+');
+      await retryWhileHeld(() => copyFile(from, to));
+      const handle = await openWhenFree(to, 'r+');
       await syncHandle(handle).finally(() => handle.close());
     },
   },

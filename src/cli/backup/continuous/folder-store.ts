@@ -1,6 +1,8 @@
 import { randomInt } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve, toNamespacedPath } from 'node:path';
+import { StartupError } from '../../../common/errors/startup-error.ts';
+import { rename, rm } from '../../../common/platform/held-files.ts';
 import { nodeFileSystem } from '../../../storage/fs/file-system.ts';
 import { type ListedObject, type ObjectStore, StoreError } from './store.ts';
 
@@ -33,13 +35,18 @@ export class FolderStore implements ObjectStore {
 
   async put(key: string, bytes: Buffer): Promise<void> {
     const { syncDirectory } = nodeFileSystem.inBackground;
-    const path = this.name + key;
+    // On Windows, `mkdir` may return a namespaced path, which the loop compares with this one.
+    const path = toNamespacedPath(join(this.name, key));
     const partialPath = `${path}.${randomInt(2 ** 32)}.part`;
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await writeFile(partialPath, bytes, { mode: 0o600, flush: true });
       await rename(partialPath, path);
-      for (let child = path; child.startsWith(created ?? path); child = dirname(child))
+      for (
+        let child = path;
+        child.startsWith(toNamespacedPath(created ?? path));
+        child = dirname(child)
+      )
         await syncDirectory(dirname(child));
     } catch (error) {
       await rm(partialPath, { force: true }).catch(() => undefined);
@@ -60,6 +67,7 @@ export class FolderStore implements ObjectStore {
   #fail(action: string, key: string, error: unknown): never {
     const { code } = error as NodeJS.ErrnoException;
     const advice = 'check that the target is a folder, its permissions and its free space';
-    throw new StoreError(`cannot ${action} ${this.name}${key} (${code}); ${advice}`, false, error);
+    const detail = error instanceof StartupError ? `: ${error.message}` : ` (${code}); ${advice}`;
+    throw new StoreError(`cannot ${action} ${this.name}${key}${detail}`, false, error);
   }
 }

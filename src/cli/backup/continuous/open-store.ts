@@ -1,3 +1,4 @@
+import { sep } from 'node:path';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import type { ObjectStore } from './store.ts';
 
@@ -5,7 +6,7 @@ const schemePattern = /^([a-z][a-z\d+.-]*):\/\//i;
 
 /** Whether an argument names the target of a continuous backup, and not a backup file. */
 export const isTarget = (argument: string): boolean =>
-  argument.endsWith('/') || schemePattern.test(argument);
+  argument.endsWith('/') || argument.endsWith(sep) || schemePattern.test(argument);
 
 /** With `onRetry`, a request to S3 is retried for minutes instead of a second. */
 export async function openStore(

@@ -1,6 +1,7 @@
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
+import { rmSync } from '../../../common/platform/held-files.ts';
 import { print } from '../../support/print.ts';
 import { listStoredJobs, measureGeneratorLimit, runLoad, type TrialLoad } from './load.ts';
 import { drawPlots } from './plots.ts';

@@ -1,6 +1,7 @@
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { rmSync } from '../../../common/platform/held-files.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
 import type { Instance } from '../../../machines/services/instance.ts';
 import { isGroupAlive, readRecords } from '../../../orchestrator/drivers/process/process-record.ts';
