@@ -1,4 +1,5 @@
 # Runs the gate for each change, and every stage of `.ci/run full` each night or on request.
+# Windows and macOS run the main job and `npm test` for each change.
 name: CI
 
 on:
@@ -27,7 +28,7 @@ jobs:
         stage: >-
           ${{ fromJSON((github.event_name == 'pull_request' || github.event_name == 'push')
           && '["gate"]'
-          || '["fast","mutants","simulation","cluster","containers","package"]') }}
+          || '["fast","mutants","simulation","cluster","containers","package","systems"]') }}
     # The tests need Debian's packages, root, and their own namespaces and containers.
     container:
       image: node:20-bookworm
@@ -53,3 +54,25 @@ jobs:
           name: logs-${{ matrix.stage }}
           path: results/test-logs
           if-no-files-found: ignore
+
+  laptop:
+    name: ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: lts/*
+      - run: npm ci
+      - run: node dist/test/systems/main-job.js "${{ runner.temp }}/main-job"
+      - run: npm test
+        env:
+          SKIP_UNAVAILABLE: '1'

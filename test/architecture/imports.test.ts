@@ -1,4 +1,4 @@
-import { dirname, join } from 'node:path';
+import { dirname, join } from 'node:path/posix';
 import test from 'ava';
 import ts from 'typescript';
 import { allowedImports } from './modules.ts';
@@ -127,4 +127,14 @@ test('api sends no requests', t => {
     users.map(({ path }) => path),
     [],
   );
+});
+
+test('files are renamed and removed only by the functions that retry on Windows', t => {
+  const direct =
+    /\b(?:rename|rm|rmdir|unlink)(?:Sync)?\b[^;]*from 'node:fs|\bfs\.(?:rename|rm|rmdir|unlink)(?:Sync)?\(/;
+  for (const { path, text } of sources) {
+    // The orchestrator does not run on Windows.
+    if (isIn(path, 'orchestrator') || path === 'src/common/platform/held-files.ts') continue;
+    t.notRegex(stripComments(text), direct, path);
+  }
 });

@@ -1,10 +1,10 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { testUnless } from '../fixtures/prerequisites.ts';
 
-testUnless(existsSync('.git') ? undefined : 'needs a git checkout')(
+testUnless(spawnSync('git', ['rev-parse']).status === 0 ? undefined : 'needs git and a checkout')(
   'a checkout with core.autocrlf=true changes no script, source file or fixture',
   t => {
     const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-checkout-'));

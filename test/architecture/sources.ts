@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 
 export type Source = { readonly path: string; readonly text: string };
 
@@ -8,6 +8,6 @@ export const readSources = (directory: string): Source[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter(path => /\.tsx?$/.test(path) && !path.includes('generated'))
     .map(path => ({
-      path: join(directory, path),
+      path: join(directory, path).replaceAll(sep, '/'),
       text: readFileSync(join(directory, path), 'utf8'),
     }));

@@ -3,6 +3,7 @@ import { type Command, Help } from 'commander';
 import { examples } from '../../src/cli/help/examples.ts';
 import { topics } from '../../src/cli/help/topics.ts';
 import { createProgram } from '../../src/cli/program.ts';
+import { testOnPosix } from '../fixtures/prerequisites.ts';
 
 function renderHelp(command: Command): string {
   let text = '';
@@ -31,7 +32,7 @@ test('the help of every command has examples', t => {
   }
 });
 
-test('every example is accepted by the argument parser', async t => {
+testOnPosix('the command worker')('every example is accepted by the argument parser', async t => {
   const disarm = (command: Command): void => {
     command.exitOverride();
     for (const child of command.commands) disarm(child);

@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { readServerSettings } from '../../src/config/environment.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
@@ -46,7 +46,7 @@ test('setting GATEWAY_PORT enables service deployment but leaves the command all
 test('server settings are read from .env, with paths relative to the configuration file', t => {
   const path = writeConfig(t, 'LOG_PATH=log/\nNET_IFACE=10.0.0.7\nTIME=1\nDEBUG=0\n');
   t.deepEqual(readServerSettings(path, { DEBUG: 'true' }), {
-    logPath: join(path, '..', 'log/'),
+    logPath: `${join(path, '..', 'log')}/`,
     ownHost: '10.0.0.7',
     hasTimes: true,
     isDebug: true,
@@ -88,7 +88,10 @@ test('.env settings apply regardless of byte order mark, spacing, comments and l
     t.true(readServerSettings(writeConfig(t, content), {}).hasTimes, JSON.stringify(content));
   }
   t.true(readServerSettings(writeConfig(t, 'DEBUG=TRUE'), {}).isDebug);
-  t.is(readServerSettings(writeConfig(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
+  t.is(
+    readServerSettings(writeConfig(t, 'LOG_PATH="/café #1"'), {}).logPath,
+    resolve(tmpdir(), '/café #1'),
+  );
 });
 
 test('the error for an unparsable .env file names the invalid line or the wrong encoding', t => {

@@ -74,10 +74,13 @@ function findTypeErrors(t: ExecutionContext, examples: readonly Example[]): stri
     writeFileSync(join(cwd, path), text, { flag: 'wx' });
   }
   mkdirSync(join(cwd, 'node_modules'));
-  symlinkSync(resolve('.'), join(cwd, 'node_modules/gossip-raft'));
-  symlinkSync(resolve('node_modules/bullmq'), join(cwd, 'node_modules/bullmq'));
-  const compiler = resolve('node_modules/.bin/tsc');
-  const { stdout, stderr } = spawnSync(compiler, ['--pretty', 'false'], { cwd, encoding: 'utf8' });
+  symlinkSync(resolve('.'), join(cwd, 'node_modules/gossip-raft'), 'junction');
+  symlinkSync(resolve('node_modules/bullmq'), join(cwd, 'node_modules/bullmq'), 'junction');
+  const compiler = resolve('node_modules/@typescript/native/bin/tsc');
+  const { stdout, stderr } = spawnSync(process.execPath, [compiler, '--pretty', 'false'], {
+    cwd,
+    encoding: 'utf8',
+  });
   return `${stdout}${stderr}`.split(/\n(?! )/).filter(error => error && !implicitAny.test(error));
 }
 

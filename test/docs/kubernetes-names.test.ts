@@ -1,9 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { createCheckout, runIn } from '../e2e/deployment/support.ts';
+import { testOnLinux } from '../fixtures/prerequisites.ts';
 import { readCodeBlocks, readPage } from './pages.ts';
+
+const test = testOnLinux('env --chdir');
 
 test("the manual's Kubernetes steps create certificates for every name of the Service and the pods", async t => {
   const checkout = createCheckout();

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join } from 'node:path/posix';
 import test from 'ava';
 import { allowedImports } from '../architecture/modules.ts';
 import { readSources } from '../architecture/sources.ts';

@@ -1,8 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { sep } from 'node:path';
 
 const manual = readdirSync('docs', { recursive: true, encoding: 'utf8' })
   .filter(name => name.endsWith('.md'))
-  .map(name => `docs/${name}`)
+  .map(name => `docs/${name.replaceAll(sep, '/')}`)
   .sort((a, b) => a.localeCompare(b));
 
 export const readPage = (path: string): string => readFileSync(path, 'utf8');

@@ -68,3 +68,31 @@ test.serial(
     t.false(await isHeld());
   },
 );
+
+for (const isMonotonicToo of [false, true]) {
+  const clocks = isMonotonicToo ? 'both clocks' : 'the wall clock';
+  test.serial(`a cluster serves after its computer has slept for hours by ${clocks}`, async t => {
+    const cluster = await TestCluster.create(t, { count: 3 });
+    const clock = new SteppedClock(join(cluster.folder, 'clock'), 0, { isMonotonicToo });
+    const processes = [
+      ...cluster.ids.map(id => cluster.startServer(id, clock.execArgv)),
+      cluster.startGateway(undefined, clock.execArgv),
+    ];
+    await cluster.waitForHealth('GREEN');
+    await cluster.send('PUT', '/v1/kv/before', 'x');
+
+    for (const child of processes) child.kill('SIGSTOP');
+    clock.step(8 * hourMs);
+    // Every election timer expires meanwhile.
+    await wait(3000);
+    for (const child of processes) child.kill('SIGCONT');
+
+    await until(
+      'a write',
+      async () => (await cluster.send('PUT', '/v1/kv/after', 'y')).status < 300,
+    );
+    t.is((await cluster.send('GET', '/v1/kv/before')).body, 'x');
+    await cluster.waitForHealth('GREEN');
+    t.true(processes.every(({ exitCode }) => exitCode === null));
+  });
+}

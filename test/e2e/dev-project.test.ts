@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
+import { connect } from '../../src/sdk/connect.ts';
 import { probeTcp } from '../../src/transport/grpc/tcp-probe.ts';
 import { DevProject } from '../fixtures/dev-project.ts';
 import { reservePortBlock } from '../fixtures/free-ports.ts';
@@ -86,3 +87,55 @@ test.serial(
     await dev.waitFor(/another cluster uses .* of n0: it is also named "gossip-raft"/);
   },
 );
+
+test.serial(
+  "the CLI, the gateway and connect() refuse another project's dev with the same cluster name",
+  async t => {
+    const create = (name: string): DevProject => {
+      const project = new DevProject(t, name, firstPort);
+      project.write(
+        file,
+        JSON.stringify({ nodes: { n0: { host: 'localhost', port: firstPort } } }),
+      );
+      return project;
+    };
+    const [shop, blog, script] = [create('shop'), create('blog'), create('script')];
+    await blog.runDev();
+    await shop.runDev();
+    const dev = await shop.startDev('--data-dir', 'other');
+    await dev.waitFor(/Ctrl-C/);
+    await shop.cli('kv', 'SET', 'user', 'Ada');
+    const refusal = {
+      message: /serves the cluster of \S+shop .* not the data in \S+blog.data; stop/,
+    };
+    await t.throwsAsync(blog.cli('kv', 'DEL', 'user'), refusal);
+    await t.throwsAsync(blog.cli('client', `${dev.port}`), refusal);
+    t.throws(() => connect({ config: join(blog.folder, file) }), refusal);
+    t.regex(await script.cli('kv', 'GET', 'user'), /Ada/, 'a project without data is a client');
+
+    await dev.stop('SIGTERM');
+    await (await blog.startDev()).waitFor(/Ctrl-C/);
+    await blog.cli('kv', 'SET', 'post', 'Hello');
+  },
+);
+
+test.serial('git sees no data that server and restore create in a project', async t => {
+  const project = new DevProject(t, 'shop', firstPort);
+  project.write(file, plainConfiguration);
+  await project.start('server', 'n0').waitFor(/election won/);
+  await project.cli('backup', 'shop.backup');
+  await project.cli('restore', 'shop.backup', '--data-dir', 'restored');
+  t.deepEqual(project.listUntrackedFiles(), [file, 'shop.backup']);
+});
+
+test.serial('init and member add refuse a name that differs from another only in case', async t => {
+  const project = new DevProject(t, 'shop', firstPort);
+  const refusal = { message: /n0 and N0 differ only in case/ };
+  await t.throwsAsync(
+    project.cli('init', '--dir', 'prod', 'n0=localhost:1', 'N0=localhost:2'),
+    refusal,
+  );
+  project.write(file, plainConfiguration);
+  await project.start('server', 'n0').waitFor(/election won/);
+  await t.throwsAsync(project.cli('member', 'add', 'N0', 'localhost:2'), refusal);
+});

@@ -1,18 +1,15 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import fs, { mkdirSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { join, resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { FolderStore } from '../../src/cli/backup/continuous/folder-store.ts';
 import { lockDirectory } from '../../src/storage/fs/directory-lock.ts';
 import { startCluster } from '../../src/testing/index.ts';
 import { until } from '../fixtures/until.ts';
+import { createFolder, preload } from '../systems/run-program.ts';
 
 /* Runs servers on the file systems of developers' computers, which a preloaded script imitates. */
-
-function createFolder(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-file-system-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
 
 /** Starts one server, after `code` has changed the module `fs`. */
 async function startWith(t: ExecutionContext, code: string, configuration = {}) {
@@ -62,4 +59,25 @@ test.serial('a server refuses a file system that cannot sync a directory, and sa
     t.regex(message, /the file system of \S+ cannot sync a directory \(EINVAL\)/);
     t.notRegex(message, /permissions/);
   }
+});
+
+test.serial('a backup folder that cannot sync a directory says so', async t => {
+  const cause = Object.assign(new Error('EINVAL'), { code: 'EINVAL' });
+  const { fsync } = fs;
+  const replace = (replacement: unknown): void => {
+    Object.assign(fs, { fsync: replacement });
+    syncBuiltinESMExports();
+  };
+  replace((_: number, done: (error: Error) => void) => done(cause));
+  t.teardown(() => replace(fsync));
+  await t.throwsAsync(new FolderStore(createFolder(t)).put('log/1', Buffer.from('x')), {
+    message: /^cannot write \S+: the file system of \S+ cannot sync a directory \(EINVAL\)/,
+  });
+});
+
+test.serial('the limit on open files is known without /proc', t => {
+  const module = resolve('dist/src/common/platform/descriptors.js');
+  const script = `ulimit -n 256 && "$0" -p "require('${module}').readOpenFilesMax()"`;
+  const env = { ...process.env, NODE_OPTIONS: preload('as-macos.js') };
+  t.is(execFileSync('sh', ['-c', script, process.execPath], { env, encoding: 'utf8' }), '256\n');
 });

@@ -240,6 +240,8 @@ export const authCases: readonly EtcdCase[] = [
       assert.equal(token, await logIn(connectWith(servers), login.name, login.password));
       await post('authenticate', { name: login.password, password: login.password });
       const contents = readdirSync(cluster.folder, { recursive: true, encoding: 'utf8' })
+        // On Windows, the lock file is empty and cannot be opened.
+        .filter(name => !name.endsWith('\\lock'))
         .map(name => join(cluster.folder, name))
         .filter(path => statSync(path, { throwIfNoEntry: false })?.isFile())
         .map(path => readFileSync(path, 'latin1'))

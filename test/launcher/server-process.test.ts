@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { buildServerArguments } from '../../src/launcher/server-arguments.ts';
 import { ServerProcess } from '../../src/launcher/server-process.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { testOnPosix } from '../fixtures/prerequisites.ts';
 
 const timeoutMs = 60_000;
 
@@ -52,14 +53,17 @@ test.serial('waitForStartup reports a server that exits', async t => {
   t.regex((await server.waitForStartup(timeoutMs)) ?? '', /^exited \(status \d+\) while starting$/);
 });
 
-test.serial('waitForStartup times out on a frozen server, and stop then kills it', async t => {
-  const { server } = await createServer(t);
-  const child = server.start();
-  child.kill('SIGSTOP');
-  t.is(await server.waitForStartup(10), 'did not start within 10 ms');
-  await server.stop(10);
-  t.false(server.isRunning);
-});
+testOnPosix('SIGSTOP').serial(
+  'waitForStartup times out on a frozen server, and stop then kills it',
+  async t => {
+    const { server } = await createServer(t);
+    const child = server.start();
+    child.kill('SIGSTOP');
+    t.is(await server.waitForStartup(10), 'did not start within 10 ms');
+    await server.stop(10);
+    t.false(server.isRunning);
+  },
+);
 
 test.serial('waitForStartup reports a failed spawn, after which stop and kill return', async t => {
   const { server } = await createServer(t);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { LogFile } from '../../src/logging/log-file.ts';
+import { testOnPosix } from '../fixtures/prerequisites.ts';
 
 function createLog(t: ExecutionContext) {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-log-'));
@@ -17,15 +18,18 @@ function createLog(t: ExecutionContext) {
   return { folder, path, write };
 }
 
-test('a log file resumes after failed writes, and says how many lines were lost', async t => {
-  const { folder, path, write } = createLog(t);
-  symlinkSync(join(folder, 'missing', 'file'), path);
-  await write('a');
-  await write('b');
-  rmSync(path);
-  await write('c');
-  t.is(readFileSync(path, 'utf8'), 'lost 2\nc\n');
-});
+testOnPosix('symlinks')(
+  'a log file resumes after failed writes, and says how many lines were lost',
+  async t => {
+    const { folder, path, write } = createLog(t);
+    symlinkSync(join(folder, 'missing', 'file'), path);
+    await write('a');
+    await write('b');
+    rmSync(path);
+    await write('c');
+    t.is(readFileSync(path, 'utf8'), 'lost 2\nc\n');
+  },
+);
 
 test('a log file rotates at 10 MiB and keeps four older files', async t => {
   const { folder, path, write } = createLog(t);

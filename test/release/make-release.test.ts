@@ -2,9 +2,12 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
+import { testOnPosix } from '../fixtures/prerequisites.ts';
 import { makeRelease, type ReleaseSteps, testCandidate } from './make-release.ts';
 import { ReleaseError, readVersion, tablePath, toPinsPath } from './release-edits.ts';
+
+const test = testOnPosix('the release scripts');
 
 const version = '7.10.0';
 const pinsFile = `${toPinsPath(version)}/surface.txt`;

@@ -24,7 +24,7 @@ test('require() and import load the same modules where require() supports ES mod
   runProgram(
     t,
     `for (const entry of entries) {
-      assert.equal(require.resolve(entry), new URL(import.meta.resolve(entry)).pathname);
+      assert.equal(require.resolve(entry), require('node:url').fileURLToPath(import.meta.resolve(entry)));
     }`,
   );
 });

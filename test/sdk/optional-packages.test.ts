@@ -1,12 +1,12 @@
 import { createRequire } from 'node:module';
-import { resolve } from 'node:path';
+import { normalize, resolve } from 'node:path';
 import test from 'ava';
 
 const require = createRequire(resolve('package.json'));
 
 test('only gossip-raft/bullmq loads the optional package bullmq', t => {
   const isLoaded = () =>
-    Object.keys(require.cache).some(path => path.includes('/node_modules/bullmq/'));
+    Object.keys(require.cache).some(path => path.includes(normalize('/node_modules/bullmq/')));
   const entries = Object.values<{ require?: string }>(require('./package.json').exports);
   for (const { require: path } of entries) {
     if (path === undefined || path === './dist/bullmq.cjs') continue;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join } from 'node:path/posix';
 
 /** Files that only decide the order of work, so that no result depends on them. */
 const hints = ['test/mutants/witnesses.json', 'test/stages/durations.tsv'];

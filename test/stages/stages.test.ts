@@ -11,6 +11,7 @@ import { getPriority, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
+import { testOnLinux, testOnPosix } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';
 import { mutants } from '../mutants/mutants.ts';
 import { gateMutantsMax, groupMutants, selectForGate } from '../mutants/select-mutants.ts';
@@ -54,56 +55,65 @@ test('.ci/run and the nightly workflow run every stage', t => {
   t.true(jobs.test.strategy.matrix.stage.includes(JSON.stringify(stages)));
 });
 
-test('StepRunner continues after a failure, and keeps only the log of the failed step', async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const printed: string[] = [];
-  const runner = new StepRunner(folder, text => printed.push(text));
-  await runQueue(
-    step => runner.run(step),
-    [
-      { name: 'bad', mode: 'exclusive', command: ['sh', '-c', 'echo the cause >&2; exit 1'] },
-      { name: 'killed', mode: 'exclusive', command: ['sh', '-c', 'kill -9 $$'] },
-      { name: 'good', mode: 'exclusive', command: ['sh', '-c', 'echo 2 tests passed'] },
-    ],
-  );
-  t.deepEqual(runner.failureLogs, [join(folder, 'bad.log'), join(folder, 'killed.log')]);
-  t.deepEqual([...runner.durations.keys()], ['good']);
-  t.is(readdirSync(folder).length, 2);
-  t.is(readFileSync(join(folder, 'bad.log'), 'utf8'), 'the cause\n');
-  t.regex(printed.join(''), /^FAILED .* bad\nthe cause\n[\s\S]*^passed .* s {2}good \(2 tests/m);
-});
+testOnPosix('sh')(
+  'StepRunner continues after a failure, and keeps only the log of the failed step',
+  async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const printed: string[] = [];
+    const runner = new StepRunner(folder, text => printed.push(text));
+    await runQueue(
+      step => runner.run(step),
+      [
+        { name: 'bad', mode: 'exclusive', command: ['sh', '-c', 'echo the cause >&2; exit 1'] },
+        { name: 'killed', mode: 'exclusive', command: ['sh', '-c', 'kill -9 $$'] },
+        { name: 'good', mode: 'exclusive', command: ['sh', '-c', 'echo 2 tests passed'] },
+      ],
+    );
+    t.deepEqual(runner.failureLogs, [join(folder, 'bad.log'), join(folder, 'killed.log')]);
+    t.deepEqual([...runner.durations.keys()], ['good']);
+    t.is(readdirSync(folder).length, 2);
+    t.is(readFileSync(join(folder, 'bad.log'), 'utf8'), 'the cause\n');
+    t.regex(printed.join(''), /^FAILED .* bad\nthe cause\n[\s\S]*^passed .* s {2}good \(2 tests/m);
+  },
+);
 
-test('a second run with the same record repeats only the steps that failed', async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const steps = ['true', 'false'].map(name => ({
-    name,
-    mode: 'shared' as const,
-    command: ['sh', '-c', `echo ${name} >> "$0"; ${name}`, join(folder, 'runs')] as const,
-  }));
-  for (const record of ['first', 'first', 'second'])
-    for (const step of steps)
-      await new StepRunner(folder, () => undefined, new PassedSteps(join(folder, record))).run(
-        step,
-      );
-  t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'true\nfalse\nfalse\ntrue\nfalse\n');
-});
+testOnPosix('sh')(
+  'a second run with the same record repeats only the steps that failed',
+  async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const steps = ['true', 'false'].map(name => ({
+      name,
+      mode: 'shared' as const,
+      command: ['sh', '-c', `echo ${name} >> "$0"; ${name}`, join(folder, 'runs')] as const,
+    }));
+    for (const record of ['first', 'first', 'second'])
+      for (const step of steps)
+        await new StepRunner(folder, () => undefined, new PassedSteps(join(folder, record))).run(
+          step,
+        );
+    t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'true\nfalse\nfalse\ntrue\nfalse\n');
+  },
+);
 
-test('a step with several files repeats only those whose record has changed', async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const runner = new StepRunner(folder, () => undefined, new PassedSteps(join(folder, 'record')));
-  const command = ['sh', '-c', 'echo "$@" >> "$0"', join(folder, 'runs')] as const;
-  for (const version of [1, 1, 2]) {
-    const files = [
-      { path: 'same', record: 'same' },
-      { path: 'edited', record: `edited ${version}` },
-    ];
-    await runner.run({ name: 'folder', mode: 'shared', command, files });
-  }
-  t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'same edited\nedited\n');
-});
+testOnPosix('sh')(
+  'a step with several files repeats only those whose record has changed',
+  async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const runner = new StepRunner(folder, () => undefined, new PassedSteps(join(folder, 'record')));
+    const command = ['sh', '-c', 'echo "$@" >> "$0"', join(folder, 'runs')] as const;
+    for (const version of [1, 1, 2]) {
+      const files = [
+        { path: 'same', record: 'same' },
+        { path: 'edited', record: `edited ${version}` },
+      ];
+      await runner.run({ name: 'folder', mode: 'shared', command, files });
+    }
+    t.is(readFileSync(join(folder, 'runs'), 'utf8'), 'same edited\nedited\n');
+  },
+);
 
 test("a test's hash changes with the file and its helpers, but not with other files or its location", t => {
   const files = {
@@ -147,7 +157,7 @@ test('no two steps share a record, and no record names a path of this machine', 
   );
 });
 
-test('StepRunner counts the CPU time of the processes that a step starts', async t => {
+testOnPosix('sh')('StepRunner counts the CPU time of the processes that a step starts', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const runner = new StepRunner(folder, () => undefined);
@@ -188,25 +198,28 @@ test('an exclusive step runs beside idle steps only, and spare steps end with it
   t.deepEqual(seen, ['abi', 'bci', 'ci', 'di', 'dx', 'ex', 'ey', 'y']);
 });
 
-test('an idle step has the lowest priority, and ends when the runner stops', async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const runner = new StepRunner(folder, () => undefined);
-  const running = runner.run({
-    name: 'idle',
-    mode: 'idle',
-    command: ['sh', '-c', 'echo $$; sleep 600'],
-  });
-  const pid = await until(
-    'its process',
-    () => Number(readFileSync(join(folder, 'idle.log'), 'utf8')) || undefined,
-    120_000,
-  );
-  t.is(getPriority(pid), 19);
-  runner.stop();
-  await running;
-  t.is(runner.failureLogs.length, 1);
-});
+testOnLinux('its scheduler')(
+  'an idle step has the lowest priority, and ends when the runner stops',
+  async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const runner = new StepRunner(folder, () => undefined);
+    const running = runner.run({
+      name: 'idle',
+      mode: 'idle',
+      command: ['sh', '-c', 'echo $$; sleep 600'],
+    });
+    const pid = await until(
+      'its process',
+      () => Number(readFileSync(join(folder, 'idle.log'), 'utf8')) || undefined,
+      120_000,
+    );
+    t.is(getPriority(pid), 19);
+    runner.stop();
+    await running;
+    t.is(runner.failureLogs.length, 1);
+  },
+);
 
 test('the gate selects 2% of the mutants, and 50 commits can cover them all', t => {
   const shares = Array.from({ length: 50 }, (_, seed) =>

@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { sep } from 'node:path';
 
 /* Assigns each test file to one stage. The lists hold path prefixes, relative to `test`. */
 
@@ -9,6 +10,7 @@ export const stages = [
   'cluster',
   'containers',
   'package',
+  'systems',
 ] as const;
 export type Stage = (typeof stages)[number];
 
@@ -25,7 +27,14 @@ const containers = [
 ];
 
 /** Tests that install the package in another project, or build its site. */
-const packaging = ['e2e/git-install.', 'e2e/jest.', 'e2e/package.', 'e2e/site.', 'e2e/yarn.'];
+const packaging = [
+  'e2e/git-install.',
+  'e2e/jest.',
+  'e2e/package.',
+  'e2e/package-managers.',
+  'e2e/site.',
+  'e2e/yarn.',
+];
 
 /** Tests that race a timeout, run many servers, share Podman's state or flood the disk with writes. */
 const exclusive = [
@@ -72,6 +81,7 @@ const exclusive = [
   'e2e/ttl-leader-changes.',
   'e2e/volumes.',
   'e2e/watchers.',
+  'e2e/windows-rules.',
   'gateway/kv/lock-routes.',
   'sdk/client/failover.',
   'sdk/endpoints/',
@@ -79,6 +89,7 @@ const exclusive = [
   'sdk/jobs/prefetch.',
   'sdk/jobs/worker-faults.',
   'sdk/jobs/workers.',
+  'systems/',
 ];
 
 /** Files whose tests mostly wait, and do so side by side. Other cluster files run theirs in turn. */
@@ -133,11 +144,12 @@ export const hasPrefix = (file: string, prefixes: readonly string[]): boolean =>
 export const listTestFiles = (): string[] =>
   readdirSync('test', { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.test.ts'))
-    .map(name => `test/${name}`)
+    .map(name => `test/${name.replaceAll(sep, '/')}`)
     .sort((a, b) => (a < b ? -1 : 1));
 
 export function findStage(file: string): Stage {
   if (hasPrefix(file, ['mutants/'])) return 'mutants';
+  if (hasPrefix(file, ['systems/'])) return 'systems';
   if (!hasPrefix(file, ['e2e/']) && !file.endsWith('.extended.test.ts')) return 'fast';
   if (hasPrefix(file, ['simulation/'])) return 'simulation';
   if (hasPrefix(file, packaging)) return 'package';
@@ -166,5 +178,5 @@ export const listEditedTests = (changedFiles: readonly string[]): string[] =>
       changedFiles.includes(file) &&
       !isQuick(file) &&
       !isInGate(file) &&
-      findStage(file) !== 'mutants',
+      !['mutants', 'systems'].includes(findStage(file)),
   );

@@ -5,16 +5,17 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import test from 'ava';
 
-const root = mkdtempSync(join(tmpdir(), 'gossip-raft-code-cache-'));
+const root = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-code-cache-')));
 test.after.always(() => rmSync(root, { recursive: true }));
 
 const codeCacheUrl = new URL('../../../src/cli/startup/code-cache.js', import.meta.url);
@@ -77,7 +78,8 @@ test('runs that load different dependencies on demand share one cache', t => {
   const { mtimeMs } = statSync(getCachePath());
   t.deepEqual(runBoth(), ['a', 'b']);
   t.is(statSync(getCachePath()).mtimeMs, mtimeMs);
-  for (const name of ['/a.cjs', '/b.cjs']) t.true(readFileSync(getCachePath()).includes(name));
+  for (const name of [`${sep}a.cjs`, `${sep}b.cjs`])
+    t.true(readFileSync(getCachePath()).includes(name));
 });
 
 test('a new version of the program drops the entries of the old one', t => {
@@ -129,7 +131,7 @@ for (const env of [{ NODE_DISABLE_COMPILE_CACHE: '1' }, { NODE_OPTIONS: '--enabl
 for (const [kind, source, name] of [
   ['is an ES module', "export default () => '/';", 'dependency.mjs'],
   ['is an ES module by its syntax only', "export default () => '/';", 'dependency.js'],
-  ['calls import()', "module.exports = async () => (await import('node:path')).sep;"],
+  ['calls import()', "module.exports = async () => (await import('node:path')).posix.sep;"],
   ['has a shebang', "#!/usr/bin/env node\nmodule.exports = () => '/';"],
   ['ends in a comment', "module.exports = () => '/'; // end"],
 ]) {

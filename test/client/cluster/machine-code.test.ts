@@ -57,7 +57,7 @@ test('the digest of a file covers its relative imports, but not locations or lin
   const digest = (name: string, step: number, newline = '\n'): string => {
     const folder = join(root, name);
     mkdirSync(folder);
-    const lines = [`import '${folder}/sdk.js';`, "import { step } from './step.mjs';", '// end'];
+    const lines = [`import '/${name}/sdk.js';`, "import { step } from './step.mjs';", '// end'];
     writeFileSync(join(folder, `${name}.mjs`), lines.join(newline));
     writeFileSync(join(folder, 'step.mjs'), `import './step.mjs'; export const step = ${step};`);
     return digestSource(join(folder, `${name}.mjs`));

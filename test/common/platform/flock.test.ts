@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { tryLock } from '../../../src/common/platform/flock.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 
 function findDescriptor(path: string): number {
   const name = readdirSync('/proc/self/fd').find(candidate => {
@@ -16,9 +16,7 @@ function findDescriptor(path: string): number {
   return Number(name);
 }
 
-const testOnLinux = testUnless(process.platform === 'linux' ? undefined : 'needs Linux');
-
-testOnLinux('release frees a lock whose descriptor a child process still holds', t => {
+testOnLinux('/proc')('release frees a lock whose descriptor a child process still holds', t => {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-flock-')));
   t.teardown(() => rmSync(directory, { recursive: true }));
   const lock = tryLock(directory, 'exclusive');

@@ -3,12 +3,14 @@ import { closeSync, fstatSync, mkdirSync, mkdtempSync, openSync, rmSync } from '
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import {
   receiveDescriptors,
   sendDescriptors,
 } from '../../../src/common/platform/pass-descriptors.ts';
 import { connectInFolder, listenInFolder } from '../../../src/common/platform/unix-socket.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
+
+const test = testOnLinux('its layout of socket messages');
 
 test('more descriptors than one message holds arrive in order, through a socket with a long path', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));

@@ -1,11 +1,14 @@
 import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import test from 'ava';
 import { decodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { encode } from '../../../src/common/codec/codec.ts';
+import { linuxSignals } from '../../../src/common/linux-signals.ts';
 import { unitCodec } from '../../../src/machines/services/unit.ts';
 import { BadDeployment } from '../../../src/orchestrator/compose/bad-deployment.ts';
 import { readDeployment } from '../../../src/orchestrator/compose/read-deployment.ts';
 import { unitSpecSchema } from '../../../src/orchestrator/spec/unit-spec.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 import { badDocuments } from './bad-documents.ts';
 import { serviceKeysTable, topKeysTable } from './key-table.ts';
 
@@ -203,4 +206,8 @@ test('docs/reference/compose.md contains the current tables of top-level and per
   const page = readFileSync(pageName, 'utf8');
   t.true(page.includes(topKeysTable), `${pageName} lacks this:\n${topKeysTable}`);
   t.true(page.includes(serviceKeysTable), `${pageName} lacks this:\n${serviceKeysTable}`);
+});
+
+testOnLinux('its signals')('stop_signal accepts the signals of Linux', t => {
+  t.deepEqual(linuxSignals, constants.signals as unknown as typeof linuxSignals);
 });

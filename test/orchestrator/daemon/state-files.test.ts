@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { replacePreviousAgent } from '../../../src/orchestrator/daemon/state-files.ts';
 import { overwriteInPlace } from '../../../src/orchestrator/drivers/overwrite.ts';
 import { readStartTime } from '../../../src/orchestrator/drivers/process/process-record.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 import { moduleUrl, runWithUlimit } from '../drivers/ulimit.ts';
 
 /* Tests that the agent's state files are safe on a full disk. */
@@ -32,18 +33,21 @@ test('overwriteInPlace() pads shorter JSON content to the existing file size and
   t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
 });
 
-test('replacePreviousAgent() kills the previous agent process, but leaves it running if the PID file agent.json cannot be written', async t => {
-  const folder = createTempDir(t);
-  const path = join(folder, 'agent.json');
-  const previousAgent = spawn('sleep', ['60']);
-  t.teardown(() => previousAgent.kill());
-  const { pid = 0 } = previousAgent;
-  writeFileSync(path, JSON.stringify({ pid, startedAt: readStartTime(pid) }));
-  const script = `import { replacePreviousAgent } from '${moduleUrl('orchestrator/daemon/state-files')}';
+testOnLinux('/proc')(
+  'replacePreviousAgent() kills the previous agent process, but leaves it running if the PID file agent.json cannot be written',
+  async t => {
+    const folder = createTempDir(t);
+    const path = join(folder, 'agent.json');
+    const previousAgent = spawn('sleep', ['60']);
+    t.teardown(() => previousAgent.kill());
+    const { pid = 0 } = previousAgent;
+    writeFileSync(path, JSON.stringify({ pid, startedAt: readStartTime(pid) }));
+    const script = `import { replacePreviousAgent } from '${moduleUrl('orchestrator/daemon/state-files')}';
     await replacePreviousAgent('${folder}').catch(({ code }) => console.log(code));`;
-  t.is(runWithUlimit('-f 0', script), 'EFBIG\n');
-  t.not(readStartTime(pid), undefined);
-  await replacePreviousAgent(folder);
-  t.is(readStartTime(pid), undefined);
-  t.is(JSON.parse(readFileSync(path, 'utf8')).pid, process.pid);
-});
+    t.is(runWithUlimit('-f 0', script), 'EFBIG\n');
+    t.not(readStartTime(pid), undefined);
+    await replacePreviousAgent(folder);
+    t.is(readStartTime(pid), undefined);
+    t.is(JSON.parse(readFileSync(path, 'utf8')).pid, process.pid);
+  },
+);

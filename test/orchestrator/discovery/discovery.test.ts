@@ -15,12 +15,17 @@ import { RelayLink } from '../../../src/orchestrator/discovery/relay-link.ts';
 import { relaySocketName } from '../../../src/orchestrator/discovery/relay-protocol.ts';
 import { openSocket } from '../../../src/orchestrator/proxy/open-socket.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 import { until } from '../../fixtures/until.ts';
 import { discoveryCases } from './discovery-cases.ts';
 
 const host = '127.0.0.1';
 
-for (const { title, run } of discoveryCases) test(title, t => t.notThrowsAsync(async () => run()));
+for (const { title, run } of discoveryCases) {
+  if (title.includes('opens tunnels'))
+    testOnLinux('/proc')(title, t => t.notThrowsAsync(async () => run()));
+  else test(title, t => t.notThrowsAsync(async () => run()));
+}
 
 /** Starts a server that greets first, as many databases do, and then echoes. Returns its port. */
 async function startService(t: ExecutionContext, name: string, address = host): Promise<number> {
@@ -39,54 +44,66 @@ function createFolder(t: ExecutionContext): string {
   return folder;
 }
 
-test('a relay forwards locally and through its agent, keeps local routes without it, and follows the next agent', async t => {
-  const folder = createFolder(t);
-  const [port = 0] = await freePorts(1);
-  const [localPort, remotePort] = [await startService(t, 'local'), await startService(t, 'remote')];
-  const startAgent = async (targets: readonly { address: string; node?: string }[]) => {
-    const link = await RelayLink.listen(folder, () => openSocket({ host, port: remotePort }));
-    link.setRoutes(
-      targets.length === 0 ? [] : [{ place: { host, port }, protocol: 'tcp', targets }],
-    );
-    await until('the relay to apply its routes', () => link.isCurrent);
-    return link;
-  };
-  const exchange = (data: string) => text(connect({ host, port, allowHalfOpen: true }).end(data));
-  const stopRelay = new AbortController();
-  const relay = runRelay(join(folder, relaySocketName), stopRelay.signal);
-  const firstAgent = await startAgent([
-    { address: `${host}:${localPort}` },
-    { address: 'id:80', node: 'n1' },
-  ]);
-  const payload = 'x'.repeat(1024 * 1024);
-  t.true((await exchange(payload)) === `local ${payload}`);
-  t.true((await exchange(payload)) === `remote ${payload}`);
-  firstAgent.close();
-  t.deepEqual([await exchange('a'), await exchange('b')], ['local a', 'local b']);
-  const secondAgent = await startAgent([]);
-  await t.throwsAsync(exchange('c'), { code: 'ECONNREFUSED' });
-  stopRelay.abort();
-  secondAgent.close();
-  await relay;
-});
+testOnLinux('/proc')(
+  'a relay forwards locally and through its agent, keeps local routes without it, and follows the next agent',
+  async t => {
+    const folder = createFolder(t);
+    const [port = 0] = await freePorts(1);
+    const [localPort, remotePort] = [
+      await startService(t, 'local'),
+      await startService(t, 'remote'),
+    ];
+    const startAgent = async (targets: readonly { address: string; node?: string }[]) => {
+      const link = await RelayLink.listen(folder, () => openSocket({ host, port: remotePort }));
+      link.setRoutes(
+        targets.length === 0 ? [] : [{ place: { host, port }, protocol: 'tcp', targets }],
+      );
+      await until('the relay to apply its routes', () => link.isCurrent);
+      return link;
+    };
+    const exchange = (data: string) => text(connect({ host, port, allowHalfOpen: true }).end(data));
+    const stopRelay = new AbortController();
+    const relay = runRelay(join(folder, relaySocketName), stopRelay.signal);
+    const firstAgent = await startAgent([
+      { address: `${host}:${localPort}` },
+      { address: 'id:80', node: 'n1' },
+    ]);
+    const payload = 'x'.repeat(1024 * 1024);
+    t.true((await exchange(payload)) === `local ${payload}`);
+    t.true((await exchange(payload)) === `remote ${payload}`);
+    firstAgent.close();
+    t.deepEqual([await exchange('a'), await exchange('b')], ['local a', 'local b']);
+    const secondAgent = await startAgent([]);
+    await t.throwsAsync(exchange('c'), { code: 'ECONNREFUSED' });
+    stopRelay.abort();
+    secondAgent.close();
+    await relay;
+  },
+);
 
-test("a relay's socket may be in a directory whose path is too long for a socket", async t => {
-  const folder = join(createFolder(t), 'long'.repeat(40));
-  mkdirSync(folder);
-  await t.notThrowsAsync(async () => (await RelayLink.listen(folder, () => t.fail())).close());
-});
+testOnLinux('/proc')(
+  "a relay's socket may be in a directory whose path is too long for a socket",
+  async t => {
+    const folder = join(createFolder(t), 'long'.repeat(40));
+    mkdirSync(folder);
+    await t.notThrowsAsync(async () => (await RelayLink.listen(folder, () => t.fail())).close());
+  },
+);
 
-test("a process's open ports exclude loopback listeners and UDP clients", async t => {
-  const loopbackPort = await startService(t, 'private');
-  const udp = createSocket('udp4').bind(0);
-  t.teardown(() => udp.close());
-  await once(udp, 'listening');
-  const { port } = udp.address();
-  const ports = await readListeningPorts(process.pid, []);
-  t.false(ports.tcp.includes(loopbackPort));
-  t.is(ports.udp.includes(port), port < 32_768);
-  t.true((await readListeningPorts(process.pid, [port])).udp.includes(port));
-});
+testOnLinux('/proc')(
+  "a process's open ports exclude loopback listeners and UDP clients",
+  async t => {
+    const loopbackPort = await startService(t, 'private');
+    const udp = createSocket('udp4').bind(0);
+    t.teardown(() => udp.close());
+    await once(udp, 'listening');
+    const { port } = udp.address();
+    const ports = await readListeningPorts(process.pid, []);
+    t.false(ports.tcp.includes(loopbackPort));
+    t.is(ports.udp.includes(port), port < 32_768);
+    t.true((await readListeningPorts(process.pid, [port])).udp.includes(port));
+  },
+);
 
 test('socket tables yield listeners on IPv4 and IPv6 addresses, but no connections', t => {
   const table = [

@@ -20,6 +20,7 @@ import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
 import { maintainLog, rotateLogIfFull } from '../../../src/orchestrator/logs/log-files.ts';
 import { LogReader } from '../../../src/orchestrator/logs/log-reader.ts';
 import type { Driver, RunningInstance } from '../../../src/orchestrator/spec/driver.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 
 /* Tests reading, rotation and retention of service logs. */
 
@@ -75,28 +76,31 @@ test('the log reader neither skips nor repeats lines across a rotation', t => {
   t.deepEqual(texts(new LogReader(path).tail(2)), ['x'.repeat(1023), 'next']);
 });
 
-test('log rotation keeps the tail of an oversized log, and keeps older files on a full disk', t => {
-  const path = join(createTempDir(t), 'output.log');
-  const getSize = (name: string): number | undefined =>
-    statSync(name, { throwIfNoEntry: false })?.size;
-  const fill = (mebibytes: number): void =>
-    writeFileSync(path, `${'x'.repeat(mebibytes * mebibyte - 5)}last\n`);
-  const fillDisk = (): void => symlinkSync('/dev/full', `${path}.new`);
-  fill(20);
-  rotateLogIfFull(path);
-  t.deepEqual([getSize(path), getSize(`${path}.1`)], [0, 4 * mebibyte]);
-  t.true(readFileSync(`${path}.1`, 'utf8').endsWith('xlast\n'));
-  fillDisk();
-  fill(3);
-  rotateLogIfFull(path);
-  t.deepEqual([getSize(path), getSize(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
-  t.is(getSize(`${path}.2`), undefined);
-  // An oversized log is truncated even if it cannot be copied.
-  fillDisk();
-  fill(20);
-  rotateLogIfFull(path);
-  t.is(getSize(path), 0);
-});
+testOnLinux('/dev/full')(
+  'log rotation keeps the tail of an oversized log, and keeps older files on a full disk',
+  t => {
+    const path = join(createTempDir(t), 'output.log');
+    const getSize = (name: string): number | undefined =>
+      statSync(name, { throwIfNoEntry: false })?.size;
+    const fill = (mebibytes: number): void =>
+      writeFileSync(path, `${'x'.repeat(mebibytes * mebibyte - 5)}last\n`);
+    const fillDisk = (): void => symlinkSync('/dev/full', `${path}.new`);
+    fill(20);
+    rotateLogIfFull(path);
+    t.deepEqual([getSize(path), getSize(`${path}.1`)], [0, 4 * mebibyte]);
+    t.true(readFileSync(`${path}.1`, 'utf8').endsWith('xlast\n'));
+    fillDisk();
+    fill(3);
+    rotateLogIfFull(path);
+    t.deepEqual([getSize(path), getSize(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
+    t.is(getSize(`${path}.2`), undefined);
+    // An oversized log is truncated even if it cannot be copied.
+    fillDisk();
+    fill(20);
+    rotateLogIfFull(path);
+    t.is(getSize(path), 0);
+  },
+);
 
 test('log cleanup keeps the files of an instance that starts while the cleanup is querying the cluster', async t => {
   const logs = new InstanceLogs(createTempDir(t));

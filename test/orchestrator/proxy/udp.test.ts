@@ -19,6 +19,7 @@ import { dial, dialUdp, type ProxyTarget } from '../../../src/orchestrator/proxy
 import { PublishedPorts } from '../../../src/orchestrator/proxy/published-ports.ts';
 import { CredentialStore } from '../../../src/security/credential-store.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 import { until } from '../../fixtures/until.ts';
 
 /* Tests published UDP ports. */
@@ -138,7 +139,7 @@ test('the lowest and highest published ports keep their protocol when stored', t
   t.throws(() => encode(publishedPortCodec, { host, port: 65_536, service: 'dns', target: 53 }));
 });
 
-test('a process gets the number of its UDP port in a variable', async t => {
+testOnLinux('/proc')('a process gets the number of its UDP port in a variable', async t => {
   const driver = new ProcessDriver({
     folder: createFolder(t),
     node: 'n0',

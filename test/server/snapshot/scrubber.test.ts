@@ -179,7 +179,7 @@ test('the scrubber deletes a corrupt log segment when a valid snapshot already c
   scrubber.start();
   await until('the segment is deleted', () => !readdirSync(directory).includes(name));
   await until('the deletion is logged', () =>
-    messages.some(text => text.includes(`discarded the corrupt log file ${directory}/${name}`)),
+    messages.some(text => text.includes(`discarded the corrupt log file ${join(directory, name)}`)),
   );
   t.deepEqual(scrubber.damagedFiles, []);
 });

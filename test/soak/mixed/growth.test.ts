@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import test from 'ava';
 import { mebibyte } from '../../../src/common/types.ts';
+import { testOnPosix } from '../../fixtures/prerequisites.ts';
 import { lowerQuartile, measureGrowth } from './growth.ts';
 import { parseLiveBytes } from './resources.ts';
 
@@ -31,17 +32,20 @@ test('a series that is too short to compare is not flat', t => {
   for (const length of [0, 1, 2]) t.false(isFlat(() => 100, length));
 });
 
-test('the memory probe counts reachable objects and buffers, and no garbage', async t => {
-  const program = `
+testOnPosix('SIGURG')(
+  'the memory probe counts reachable objects and buffers, and no garbage',
+  async t => {
+    const program = `
     const allocate = () => [Buffer.alloc(2 ** 25), new Array(2 ** 22).fill(0.5)];
     globalThis.kept = allocate();
     allocate();
     process.stdin.resume();
     process.kill(process.pid, 'SIGURG');`;
-  const probe = new URL('memory-probe.js', import.meta.url).href;
-  const child = spawn(process.execPath, ['--import', probe, '--eval', program]);
-  t.teardown(() => void child.kill());
-  const { value } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
-  const liveMiB = Number(parseLiveBytes(value)) / mebibyte;
-  t.true(liveMiB > 64 && liveMiB < 96, value);
-});
+    const probe = new URL('memory-probe.js', import.meta.url).href;
+    const child = spawn(process.execPath, ['--import', probe, '--eval', program]);
+    t.teardown(() => void child.kill());
+    const { value } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
+    const liveMiB = Number(parseLiveBytes(value)) / mebibyte;
+    t.true(liveMiB > 64 && liveMiB < 96, value);
+  },
+);

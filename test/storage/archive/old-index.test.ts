@@ -1,7 +1,8 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'ava';
+import { rm } from '../../../src/common/platform/held-files.ts';
 import { readChunks } from '../../../src/formats/batch-chunks.ts';
 import { type ArchivedBatch, isSelected } from '../../../src/formats/journal-batch.ts';
 import { isIndexName, toIndexPath } from '../../../src/storage/archive/archive-file.ts';
@@ -13,7 +14,7 @@ import { encodeOldIndex } from './old-index-writer.ts';
 for (const version of ['0.7.0', '0.8.0']) {
   test(`reads use the indexes that ${version} wrote, until runs replace them`, async t => {
     const root = mkdtempSync(join(tmpdir(), 'old-index-'));
-    t.teardown(() => rmSync(root, { recursive: true }));
+    t.teardown(() => rm(root, { recursive: true }));
     new ReleaseFiles(version).unpackDataDirectory(root);
     const name = readdirSync(root, { recursive: true, encoding: 'utf8' }).find(isIndexName) ?? '';
     const archive = new JournalArchive(nodeFileSystem, dirname(join(root, name)));

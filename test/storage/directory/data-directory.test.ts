@@ -1,14 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -17,7 +9,7 @@ import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { openDataDirectory } from '../../../src/storage/directory/data-directory.ts';
 import { type LogFile, nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { openServerStorage } from '../../../src/storage/server-storage.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
+import { testOnLinux, testOnPosix } from '../../fixtures/prerequisites.ts';
 import { until } from '../../fixtures/until.ts';
 import { entry } from '../crash-points.ts';
 import { dataDirectoryCases } from './data-directory-cases.ts';
@@ -53,12 +45,12 @@ test('openDataDirectory deletes temporary files left by a crash and keeps unrela
 });
 
 for (const { title, run } of dataDirectoryCases) {
-  test(title, t => t.notThrowsAsync(async () => run()));
+  const check = (t: ExecutionContext) => t.notThrowsAsync(async () => run());
+  if (/PID file|^readers share/.test(title)) testOnPosix('PID files')(title, check);
+  else test(title, check);
 }
 
-const testWithProc = testUnless(existsSync('/proc/self/stat') ? undefined : 'there is no /proc');
-
-testWithProc(
+testOnLinux('/proc').serial(
   'openDataDirectory takes over the lock file of a zombie process, but not that of a running process',
   async t => {
     const path = createTempDir(t);
@@ -81,12 +73,15 @@ testWithProc(
   },
 );
 
-test('openDataDirectory creates the directory with mode 0700 and metadata.json with mode 0600', async t => {
-  const path = join(createTempDir(t), 'n0');
-  (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
-  t.is(statSync(path).mode & 0o777, 0o700);
-  t.is(statSync(join(path, 'metadata.json')).mode & 0o777, 0o600);
-});
+testOnPosix('file modes')(
+  'openDataDirectory creates the directory with mode 0700 and metadata.json with mode 0600',
+  async t => {
+    const path = join(createTempDir(t), 'n0');
+    (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
+    t.is(statSync(path).mode & 0o777, 0o700);
+    t.is(statSync(join(path, 'metadata.json')).mode & 0o777, 0o600);
+  },
+);
 
 test('openServerStorage fails and closes the log when the term in metadata.json is lower than the term of the last log entry', async t => {
   const path = join(createTempDir(t), 'n0');

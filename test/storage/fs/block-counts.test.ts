@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import test from 'ava';
 import { convertBlockCounts } from '../../../src/storage/fs/block-counts.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
+import { testOnLinux } from '../../fixtures/prerequisites.ts';
 
 /** As on Docker Desktop's shared folders, `bsize` is not the unit of the counts. */
 const counts = { bavail: 10, blocks: 100, bsize: 2 ** 20 };
@@ -13,10 +13,7 @@ test('block counts are in units of frsize', t => {
   });
 });
 
-testUnless(process.platform === 'linux' ? undefined : 'needs Linux')(
-  'the unit of block counts comes from statvfs if Node.js omits frsize',
-  t => {
-    const unitBytes = Number(execFileSync('stat', ['-f', '-c', '%S', '.'], { encoding: 'utf8' }));
-    t.is(convertBlockCounts('.', counts).freeBytes, 10 * unitBytes);
-  },
-);
+testOnLinux('statvfs')('the unit of block counts comes from statvfs if Node.js omits frsize', t => {
+  const unitBytes = Number(execFileSync('stat', ['-f', '-c', '%S', '.'], { encoding: 'utf8' }));
+  t.is(convertBlockCounts('.', counts).freeBytes, 10 * unitBytes);
+});

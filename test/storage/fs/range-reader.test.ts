@@ -3,13 +3,15 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { rm } from '../../../src/common/platform/held-files.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { RangeReader } from '../../../src/storage/fs/range-reader.ts';
 import { type FileRange, ReadThread } from '../../../src/storage/fs/read-thread-client.ts';
+import { testOnPosix } from '../../fixtures/prerequisites.ts';
 
 function createFile(t: ExecutionContext) {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-ranges-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  t.teardown(() => rm(folder, { recursive: true }));
   const [path, content] = [join(folder, 'file'), randomBytes(100_000)];
   writeFileSync(path, content);
   const scatter = (count: number, stepBytes = 1000): FileRange[] =>
@@ -43,18 +45,25 @@ test('concurrent reads get their own ranges, whether scattered, adjacent or reve
   t.is(toHex(contents), toHex(requests.map(ranges => slice(ranges))));
 });
 
-test('a missing range is undefined, and a released file is opened again', async t => {
-  const [{ path, scatter, slice }, reader] = [createFile(t), new RangeReader(nodeFileSystem)];
-  t.teardown(() => reader.releaseAll());
-  const missing = [
-    { path: `${path}-missing`, offset: 0, sizeBytes: 1 },
-    { path, offset: 99_999, sizeBytes: 2 },
-  ];
-  const ranges = scatter(20);
-  t.deepEqual(await reader.read([...ranges, ...missing]), [...slice(ranges), undefined, undefined]);
-  const replacement = randomBytes(100_000);
-  rmSync(path);
-  writeFileSync(path, replacement);
-  reader.release(path);
-  t.deepEqual(await reader.read(ranges), slice(ranges, replacement));
-});
+testOnPosix('replacing an open file')(
+  'a missing range is undefined, and a released file is opened again',
+  async t => {
+    const [{ path, scatter, slice }, reader] = [createFile(t), new RangeReader(nodeFileSystem)];
+    t.teardown(() => reader.releaseAll());
+    const missing = [
+      { path: `${path}-missing`, offset: 0, sizeBytes: 1 },
+      { path, offset: 99_999, sizeBytes: 2 },
+    ];
+    const ranges = scatter(20);
+    t.deepEqual(await reader.read([...ranges, ...missing]), [
+      ...slice(ranges),
+      undefined,
+      undefined,
+    ]);
+    const replacement = randomBytes(100_000);
+    rmSync(path);
+    writeFileSync(path, replacement);
+    reader.release(path);
+    t.deepEqual(await reader.read(ranges), slice(ranges, replacement));
+  },
+);

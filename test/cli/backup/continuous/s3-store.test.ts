@@ -90,7 +90,8 @@ test.serial('a credential_process supplies the keys, and runs again when they ex
       }),
     );
   };
-  writeFileSync(join(folder, 'config'), `[profile process]\ncredential_process = cat "${path}"\n`);
+  const command = `${process.platform === 'win32' ? 'type' : 'cat'} "${path}"`;
+  writeFileSync(join(folder, 'config'), `[profile process]\ncredential_process = ${command}\n`);
   process.env['AWS_PROFILE'] = 'process';
   const store = new S3Store(target, env);
   issue('first', 3_600_000);

@@ -11,12 +11,15 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { ResourceOwner } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
 import { DockerDriver } from '../../../../src/orchestrator/drivers/container/docker-driver.ts';
 import { KubernetesDriver } from '../../../../src/orchestrator/drivers/kubernetes/kubernetes-driver.ts';
 import { instanceLogPath } from '../../../../src/orchestrator/logs/log-files.ts';
 import type { InstanceSpec } from '../../../../src/orchestrator/spec/driver.ts';
+import { testOnPosix } from '../../../fixtures/prerequisites.ts';
+
+const test = testOnPosix('shell scripts');
 
 /* Tests the CLI-based drivers against fake `docker` and `kubectl` programs. */
 

@@ -3,9 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import { execInContainer } from '../../../../src/orchestrator/drivers/container/container-exec.ts';
 import { encodeFrame } from '../../../../src/orchestrator/exec/frames.ts';
+import { testOnPosix } from '../../../fixtures/prerequisites.ts';
+
+const test = testOnPosix('Unix sockets');
 
 for (const moment of ['before', 'after']) {
   test(`a command's output survives unread input that is sent ${moment} its exit`, async t => {

@@ -24,6 +24,7 @@ import {
   resolveAllowedPath,
 } from '../../../../src/orchestrator/spec/allow-list.ts';
 import { serviceSpecSchema } from '../../../../src/orchestrator/spec/unit-spec.ts';
+import { testOnPosix } from '../../../fixtures/prerequisites.ts';
 
 /* Tests container requests and the allow-list checks that guard them. */
 
@@ -80,35 +81,38 @@ test('an image allow-list entry with a tag matches only that tag, and one withou
   for (const [image, isAllowed] of cases) t.is(isImageAllowed(image, allowed), isAllowed, image);
 });
 
-test('only allow-listed host paths can be mounted, not their subdirectories', t => {
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-paths-')));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const at = (name: string): string => join(folder, name);
-  for (const name of ['open/release', 'engine']) mkdirSync(at(name), { recursive: true });
-  for (const name of ['key', 'open/file', 'engine/socket']) writeFileSync(at(name), '');
-  symlinkSync(at('key'), at('link'));
-  symlinkSync(at('open/release'), at('current'));
-  const allowed = ['open/', 'link', 'current', 'open/file', 'engine', 'nothing'].map(at);
-  const resolve = (path: string): string =>
-    resolveAllowedPath(at(path), allowed, [at('engine/socket')]);
-  t.is(resolve('open'), at('open'));
-  t.is(resolve('link'), at('key'));
-  for (const path of ['key', 'open/release', 'open/../key']) {
-    t.throws(() => resolve(path), { message: /is not allowed on this server$/ }, path);
-  }
-  t.throws(() => resolve('nothing'), { message: /does not exist on this server$/ });
-  t.throws(() => resolve('engine'), {
-    message: /leads to the socket of a container engine, .*engineSocket$/,
-  });
-  t.throws(() => resolve('open/file'), { message: /open, which services may change$/ });
-  t.throws(() => resolve('current'), { message: /open, which services may change$/ });
-  // Simulate a service that mounts `open` and creates a symlink to `/` in it. Mounting that path
-  // would expose the entire host to another service.
-  rmdirSync(at('open/release'));
-  symlinkSync('/', at('open/release'));
-  t.throws(() => resolve('open/release'), { message: /is not allowed on this server$/ });
-  t.throws(() => resolve('current'), { message: /which services may change$/ });
-});
+testOnPosix('host paths of containers')(
+  'only allow-listed host paths can be mounted, not their subdirectories',
+  t => {
+    const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-paths-')));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const at = (name: string): string => join(folder, name);
+    for (const name of ['open/release', 'engine']) mkdirSync(at(name), { recursive: true });
+    for (const name of ['key', 'open/file', 'engine/socket']) writeFileSync(at(name), '');
+    symlinkSync(at('key'), at('link'));
+    symlinkSync(at('open/release'), at('current'));
+    const allowed = ['open/', 'link', 'current', 'open/file', 'engine', 'nothing'].map(at);
+    const resolve = (path: string): string =>
+      resolveAllowedPath(at(path), allowed, [at('engine/socket')]);
+    t.is(resolve('open'), at('open'));
+    t.is(resolve('link'), at('key'));
+    for (const path of ['key', 'open/release', 'open/../key']) {
+      t.throws(() => resolve(path), { message: /is not allowed on this server$/ }, path);
+    }
+    t.throws(() => resolve('nothing'), { message: /does not exist on this server$/ });
+    t.throws(() => resolve('engine'), {
+      message: /leads to the socket of a container engine, .*engineSocket$/,
+    });
+    t.throws(() => resolve('open/file'), { message: /open, which services may change$/ });
+    t.throws(() => resolve('current'), { message: /open, which services may change$/ });
+    // Simulate a service that mounts `open` and creates a symlink to `/` in it. Mounting that path
+    // would expose the entire host to another service.
+    rmdirSync(at('open/release'));
+    symlinkSync('/', at('open/release'));
+    t.throws(() => resolve('open/release'), { message: /is not allowed on this server$/ });
+    t.throws(() => resolve('current'), { message: /which services may change$/ });
+  },
+);
 
 test('engineSocketPaths returns only the Unix socket in DOCKER_HOST, none for a TCP host, and the default sockets if it is unset', t => {
   t.deepEqual(listEngineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);

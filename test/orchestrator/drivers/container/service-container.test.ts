@@ -2,11 +2,13 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import test from 'ava';
 import type { Container } from 'dockerode';
 import type { ContainerEngine } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
 import { ServiceContainer } from '../../../../src/orchestrator/drivers/container/service-container.ts';
 import { serviceSpecSchema } from '../../../../src/orchestrator/spec/unit-spec.ts';
+import { testOnLinux } from '../../../fixtures/prerequisites.ts';
+
+const test = testOnLinux('/dev/full');
 
 test('container output is dropped on a full disk without crashing the agent', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));

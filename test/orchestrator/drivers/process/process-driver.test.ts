@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { measureGroupMemoryMib } from '../../../../src/orchestrator/drivers/process/group-memory.ts';
 import { ProcessDriver } from '../../../../src/orchestrator/drivers/process/process-driver.ts';
 import {
@@ -22,7 +22,10 @@ import {
 } from '../../../../src/orchestrator/drivers/process/process-record.ts';
 import { ServicePorts } from '../../../../src/orchestrator/drivers/process/service-ports.ts';
 import type { InstanceSpec, RunningInstance } from '../../../../src/orchestrator/spec/driver.ts';
+import { testOnLinux } from '../../../fixtures/prerequisites.ts';
 import { until } from '../../../fixtures/until.ts';
+
+const test = testOnLinux('/proc');
 
 /* Tests the process driver with real processes. */
 

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import {
   findStrayPids,
   isGroupAlive,
@@ -12,8 +12,11 @@ import {
   readBootId,
   sendSignal,
 } from '../../../../src/orchestrator/drivers/process/process-table.ts';
+import { testOnLinux } from '../../../fixtures/prerequisites.ts';
 import { until } from '../../../fixtures/until.ts';
 import { moduleUrl, runWithUlimit } from '../ulimit.ts';
+
+const test = testOnLinux('/proc');
 
 /* Tests whether process records identify the right processes. */
 
