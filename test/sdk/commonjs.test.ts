@@ -16,7 +16,9 @@ function runProgram(t: ExecutionContext, program: string, ...flags: readonly str
     const entries = ${JSON.stringify(entries)};
     ${program}`;
   const options = [...flags, '--input-type=module', '--eval', source];
-  const { status, stderr } = spawnSync(process.execPath, options, { encoding: 'utf8' });
+  // A preload in NODE_OPTIONS may need what the flags turn off.
+  const env = { ...process.env, NODE_OPTIONS: '' };
+  const { status, stderr } = spawnSync(process.execPath, options, { encoding: 'utf8', env });
   t.is(status, 0, stderr);
 }
 
