@@ -66,6 +66,7 @@ const exclusive = [
   'e2e/machine-mistakes.',
   'e2e/many-watches.',
   'e2e/partition.',
+  'e2e/regions/',
   'e2e/relay.',
   'e2e/replication-tree.',
   'e2e/retry-records.',
