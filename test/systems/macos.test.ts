@@ -33,7 +33,12 @@ function runAsMacos(t: ExecutionContext, command: string): Promise<string> {
 }
 
 testAsMacos('the main job passes on a simulated macOS with 256 descriptors', async t => {
-  t.regex(await runAsMacos(t, `ulimit -n 256 && node ${mainJob} "$0"`), /darwin selects.*: done/s);
+  // Node.js opens all files of an `import` at once, but those of a `require` in turn.
+  const flags = '--require ./dist/src/testing/index.js --require ./dist/src/sdk/client.js';
+  t.regex(
+    await runAsMacos(t, `ulimit -n 256 && node ${flags} ${mainJob} "$0"`),
+    /darwin selects.*: done/s,
+  );
 });
 
 // The other steps of `npm test` are native programs, which the simulation does not reach.
