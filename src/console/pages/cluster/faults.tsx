@@ -40,7 +40,9 @@ export function ProcessControls({ server, faults }: Props & { readonly server: s
   return (
     <span class="process-controls">
       {button('Kill', 'power', obstacle)}
-      {state === 'paused' ? button('Resume', 'play') : faults.can_pause && button('Pause', 'pause', obstacle)}
+      {state === 'paused'
+        ? button('Resume', 'play')
+        : faults.can_pause && button('Pause', 'pause', obstacle)}
       {button('Restart', 'restart')}
     </span>
   );
