@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import type { BatchSelection } from '../../../src/common/journal-filter.ts';
+import { toPosixPath } from '../../../src/simulation/cluster/path-map.ts';
 import { isIndexName, toIndexPath } from '../../../src/storage/archive/archive-file.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
@@ -202,7 +203,10 @@ export const indexCases: readonly Case[] = [
       for (const path of [page, merged]) disk.overwrite(path, disk.content(path).fill(1, 2100));
       disk.remove(missing);
       const reported = await listReported();
-      assert.deepEqual([reported.length, new Set(reported)], [3, new Set([header, page, merged])]);
+      assert.deepEqual(
+        [reported.length, new Set(reported.map(toPosixPath))],
+        [3, new Set([header, page, merged].map(toPosixPath))],
+      );
       await subject.restartAfterUpgrade();
       assert.deepEqual(await listReported(), []);
       await subject.archive.close();
@@ -228,5 +232,5 @@ export const indexCases: readonly Case[] = [
 function failToCreate({ disk }: IndexedArchive): IndexedArchive['disk']['openLogFile'] {
   const open = disk.openLogFile.bind(disk);
   const error = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
-  return path => (disk.paths().includes(path) ? open(path) : Promise.reject(error));
+  return path => (disk.paths().includes(toPosixPath(path)) ? open(path) : Promise.reject(error));
 }

@@ -1,4 +1,5 @@
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
+import { toPosixPath } from '../../../src/simulation/cluster/path-map.ts';
 import { entry, openLog, openMetadata } from '../crash-points.ts';
 
 const entryCount = 12;
@@ -102,7 +103,7 @@ async function checkMisnamedFiles(): Promise<string[]> {
     const violation = await openLog(corruptDisk, undefined, 1_000_000).then(
       async ({ log, shortfall }) => {
         await log.close();
-        return shortfall?.file === path
+        return toPosixPath(shortfall?.file ?? '') === path
           ? undefined
           : `the wrong file was reported: ${shortfall?.file}`;
       },

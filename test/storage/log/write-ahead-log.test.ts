@@ -5,6 +5,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import test from 'ava';
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
+import { toPosixPath } from '../../../src/simulation/cluster/path-map.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { parseSegmentName } from '../../../src/storage/log/segment.ts';
@@ -100,11 +101,11 @@ test('opening a write-ahead log with a missing segment file reports the loss, ke
   disk.remove(second);
   const { recovered, shortfall, log } = await openLog(disk);
   await log.close();
-  t.is(shortfall?.file, third);
+  t.is(toPosixPath(shortfall?.file ?? ''), third);
   t.is(shortfall?.why, `entries ${from} to ${next - 1} are missing before it`);
   t.is(shortfall?.formerLastIndex, 24);
   t.is(recovered.lastIndex, (from - 1) as LogIndex);
-  t.true(disk.paths().some(path => path.startsWith(`${shortfall?.folder}/`)));
+  t.true(disk.paths().some(path => path.startsWith(toPosixPath(`${shortfall?.folder}/`))));
   t.true(openMetadata(disk).isRecovering);
 });
 
@@ -170,7 +171,7 @@ test('log corruption causes no data loss if the snapshot covers the corrupt entr
   const opened = await openLog(disk, undefined, 1e6, snapshotAt(1, 30, false));
   const { recovered, shortfall, repaired, log } = opened;
   t.is(shortfall, undefined);
-  t.is(repaired?.path, first);
+  t.is(toPosixPath(repaired?.path ?? ''), first);
   t.is(recovered.lastIndex, 40 as LogIndex);
   t.deepEqual(toComparable(await readFrom(log, 17)), toComparable(entriesFrom(17, 24)));
   await log.close();
