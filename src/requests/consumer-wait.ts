@@ -1,9 +1,11 @@
 import type { ConsumerWait } from '../api/journal/fields.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { isUnknownQuery } from '../client/read/select-entries.ts';
+import { waitNearby } from '../client/read/wait-nearby.ts';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
+import { system } from '../common/platform/system.ts';
 import { startTimeLimit } from '../common/platform/time-limit.ts';
-import type { QueryResult } from '../machines/runtime/registry.ts';
+import type { QueryFields, QueryResult } from '../machines/runtime/registry.ts';
 
 const name = 'journal.awaitConsumers';
 const consistency = 'lease';
@@ -15,6 +17,24 @@ const leaders = new WeakMap<ClusterClient, string>();
 
 /** Returns the body of `POST /v1/consumers/wait`. `timeoutMs` does not include the wait. */
 export async function waitForConsumers(
+  client: ClusterClient,
+  request: ConsumerWait,
+  timeoutMs: number,
+): Promise<QueryResult<typeof name>> {
+  const { consumers, waitMs } = request;
+  if (request.consistency !== 'bounded')
+    return await waitAtLeader(client, { consumers, waitMs }, timeoutMs);
+  const startedAtMs = system.now();
+  const answer = await waitNearby(
+    client,
+    { consumers, waitMs } as QueryFields<typeof name>,
+    request,
+  );
+  const restMs = Math.max(0, waitMs - Math.floor(system.now() - startedAtMs));
+  return answer ?? (await waitAtLeader(client, { consumers, waitMs: restMs }, timeoutMs));
+}
+
+async function waitAtLeader(
   client: ClusterClient,
   request: ConsumerWait,
   timeoutMs: number,

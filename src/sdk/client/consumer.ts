@@ -12,6 +12,7 @@ import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { UnrepeatableError } from '../session/retry.ts';
 import { ApplicationPosition } from './application-position.ts';
 import { BatchSize } from './batch-size.ts';
+import { readAfter } from './bounded-reads.ts';
 import { getConsumerHub } from './consumer-hub.ts';
 import {
   type ConsumeOptions,
@@ -26,7 +27,7 @@ import { defaultTtlMs } from './lease-keeper.ts';
 import { type HeldLock, runWithLock } from './locks.ts';
 import { LossReporter } from './loss-reporter.ts';
 import { type PreparedTransaction, prepareOperation } from './prepared-transaction.ts';
-import { ReadAhead } from './read-ahead.ts';
+import { type BatchRange, ReadAhead } from './read-ahead.ts';
 import { decodeTransaction, sendOperation, sendPrepared, type TxnResult } from './transaction.ts';
 import type { ClientSession, ConsumerStatus } from './transport.ts';
 
@@ -58,6 +59,8 @@ type Position = {
   readonly next: number;
   readonly from: number;
   readonly history?: string | undefined;
+  /** Whether the next page need only reflect the last commit, because no handler has worked since. */
+  readonly mayLag?: boolean;
 };
 
 /** Runs one call of `client.log.consume`. */
@@ -76,6 +79,8 @@ export class Consumer<Data> {
   );
   /** The end of the journal at the first read. */
   #initialLast: number | undefined;
+  /** The log index of the last commit, or 0 before the first. */
+  #commitIndex = 0;
   #failures = 0;
   #storedError: string | undefined;
 
@@ -93,10 +98,7 @@ export class Consumer<Data> {
       fail: error => this.#scope.abort(error),
     });
     this.#size = new BatchSize(options.limit ?? defaultLimit);
-    const { stream, prefix, timeoutMs } = options;
-    this.#reader = new ReadAhead((range, signal) =>
-      readPage(session, { stream, prefix, timeoutMs, signal, ...range }),
-    );
+    this.#reader = new ReadAhead((...read) => this.#readPage(...read));
     this.#application =
       options.loadPosition && new ApplicationPosition(session, name, this.#options);
     this.#scope = new AbortScope(options.signal, session.closing);
@@ -195,10 +197,13 @@ export class Consumer<Data> {
     return this.#options.untilCaughtUp === true && next > this.#initialLast;
   }
 
-  async #readBatch({ next, from, history }: Position, signal: AbortSignal): Promise<Batch<Data>> {
+  async #readBatch(
+    { next, from, history, mayLag }: Position,
+    signal: AbortSignal,
+  ): Promise<Batch<Data>> {
     const range = { from: from || undefined, history, limit: this.#size.value };
     try {
-      const page = await this.#reader.read(range, signal);
+      const page = await this.#reader.read(range, signal, mayLag);
       // A restore that takes back only entries of other streams must not affect the application.
       const end = this.#application ? (page.entries.at(-1)?.seq ?? next - 1) + 1 : findEnd(page);
       return { ...page, from: next, end };
@@ -206,6 +211,17 @@ export class Consumer<Data> {
       const isOvertaken = error instanceof ClusterError && error.code === 'forgotten';
       throw isOvertaken ? this.#createOvertakenError(from, error.oldest) : error;
     }
+  }
+
+  async #readPage(range: BatchRange, signal: AbortSignal, mayLag: boolean): Promise<LogPage<Data>> {
+    const { stream, prefix, timeoutMs } = this.#options;
+    const options = { stream, prefix, timeoutMs, signal, ...range };
+    if (mayLag) {
+      const page = await readPage<Data>(this.#session, options, readAfter(this.#commitIndex));
+      // The server may be behind the one that has reported an entry there.
+      if (page.last >= (range.from ?? 0)) return page;
+    }
+    return await readPage(this.#session, options);
   }
 
   /** Returns where to read, or undefined if the position must be read from the cluster again. */
@@ -224,10 +240,11 @@ export class Consumer<Data> {
     return outcome?.ready ? { ...position, from: outcome.from } : undefined;
   }
 
-  #waitInCluster(position: Position, signal: AbortSignal) {
+  #waitInCluster({ next, from, history }: Position, signal: AbortSignal) {
     const { stream, prefix } = this.#options;
     return getConsumerHub(this.#session).wait(
-      { name: this.#name, stream, prefix, ...position },
+      { name: this.#name, stream, prefix, next, from, history },
+      this.#commitIndex,
       signal,
     );
   }
@@ -306,7 +323,9 @@ export class Consumer<Data> {
     this.#failures = 0;
     this.#storedError = undefined;
     // After a restore, the cluster's position is right, but the application's may be ahead.
-    return { next: batch.end, from: findEnd(batch), history: this.#application && batch.history };
+    const history = this.#application && batch.history;
+    const mayLag = batch.entries.length === 0 || this.#reader.hasJustCommitted;
+    return { next: batch.end, from: findEnd(batch), history, mayLag };
   }
 
   async #moveToFirstEntry(batch: Batch<Data>, lock: HeldLock): Promise<Batch<Data>> {
@@ -365,6 +384,7 @@ export class Consumer<Data> {
     const write = request.failure.find(({ op }) => op !== 'get' && op !== 'list');
     const transaction = { ...request, success, failure: write ? [] : request.failure };
     const response = await sendPrepared(this.#session, transaction, { fence, timeoutMs });
+    this.#commitIndex = response.index ?? 0;
     this.#reader.confirm(response.journal_epoch);
     this.#losses.checkAfter(response.journal_epoch).catch(error => this.#scope.abort(error));
     const result = decodeTransaction<Operations, Operations>(transaction, response);

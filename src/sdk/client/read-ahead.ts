@@ -7,7 +7,12 @@ export type BatchRange = {
   readonly history: string | undefined;
   readonly limit: number;
 };
-type ReadPage<Data> = (range: BatchRange, signal: AbortSignal) => Promise<LogPage<Data>>;
+/** With `mayLag`, the page need only reflect the consumer's last commit. */
+type ReadPage<Data> = (
+  range: BatchRange,
+  signal: AbortSignal,
+  mayLag: boolean,
+) => Promise<LogPage<Data>>;
 
 /** A page has as many whole batches as fit into this number of entries, and at least one. */
 const pageMaxEntries = 1000;
@@ -39,12 +44,18 @@ export class ReadAhead<Data> {
     });
   }
 
-  async read(range: BatchRange, signal: AbortSignal): Promise<LogPage<Data>> {
+  /** Whether the last commit is so recent that the handler cannot have trimmed since. */
+  get hasJustCommitted(): boolean {
+    const { atMs = Number.NEGATIVE_INFINITY } = this.#confirmation ?? {};
+    return system.now() - atMs <= confirmationMaxAgeMs;
+  }
+
+  async read(range: BatchRange, signal: AbortSignal, mayLag = false): Promise<LogPage<Data>> {
     const isSteady = this.#takeEpoch();
     const batch = isSteady ? await this.#backlog?.take(range) : undefined;
     if (batch !== undefined) return batch;
     this.stop();
-    const page = await this.#readPage(range, signal);
+    const page = await this.#readPage(range, signal, mayLag);
     if (isSteady) this.#backlog = new Backlog(this.#readPage, page, range.limit, signal);
     return page;
   }
@@ -57,9 +68,8 @@ export class ReadAhead<Data> {
 
   /** Returns whether a commit has just shown that no entry was removed since the previous batch. */
   #takeEpoch(): boolean {
-    const { epoch, atMs = 0 } = this.#confirmation ?? {};
     const previousEpoch = this.#epoch;
-    this.#epoch = system.now() - atMs <= confirmationMaxAgeMs ? epoch : undefined;
+    this.#epoch = this.hasJustCommitted ? this.#confirmation?.epoch : undefined;
     this.#confirmation = undefined;
     return this.#epoch !== undefined && this.#epoch === previousEpoch;
   }
@@ -108,7 +118,7 @@ class Backlog<Data> {
     this.#pageBatchCount = Math.min(countMax, 2 * this.#pageBatchCount);
     const limit = this.#pageBatchCount * this.#limit;
     const range = { from: batch.next, history: batch.history, limit };
-    this.#nextPage = this.#readPage(range, this.#scope.signal).catch(() => undefined);
+    this.#nextPage = this.#readPage(range, this.#scope.signal, true).catch(() => undefined);
   }
 }
 
