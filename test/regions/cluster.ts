@@ -64,7 +64,7 @@ export class RegionalCluster {
     for (const server of cluster.servers) server.start(layout.main);
     await cluster.waitUntilHealthy();
     for (const { send } of cluster.servers)
-      await until('a write', async () => (await send('PUT', '/v1/kv/key', 'value')).status < 300);
+      await until('a write', async () => (await send('POST', '/put_key', '{}')).status < 300);
     return cluster;
   }
 

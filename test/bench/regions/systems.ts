@@ -31,6 +31,7 @@ export const startGossipRaft =
   (main: string): StartSystem =>
   async (scope, roundTrips) => {
     const cluster = await RegionalCluster.start(scope, { sites, roundTrips, main });
+    await cluster.get(0).send('PUT', '/v1/kv/key', 'value');
     const [near, far] = [0, -1].map((index): SiteClient => {
       const { send } = cluster.get(index);
       return {

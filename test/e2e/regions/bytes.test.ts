@@ -46,6 +46,7 @@ await testAcrossSites(import.meta.url, {
   async 'keys and pages of the journal are read in the region of the client'(t) {
     const cluster = await RegionalCluster.start(t, { sites: 'abc', roundTrips: regionRoundTrips });
     const { network, servers } = cluster;
+    await cluster.get(0).send('PUT', '/v1/kv/key', 'value');
     const journalBytes = await cluster.fill(20);
     const near = cluster.get(2);
     await cluster.waitForJournal(near);

@@ -51,7 +51,8 @@ await testAcrossSites(import.meta.url, {
     } finally {
       await Promise.all([store.stop(), journal.stop()]);
     }
-    t.like(store.history.getVerdict(20_000_000), { type: 'linearizable' });
+    const verdict = store.history.getVerdict(20_000_000);
+    t.is(verdict.type, 'linearizable', JSON.stringify(verdict));
     t.true((await cluster.view(cluster.get(2))).term > 1);
   },
 });
