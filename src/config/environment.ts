@@ -152,6 +152,12 @@ function createSettingReader(
   };
 }
 
+/** Returns the names of the settings that come from `.env`, which may mean them for the application. */
+export function listEnvFileSettings(path: string, environment: Environment): string[] {
+  const variables = readEnvFile(join(dirname(path), '.env'), settingNames);
+  return settingNames.filter(name => variables.get(name) && !environment[name]);
+}
+
 /**
  * Lines of `.env` that look like settings but do not have the effect they suggest. They are not
  * errors because other programs may share the file: `DEBUG=express:*`, for example.

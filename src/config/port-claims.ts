@@ -23,6 +23,7 @@ import type { LoadedConfiguration } from './load-configuration.ts';
 const claimSchema = z.object({
   pid: z.int().positive(),
   clusterName: z.string(),
+  path: z.string(),
   project: z.string(),
   dataRoot: z.string(),
 });
@@ -71,12 +72,30 @@ export function assertOwnPorts(configuration: LoadedConfiguration): void {
   }
 }
 
+/**
+ * Describes the `dev` that has one of the configured ports, unless it runs with this configuration.
+ * A client would be refused there, or would use that cluster's data.
+ */
+export function describeOtherClaim(configuration: LoadedConfiguration): string | undefined {
+  for (const [id, node] of listLocalServers(configuration)) {
+    const claim = readClaim(toClaimPath(node.port));
+    if (claim === undefined || !isInForce(claim)) continue;
+    if (claim.path === realpathSync.native(configuration.path)) continue;
+    return (
+      `${formatAddress(node)}, the address of ${id}, serves the cluster of ${claim.path} ("dev", ` +
+      `process ${claim.pid}); pass that file to --config, or change the ports in ${configuration.path}`
+    );
+  }
+  return undefined;
+}
+
 const describeProject = ({
   clusterName,
   path,
   dataRoot,
 }: LoadedConfiguration): Omit<Claim, 'pid'> => ({
   clusterName,
+  path: realpathSync.native(path),
   project: realpathSync.native(dirname(path)),
   dataRoot: realpathSync.native(dataRoot),
 });

@@ -112,6 +112,7 @@ test.serial(
     await t.throwsAsync(blog.cli('client', `${dev.port}`), refusal);
     t.throws(() => connect({ config: join(blog.folder, file) }), refusal);
     t.regex(await script.cli('kv', 'GET', 'user'), /Ada/, 'a project without data is a client');
+    await script.start('status').waitFor(/note: .* serves the cluster of \S+shop.cluster-conf/);
 
     await dev.stop('SIGTERM');
     await (await blog.startDev()).waitFor(/Ctrl-C/);
@@ -119,13 +120,33 @@ test.serial(
   },
 );
 
-test.serial('git sees no data that server and restore create in a project', async t => {
+test.serial(
+  'git sees no data that server, restore and a continuous backup create in a project',
+  async t => {
+    const project = new DevProject(t, 'shop', firstPort);
+    project.write(file, plainConfiguration);
+    await project.start('server', 'n0').waitFor(/election won/);
+    await project.cli('backup', 'shop.backup');
+    await project.cli('restore', 'shop.backup', '--data-dir', 'restored');
+    await project.cli('backup', 'backups/');
+    await project.cli('restore', 'backups/', '--data-dir', 'restored-again');
+    t.deepEqual(project.listUntrackedFiles(), [file, 'shop.backup']);
+  },
+);
+
+test.serial('dev names the settings from .env, and the flags for a secured cluster', async t => {
   const project = new DevProject(t, 'shop', firstPort);
   project.write(file, plainConfiguration);
-  await project.start('server', 'n0').waitFor(/election won/);
-  await project.cli('backup', 'shop.backup');
-  await project.cli('restore', 'shop.backup', '--data-dir', 'restored');
-  t.deepEqual(project.listUntrackedFiles(), [file, 'shop.backup']);
+  project.write('.env', 'LOG_PATH=app.log\nMAIL=1\n');
+  const dev = await project.startDev('--secure');
+  await dev.waitFor(/using LOG_PATH from \.env/);
+  await dev.waitFor(/CLI +--config \S+secure\.json --token-file secure.admin\.token/);
+  await project.start('status').waitFor(/serves the cluster of \S+secure\.json/);
+  const flags = ['--config', secureFile, '--token-file', 'secure/admin.token'];
+  await project.start('backup', 'shop.backup', ...flags).waitFor(/keep it out of git/);
+  await t.throwsAsync(project.cli('backup', 'missing/shop.backup', ...flags), {
+    message: /create its folder first/,
+  });
 });
 
 test.serial('init and member add refuse a name that differs from another only in case', async t => {

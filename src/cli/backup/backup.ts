@@ -20,6 +20,7 @@ import {
 import type { ClientOptions } from '../support/access.ts';
 import { isExpectedError } from '../support/fail.ts';
 import { print, printNotice } from '../support/print.ts';
+import { isInWorkingTree } from '../support/project-folders.ts';
 import { type BackupSource, withBackupSource } from './backup-source.ts';
 
 export type BackupOptions = ClientOptions & {
@@ -89,6 +90,8 @@ export async function saveBackup(
   await read(save).catch(error => {
     throw asStartupError(error, path);
   });
+  if (!isPiped && isInWorkingTree(dirname(path)))
+    printNotice(`note: ${path} contains every secret of the cluster; keep it out of git`);
 }
 
 function removeAbandonedParts(path: string): void {
@@ -176,5 +179,6 @@ function asStartupError(error: unknown, path: string): unknown {
   }
   const { code } = error as NodeJS.ErrnoException;
   if (typeof code !== 'string') return error;
-  return new StartupError(`${path} cannot be written (${code}); choose another path`);
+  const advice = code === 'ENOENT' ? 'create its folder first' : 'choose another path';
+  return new StartupError(`${path} cannot be written (${code}); ${advice}`);
 }

@@ -42,7 +42,8 @@ export async function putEntries(file: string | undefined, options: PutOptions):
 
 function selectInput(file: string | undefined): Input {
   if (file === undefined || file === '-') {
-    if (process.stdin.isTTY) printNotice('Enter JSON objects, and end with Ctrl-D.');
+    const endKeys = process.platform === 'win32' ? 'Ctrl-Z and Enter' : 'Ctrl-D';
+    if (process.stdin.isTTY) printNotice(`Enter JSON objects, and end with ${endKeys}.`);
     return { name: 'stdin', sizeBytes: undefined, open: () => process.stdin };
   }
   let stats: Stats;

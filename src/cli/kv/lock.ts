@@ -107,6 +107,8 @@ async function runWhileHeld(
   [program = '', ...args]: readonly string[],
 ): Promise<number> {
   const env = { ...process.env, LOCK_NAME: lock.name, LOCK_TOKEN: String(lock.token) };
+  if (process.platform === 'win32' && /\.(cmd|bat)$/i.test(program))
+    throw new StartupError(`${program} cannot be started directly; put "cmd /c" before it`);
   const child = spawn(program, args, { stdio: 'inherit', env });
   const exitCodePromise = new Promise<number>((resolve, reject) => {
     child.once('error', ({ message }) => {

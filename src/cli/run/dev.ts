@@ -7,8 +7,9 @@ import { formatHealth } from '../../client/cluster/health.ts';
 import { createGatewayListenError } from '../../common/errors/listen-errors.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
+import { listEnvFileSettings } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import { claimPorts } from '../../config/port-claims.ts';
+import { claimPorts, describeOtherClaim } from '../../config/port-claims.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import type { FaultInjector } from '../../gateway/console/fault-injector.ts';
 import {
@@ -25,7 +26,7 @@ import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { createDataFolders } from './data-folders.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
-import { formatFirstWrite } from './first-write.ts';
+import { formatAccessFlags, formatFirstWrite } from './first-write.ts';
 import { LocalFaults } from './local-faults.ts';
 import { reconcileAsServer } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
@@ -62,6 +63,8 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   await loadMachines(options.machine);
   const configuration = await prepareConfiguration(options, text => log.log('info', text));
   for (const warning of configuration.warnings) log.log('warn', warning);
+  const envSettings = listEnvFileSettings(configuration.path, process.env);
+  if (envSettings.length > 0) log.log('info', `using ${envSettings.join(', ')} from .env`);
   const local = { ...configuration, dataRoot: resolve(options.dataDir ?? configuration.dataRoot) };
   if (options.isPortGiven) await requireFreePort(options.port);
   createDataFolders(local);
@@ -165,7 +168,9 @@ async function waitForOwnServers(
     // A server retries its port for a while, in case the other cluster is shutting down.
     if (isStarting || isCancelled()) continue;
     if (conflict !== undefined) throw conflict;
-    if (servers.haveAllExited) throw new StartupError('all servers have exited; see their output');
+    if (!servers.haveAllExited) continue;
+    const cause = describeOtherClaim(configuration) ?? 'see their output';
+    throw new StartupError(`all servers have exited; ${cause}`);
   }
 }
 
@@ -220,7 +225,7 @@ const formatEtcdEndpoints = (firstPort: number, count: number): string =>
   Array.from({ length: count }, (_, index) => `${host}:${firstPort + index}`).join(',');
 
 function printWelcome(
-  { clusterName, dataRoot, security, nodes }: LoadedConfiguration,
+  { clusterName, dataRoot, security, nodes, path }: LoadedConfiguration,
   { port, client }: RunningGateway,
   { dataDir, etcd }: DevOptions,
   { tookMs, health }: { readonly tookMs: number; readonly health: ClusterView },
@@ -243,6 +248,7 @@ function printWelcome(
     '',
     `  open   ${pc.cyan(`${url}/ui`)}    the web console`,
     `  try    ${formatFirstWrite(url, isSecured ? security : undefined)}`,
+    ...(isSecured ? [`  CLI    ${formatAccessFlags(path, security)}`] : []),
     '  stop   Ctrl-C',
     '',
   ];

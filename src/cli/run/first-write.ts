@@ -13,7 +13,7 @@ const entries = `'[{"hello":"world"}]'`;
 export function formatFirstWrite(url: string, security: SecuritySettings | undefined): string {
   const files = security && {
     ca: quotePath(caFile(security.tls)),
-    token: quotePath(join(dirname(security.tls), 'admin.token')),
+    token: quoteTokenPath(security),
   };
   // Windows PowerShell has another `curl`, and drops the double quotes in a program's arguments.
   if (process.platform === 'win32') {
@@ -25,5 +25,12 @@ export function formatFirstWrite(url: string, security: SecuritySettings | undef
     : '';
   return `curl -s${flags} ${url}/put_all -H 'content-type: application/json' -d ${entries}`;
 }
+
+/** Formats the flags that other commands need for a secured cluster. */
+export const formatAccessFlags = (configurationPath: string, security: SecuritySettings): string =>
+  `--config ${quotePath(configurationPath)} --token-file ${quoteTokenPath(security)}`;
+
+const quoteTokenPath = ({ tls }: SecuritySettings): string =>
+  quotePath(join(dirname(tls), 'admin.token'));
 
 const quotePath = (path: string): string => quoteForShell(relative('.', path));

@@ -74,7 +74,10 @@ function resolveAddresses(
 /** Loads the configuration. For a pod of a StatefulSet, that may wait for Kubernetes. */
 async function loadServerConfiguration({ config, name, dataDir }: ServeOptions) {
   const file = loadConfiguration(resolve(config));
-  if (file.workloads !== undefined) assertPosixPlatform(`"workloads" in ${file.path}`);
+  if (file.workloads !== undefined)
+    assertPosixPlatform(
+      `running services, which "workloads" in ${file.path} or GATEWAY_PORT or GOSSIP_RAFT_WORKLOADS in the environment or in .env enable,`,
+    );
   const nodeId = name ?? file.ownServer ?? throwMissingName(file);
   const dataRoot = dataDir === undefined ? file.dataRoot : resolve(dataDir);
   // On Linux, clusters of earlier releases may have such names.

@@ -25,9 +25,13 @@ export async function showStatus(options: ClientOptions): Promise<void> {
   printSummary(status);
   print('');
   const header = ['SERVER', 'ADDRESS', 'ROLE', 'PULLS FROM', 'APPLIED', 'LAG', 'VERSION'];
+  const hasZones = status.members.some(({ zone }) => zone);
   printTable([
-    header.map(text => ({ text, style: colors.dim })),
-    ...status.members.map(member => toRow(member, status)),
+    [...header, ...(hasZones ? ['ZONE'] : [])].map(text => ({ text, style: colors.dim })),
+    ...status.members.map(member => [
+      ...toRow(member, status),
+      ...(hasZones ? [member.zone || '-'] : []),
+    ]),
   ]);
   if (status.health !== 'GREEN') print('\nRun "gossip-raft doctor" for causes and remedies.');
 }

@@ -27,5 +27,5 @@ export function ignoreInProject(path: string): void {
   }
 }
 
-const isInWorkingTree = (path: string): boolean =>
+export const isInWorkingTree = (path: string): boolean =>
   existsSync(join(path, '.git')) || (dirname(path) !== path && isInWorkingTree(dirname(path)));

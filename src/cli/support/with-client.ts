@@ -7,11 +7,12 @@ import { EncodeError } from '../../common/codec/byte-writer.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import { assertOwnPorts } from '../../config/port-claims.ts';
+import { assertOwnPorts, describeOtherClaim } from '../../config/port-claims.ts';
 import type { Identity } from '../../security/identity.ts';
 import { type ClientOptions, readAccessOptions, tokenAdvice } from './access.ts';
 import { type Connected, discoverCluster } from './discover-cluster.ts';
 import { Gateway } from './gateway.ts';
+import { printNotice } from './print.ts';
 
 type Certificate = { readonly identity: Identity };
 
@@ -35,6 +36,8 @@ export async function openClient(
   }
   const configuration = loadConfiguration(path);
   assertOwnPorts(configuration);
+  const otherClaim = describeOtherClaim(configuration);
+  if (otherClaim !== undefined) printNotice(`note: ${otherClaim}`);
   const access = certificate ?? readAccessOptions(options);
   const client = createClusterClient(configuration, { connectsAtOnce: false, ...access });
   return { client, configuration };

@@ -458,8 +458,8 @@ export class CommandPipeline {
     streams.listen({
       onReply: reply => this.#onReply(reply),
       onAck: reply => this.#onAck(reply),
-      onProgress: () => {
-        this.#stallDetector.recordProgress();
+      onProgress: sizeBytes => {
+        this.#stallDetector.recordProgress(sizeBytes);
         this.#flush();
       },
       onDisconnect: hint => this.#reconnect(hint),

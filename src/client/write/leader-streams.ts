@@ -14,7 +14,7 @@ export type LeaderListener = {
   /** Called with acknowledgements. An empty reply is a keep-alive. */
   onAck(reply: AckReply): void;
   /** Called when a chunk of the current write has been flushed. */
-  onProgress(): void;
+  onProgress(sizeBytes: number): void;
   /** Called once, when the server loses leadership or becomes unreachable. */
   onDisconnect(leaderHint: string | undefined): void;
 };
@@ -111,9 +111,10 @@ export class LeaderStreams {
         this.#unsentMessages = undefined;
         return;
       }
-      this.#writer.write(next.value, estimateBytes(next.value), () => {
+      const sizeBytes = estimateBytes(next.value);
+      this.#writer.write(next.value, sizeBytes, () => {
         this.#flush();
-        this.#listener?.onProgress();
+        this.#listener?.onProgress(sizeBytes);
       });
     }
   }

@@ -136,6 +136,13 @@ export const clusterConditions = {
     remedy: 'Spread the voters over three or more zones, with fewer than half of them in each.',
     isAdvisory: true,
   },
+  zoneDoubtful: {
+    check: 'quorum',
+    severity: 'warning',
+    summary: "A server's zone is missing or probably wrong",
+    remedy: 'Correct "zone" in the configuration file of each such server. No restart is needed.',
+    isAdvisory: true,
+  },
   settingsDiffer: {
     check: 'configuration',
     severity: 'warning',

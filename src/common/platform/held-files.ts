@@ -54,5 +54,6 @@ export async function retryWhileHeld<Result>(operation: () => Promise<Result>): 
   }
 }
 
-const isHeld = (error: unknown): boolean =>
+/** Whether an operation may have failed because another program has its file open. */
+export const isHeld = (error: unknown): boolean =>
   process.platform === 'win32' && heldCodes.includes((error as NodeJS.ErrnoException).code);

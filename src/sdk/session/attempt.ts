@@ -13,6 +13,8 @@ export type Attempt = {
   readonly staysNear?: boolean;
   /** While a response keeps arriving, the attempt may outlast `timeoutMs`, up to this duration. */
   readonly arrivalMaxMs?: number;
+  /** A large request may lengthen `timeoutMs` up to this duration. */
+  readonly uploadMaxMs?: number;
   /** Allows the attempt to share a request with concurrent ones. */
   readonly isShareable?: boolean;
   /** Without a response by then, other requests go to the next endpoint. This one runs on. */

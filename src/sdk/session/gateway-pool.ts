@@ -5,6 +5,7 @@ import { repeatAloneStatus } from '../../api/core/shared-calls.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { AbortScope, onAbort } from '../../common/platform/abort.ts';
 import { system, type Timer } from '../../common/platform/system.ts';
+import { getTransferAllowanceMs } from '../../common/transfer-time.ts';
 import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
@@ -190,11 +191,12 @@ export class GatewayPool implements Endpoints {
     attempt: Attempt,
   ): Promise<{ readonly body: object; readonly text: string }> {
     const { method, path, body = null, contentType = 'application/json', expects } = request;
-    const { timeoutMs, waitMs = 0, signal, idempotencyKey } = attempt;
+    const { waitMs = 0, signal, idempotencyKey } = attempt;
+    const timeoutMs = allowForUpload(attempt, body?.length ?? 0);
     const headers = {
       'x-gossip-raft': '1',
       ...request.headers,
-      'x-deadline-ms': String(computeDeadlineMs(request, attempt)),
+      'x-deadline-ms': String(computeDeadlineMs(request, { ...attempt, timeoutMs })),
       ...(body !== null && { 'content-type': contentType }),
       ...(idempotencyKey !== undefined && { 'idempotency-key': idempotencyKey }),
     };
@@ -350,6 +352,13 @@ export class GatewayPool implements Endpoints {
     if (error.code !== 'overloaded') used.abort(error);
   }
 }
+
+/** A retry of a large write would send it again, behind the first copy. */
+const allowForUpload = ({ timeoutMs, uploadMaxMs = 0 }: Attempt, sizeBytes: number): number =>
+  Math.max(
+    timeoutMs,
+    Math.floor(Math.min(uploadMaxMs, timeoutMs + getTransferAllowanceMs(sizeBytes))),
+  );
 
 const computeDeadlineMs = (
   { deadlineMaxMs = gatewayDeadlineMaxMs }: GatewayRequest,

@@ -146,6 +146,8 @@ class RetryPolicy {
       idempotencyKey,
       prefersLeader: isWrite && !isLast,
       arrivalMaxMs: isWrite ? 0 : remainingMs,
+      // Another endpoint must still have time if this one is hung.
+      uploadMaxMs: remainingMs / Math.min(2, this.#transport.endpointCount),
       // A retry travels alone, so it succeeds even if the shared request was the problem.
       isShareable: this.#failures === 0 && !isLast && waitMs === 0 && !this.#call.isUrgent,
     };

@@ -1,3 +1,4 @@
+import { isHeld } from '../../common/platform/held-files.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 
 const messagesByErrorCode: Readonly<Record<string, string>> = {
@@ -16,6 +17,7 @@ export function formatDiskError(error: Error, location: string): string {
     );
   }
   const { code } = error as NodeJS.ErrnoException;
-  const reason = messagesByErrorCode[code ?? ''] ?? `${error.message}; check the disk`;
+  const advice = isHeld(error) ? 'close any program that has the file open' : 'check the disk';
+  const reason = messagesByErrorCode[code ?? ''] ?? `${error.message}; ${advice}`;
   return `cannot write to ${location}: ${reason}. No acknowledged write was lost`;
 }

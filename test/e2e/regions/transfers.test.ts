@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 import { mebibyte } from '../../../src/common/types.ts';
+import { createClient } from '../../../src/sdk/client.ts';
 import { until } from '../../fixtures/until.ts';
 import { createEvent, createEvents, RegionalCluster } from '../../regions/cluster.ts';
 import { testAcrossSites } from '../../regions/declare-tests.ts';
@@ -57,6 +58,34 @@ await testAcrossSites(import.meta.url, {
       (await Promise.all(replies)).map(({ count }) => count),
       [10_000, 10_000, 1],
     );
+  },
+
+  async 'a write of 8 MB crosses a link of 20 Mbit/s once'(t) {
+    const cluster = await RegionalCluster.start(t, { sites: 'aaaBB', roundTrips: { ab: 1 } });
+    const { network } = cluster;
+    await network.setLink('ab', { roundTripMs: 200, mbitPerSecond: 20 });
+    const events = createEvents(40_000);
+    const retries: unknown[] = [];
+    const endpoints = [cluster.get(4).url, cluster.get(3).url];
+    const client = createClient({
+      endpoints,
+      timeoutMs: 60_000,
+      onRetry: error => retries.push(error),
+    });
+    t.teardown(() => client.close());
+    const writes = [
+      () => callJson(cluster.get(4).send, 'POST', '/put_all', events),
+      () => client.log.append(events),
+    ];
+    for (const write of writes) {
+      const bytes = await network.countBytes(async () => {
+        await write();
+        await cluster.waitForJournal(cluster.get(4));
+      });
+      // The compressed entries come back too.
+      t.true(bytes < 2 * JSON.stringify(events).length, String(bytes));
+    }
+    t.deepEqual(retries, []);
   },
 
   async 'a joining server downloads the journal from its own region'(t) {

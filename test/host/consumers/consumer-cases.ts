@@ -107,7 +107,10 @@ export const consumerCases: readonly Case[] = [
       const context = {
         ...server.sources,
         clock: { monotonicNow: () => 0 } as never,
-        requests: { onAdvance: () => () => undefined } as never,
+        requests: {
+          onAdvance: () => () => undefined,
+          awaitCommits: () => () => undefined,
+        } as never,
       };
       const check = async (from: number, history = '0') => {
         const request = { consumers: [{ ...consumer, from, history }], waitMs: 0 };

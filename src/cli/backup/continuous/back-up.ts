@@ -1,12 +1,14 @@
+import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
 import { CorruptFileError } from '../../../storage/fs/frames.ts';
 import { printJson, printNotice, printResult } from '../../support/print.ts';
+import { ignoreInProject } from '../../support/project-folders.ts';
 import { stopOnSignal } from '../../support/stop-on-signal.ts';
 import { type BackupOptions, recordCompletion } from '../backup.ts';
 import { followCluster, stoppedEarlyError } from './follow.ts';
-import { openStore } from './open-store.ts';
+import { isFolderTarget, openStore } from './open-store.ts';
 import { defaultMaxAgeMs } from './retry-limit.ts';
 import { openSource } from './source.ts';
 import { updateTarget } from './target-writer.ts';
@@ -26,6 +28,7 @@ export async function backUpToTarget(target: string, options: TargetOptions): Pr
     );
   const store = await openStore(target);
   const source = await openSource(options);
+  if (isFolderTarget(target)) ignoreInProject(resolve(target));
   const stopper = new AbortController();
   const task = { source, store, keepMs, signal: stopper.signal };
   try {

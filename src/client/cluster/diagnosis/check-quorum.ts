@@ -3,7 +3,7 @@ import { describeWrongDirectory } from '../../../common/conditions/wrong-directo
 import { quorumSize } from '../../../consensus/state/quorum.ts';
 import type { ClusterView } from '../cluster-view.ts';
 import { isEstablished, isReplaying, type MemberView } from '../member-view.ts';
-import { groupServers } from '../server-groups.ts';
+import { findZoneProblems } from './check-zones.ts';
 import { type Check, error, type Finding, warning } from './finding.ts';
 
 /** Checks that there is a leader with a quorum, and that every member takes part. */
@@ -14,7 +14,7 @@ export const checkQuorum: Check = view => {
   return {
     findings: [
       ...findQuorumLoss(view, voters),
-      ...findVitalZones(voters),
+      ...findZoneProblems(members),
       ...members.flatMap(member => findMemberProblems(member, leader)),
       ...changes.map(change =>
         warning(
@@ -54,24 +54,6 @@ function findQuorumLoss(
       : 'An election takes a few seconds. If this persists, fix the other findings and read the ' +
         'server logs.';
   return [error('noQuorum', missing, cause, remedy)];
-}
-
-/** Finds the zones without which the other voters are no majority, if there are several zones. */
-function findVitalZones(voters: readonly MemberView[]): Finding[] {
-  const zones = groupServers(voters.map(({ id, fact }) => [id, fact?.zone]));
-  if (zones.size < 2) return [];
-  const needed = quorumSize(voters.length);
-  return [...zones]
-    .filter(([, ids]) => voters.length - ids.length < needed)
-    .map(([zone, ids]) =>
-      warning(
-        'zoneNeededForQuorum',
-        ids,
-        `zone ${JSON.stringify(zone)} has ${ids.length} of the ${voters.length} voters, so the ` +
-          'cluster stops if that zone is lost',
-        conditionRegistry.zoneNeededForQuorum.remedy,
-      ),
-    );
 }
 
 function findMemberProblems(member: MemberView, leader: string | undefined): Finding[] {

@@ -7,6 +7,7 @@ import type { BodyLimit } from '../../../api/core/request-body.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { finishUpload } from '../../../common/memory/count-upload.ts';
 import { paceUpload } from '../../../common/memory/pace-upload.ts';
+import { getTransferAllowanceMs } from '../../../common/transfer-time.ts';
 import type { Exchange } from '../exchange.ts';
 import { holdForRequest } from '../request-buffers.ts';
 import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
@@ -94,6 +95,7 @@ async function readToEnd(
   try {
     const bytes = await rawBody(stream, options);
     finishUpload(holder, bytes.length);
+    if (!isExplicit) state.endsAtMs = (state.endsAtMs ?? 0) + getTransferAllowanceMs(bytes.length);
     return bytes;
   } catch (error) {
     holder.close();
