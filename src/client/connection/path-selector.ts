@@ -14,6 +14,11 @@ const returnIntervalMs = 2000;
 /** A change of path interrupts calls, so a link that comes and goes must not cause one each time. */
 const returnProbes = 3;
 
+/** A chunk of this size leaves the process only on a path that works. */
+const uploadMinBytes = 128 * 1024;
+/** The kernel may need this long to send the rest of an upload, and probes wait behind that. */
+const uploadDrainMs = 4000;
+
 /** Moves the channels of a server to relays while it is out of reach, and back when it is not. */
 export class PathSelector {
   /** The server's response to the probe that chose the current path. */
@@ -26,6 +31,7 @@ export class PathSelector {
   readonly #probing = new Set<Channel>();
   #returnTimer: Timer | undefined;
   #isClosed = false;
+  #uploadingUntilMs = 0;
 
   constructor(pool: ChannelPool, access: ChannelAccess) {
     this.#pool = pool;
@@ -37,8 +43,14 @@ export class PathSelector {
     return this.#pool.relays;
   }
 
+  /** Keeps the path while an upload moves on it, because a change would start that again. */
+  recordSent(sizeBytes: number): void {
+    if (sizeBytes >= uploadMinBytes) this.#uploadingUntilMs = system.now() + uploadDrainMs;
+  }
+
   /** Changes to a path if the server responds there first. A server that is only slow keeps its path. */
   async tryPath(relays: Relays): Promise<void> {
+    if (system.now() < this.#uploadingUntilMs) return;
     const key = relays.map(({ id }) => id).join();
     if (system.now() < (this.#nextProbeMs.get(key) ?? 0)) return;
     this.#nextProbeMs.set(key, Number.POSITIVE_INFINITY);

@@ -459,7 +459,8 @@ export class CommandPipeline {
       onReply: reply => this.#onReply(reply),
       onAck: reply => this.#onAck(reply),
       onProgress: sizeBytes => {
-        this.#stallDetector.recordProgress(sizeBytes);
+        this.#stallDetector.recordProgress();
+        connection.path.recordSent(sizeBytes);
         this.#flush();
       },
       onDisconnect: hint => this.#reconnect(hint),

@@ -2,9 +2,6 @@ import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { system, type Timer } from '../../common/platform/system.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 
-/** Chunks of this size fill the buffers in front of a dead machine at once. */
-const unambiguousBytes = 128 * 1024;
-
 /**
  * Detects a leader that stops responding (paused, partitioned or powered off) while commands are
  * pending. If no data moves in either direction, the connection is dropped. Outgoing progress alone
@@ -40,10 +37,8 @@ export class StallDetector {
   }
 
   /** Records that outgoing data was flushed. */
-  recordProgress(sizeBytes: number): void {
+  recordProgress(): void {
     this.#progressTimer?.refresh();
-    // A search's probe would wait behind the upload, and the move to a relay would restart that.
-    if (sizeBytes >= unambiguousBytes) this.#responseTimer?.refresh();
   }
 
   stop(): void {

@@ -47,7 +47,7 @@ const zoneBonusMs = 60;
 const lastResortCostMs = 1000;
 /** How many possible sources a follower in a large cluster probes at a time. */
 const probedSourcesMax = 2;
-/** How long a snapshot from another zone waits for a nearer source, in election timeouts. */
+/** How long a follower waits for a source in its own zone, in election timeouts. */
 const nearSourceElectionTimeouts = 3;
 
 export type SourceChoice = { readonly source: NodeId; readonly reason: SourceReason };
@@ -295,7 +295,8 @@ export function dropIdleSource(replica: Replica, step: StepContext): void {
   const commitsWithoutUs = leaderFact.commit.index > log.lastIndex;
   const minWaitMs = commitsWithoutUs ? linkTimeoutMs(timings) : timings.heartbeatIntervalMs;
   const waitMs = getPullTimeoutMs(replica, pullStream.source, minWaitMs, step.now);
-  const isIdle = step.now - pullStream.stalledAt > waitMs;
+  const isIdle =
+    step.now - pullStream.stalledAt > Math.max(waitMs, getNeighbourPatienceMs(replica, step.now));
   if (isIdle && isSourceAvailable(replica, leader, step.now))
     dropSource(replica, step, 'sourceBehind');
 }
@@ -344,7 +345,25 @@ function detectSourceFault(replica: Replica, now: MonotonicMs): SourceReason | u
   pullStream.stalledAt ??= now;
   // The follower just below a broken link moves first, and its subtree need not move at all.
   const hops = usesTree(replica) ? Math.max(2, pullStream.path.length) : 1;
-  return now - pullStream.stalledAt > hops * waitMs ? 'sourceBehind' : undefined;
+  const stallMaxMs = Math.max(hops * waitMs, getNeighbourPatienceMs(replica, now));
+  return now - pullStream.stalledAt > stallMaxMs ? 'sourceBehind' : undefined;
+}
+
+/**
+ * Returns how long to wait for a source in our zone that lacks the committed entries too. They may
+ * be crossing a slow link, which a second copy would only slow down further.
+ */
+function getNeighbourPatienceMs(replica: Replica, now: MonotonicMs): number {
+  const { pulling, facts, log, pendingCommit, timings } = replica;
+  const source = pulling.stream && facts.get(pulling.stream.source)?.fact;
+  const isWaitingToo =
+    source?.source !== undefined &&
+    source.last.index <= log.lastIndex &&
+    pendingCommit.index > log.lastIndex &&
+    sharesZone(replica, source.owner) === true &&
+    isDistant(replica, source.source) &&
+    isLinkUp(replica, source.owner, now);
+  return isWaitingToo ? nearSourceElectionTimeouts * timings.electionTimeoutMs : 0;
 }
 
 const isAnyPeerAhead = (replica: Replica): boolean => {

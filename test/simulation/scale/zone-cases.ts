@@ -181,6 +181,18 @@ export const zoneCases: readonly Case[] = [
     },
   },
   {
+    title: 'a follower stays with a neighbour whose entries are late, unless they stay away',
+    async run() {
+      const { cluster, getSource } = await startSites({ sites: 'aaacc', roundTrips: regions });
+      assert.ok(await cluster.run(15_000, () => getSource('n4') === 'n3'));
+      for (const id of ['n0', 'n1', 'n2'])
+        cluster.env.network.setDropsEntries(id as NodeId, 'n3' as NodeId, true);
+      startWriter(cluster);
+      assert.ok(!(await cluster.run(2500, () => getSource('n4') !== 'n3')));
+      assert.ok(await cluster.run(3000, () => getSource('n4') === 'n0'));
+    },
+  },
+  {
     title: 'facts are relayed only while a link is down',
     async run() {
       const { cluster } = await startSites({ sites: 'aabbc', roundTrips: zones });
