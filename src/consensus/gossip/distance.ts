@@ -7,7 +7,9 @@ import type { Fact, NodeId } from '../state/types.ts';
  */
 
 /** Servers without a `zone` that are closer than this count as being in the same one. */
-export const zoneRoundTripMs = 20;
+const zoneRoundTripMs = 20;
+/** Ends the growth of a path while sources form a cycle, or if a peer is wrong. */
+const pathMaxMs = 60_000;
 
 /** Compares the peer's `zone` with ours. Returns undefined unless both servers have one. */
 export function sharesZone({ ownFact, facts }: Replica, peer: NodeId): boolean | undefined {
@@ -48,11 +50,8 @@ export const getPathMs = (replica: Replica, source: Fact): number =>
 export function getOwnPathMs(replica: Replica): number | undefined {
   const { stream } = replica.pulling;
   const source = stream && replica.facts.get(stream.source)?.fact;
-  // The limit ends the growth of the sum while sources form a cycle, or if a peer is wrong.
   return source && Math.min(pathMaxMs, Math.max(1, Math.round(getPathMs(replica, source))));
 }
-
-const pathMaxMs = 60_000;
 
 /** Whether entries would reach us clearly later through the source than from the leader. */
 export function isDetour(replica: Replica, source: Fact): boolean {

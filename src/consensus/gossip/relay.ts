@@ -11,8 +11,8 @@ import { isSearching } from './contacts.ts';
  * all changes would make messages grow with the cluster. A large cluster relays at once only what
  * others act on, and refreshes the rest a few at a time along the replication tree. A small cluster
  * relays routine changes only while a server lacks a link or a leader, and never in a batch of
- * entries. Withholding a fact is equivalent to
- * losing a message, so no safety rule depends on this choice.
+ * entries. Withholding a fact is equivalent to losing a message, so no safety rule depends on
+ * this choice.
  */
 
 /**
