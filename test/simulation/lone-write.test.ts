@@ -110,8 +110,8 @@ test('writes that are 25 ms apart need no commit notices', async t => {
 
 test('an isolated write adds a delayed commit notice per follower', async t => {
   const costs = await (await CountedCluster.start()).measureCosts(55);
-  // With gaps this long, most samples also include facts and timers of periodic gossip.
-  t.deepEqual(costs, { messages: 6, notices: 2, facts: 8, timers: 4, syncs: 3 });
+  // With gaps this long, most samples also include a timer of periodic gossip.
+  t.deepEqual(costs, { messages: 6, notices: 2, facts: 6, timers: 4, syncs: 3 });
 });
 
 test('a follower with a waiter costs one more message per write', async t => {

@@ -66,13 +66,13 @@ const brokenDownloadCase = {
   async run(): Promise<void> {
     const subject = await IndexedArchive.create();
     const { archive } = subject;
-    // Each log entry has two batches.
+    // Each log entry has two batches. Nothing shows that the third is complete when the source fails.
     const batches = times(10, at => ({
       ...{ index: (at >> 1) + 1, term: 1, wallMs: 1, firstSeq: at + 1, count: 1 },
       data: Buffer.from(`[${at}]`),
     }));
     const journal = { throughIndex: 5, lastSeq: 10, floor: floorAt(1) };
-    const download = interrupt(batches.slice(0, 5));
+    const download = interrupt(batches.slice(0, 6));
     await assert.rejects(archive.receive({ ...journal, batches: download }), /^Error: interrupted/);
     assert.deepEqual([archive.lastSeq, archive.throughIndex], [4, 2]);
     assert.ok(!subject.disk.paths().some(path => path.endsWith(temporaryName)));
