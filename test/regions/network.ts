@@ -114,10 +114,16 @@ export class Network {
 
   /** Returns the IP bytes that pass between sites during `work`, less `idleBytesPerMs`. */
   async countBytes(work: () => Promise<unknown>, idleBytesPerMs = 0): Promise<number> {
-    const [before, startMs] = [await this.#command('count'), performance.now()];
+    const countAll = async (): Promise<number> =>
+      (await this.#command('count')).reduce((sum, bytes) => sum + bytes, 0);
+    const [before, startMs] = [await countAll(), performance.now()];
     await work();
-    const bytes = (await this.#command('count')) - before;
-    return bytes - idleBytesPerMs * (performance.now() - startMs);
+    return (await countAll()) - before - idleBytesPerMs * (performance.now() - startMs);
+  }
+
+  /** Returns the IP bytes that have left a site so far. */
+  async countOutgoingBytes(site: string): Promise<number> {
+    return (await this.#command('count'))[sites.indexOf(site)] ?? 0;
   }
 
   /** Adds the host `nN`, where N counts from 0. */
@@ -143,11 +149,11 @@ export class Network {
     return host;
   }
 
-  async #command(line: string): Promise<number> {
+  async #command(line: string): Promise<number[]> {
     this.#router.stdin?.write(`${line}\n`);
     const { done, value } = await this.#replies.next();
     if (done) throw new Error('the router has exited');
-    return Number(value);
+    return value.trim().split(' ').map(Number);
   }
 
   async #close(): Promise<void> {

@@ -3,7 +3,7 @@
 //
 // Each line of input gets one line of output:
 //   link FROM TO DELAY_SECONDS BYTES_PER_SECOND LOSS   sets one direction between two sites
-//   count                                              prints the bytes that have left their site
+//   count                                              prints the bytes that have left each site
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <linux/if_tun.h>
@@ -37,7 +37,7 @@ typedef struct {
 static Link links[SITE_COUNT][SITE_COUNT];
 // The first element is the standard input.
 static struct pollfd inputs[DEVICE_COUNT];
-static long crossing_bytes;
+static long outgoing_bytes[SITE_COUNT];
 
 static double read_clock(void) {
   struct timespec time;
@@ -57,7 +57,7 @@ static bool enqueue(Packet *packet) {
   if (queued > 2 * link->delay && queued > QUEUE_MIN_SECONDS) return false;
   link->busy_until = (queued > 0 ? link->busy_until : now) + packet->size / link->rate;
   packet->arrives_at = link->busy_until + link->delay;
-  if (ip[SOURCE_SITE] != ip[TARGET_SITE]) crossing_bytes += packet->size;
+  if (ip[SOURCE_SITE] != ip[TARGET_SITE]) outgoing_bytes[ip[SOURCE_SITE]] += packet->size;
   if (link->head) link->tail->next = packet;
   else link->head = packet;
   link->tail = packet;
@@ -101,7 +101,8 @@ static void run_command(void) {
     links[from][to].rate = rate;
     links[from][to].loss = loss;
   }
-  printf("%ld\n", crossing_bytes);
+  for (int site = 0; site < SITE_COUNT; site++) printf("%ld ", outgoing_bytes[site]);
+  puts("");
   fflush(stdout);
 }
 

@@ -78,12 +78,13 @@ await testAcrossSites(import.meta.url, {
       () => client.log.append(events),
     ];
     for (const write of writes) {
-      const bytes = await network.countBytes(async () => {
-        await write();
-        await cluster.waitForJournal(cluster.get(4));
-      });
-      // The compressed entries come back too.
-      t.true(bytes < 2 * JSON.stringify(events).length, String(bytes));
+      const before = await network.countOutgoingBytes('b');
+      await write();
+      await cluster.waitForJournal(cluster.get(4));
+      const copies =
+        ((await network.countOutgoingBytes('b')) - before) / JSON.stringify(events).length;
+      t.log(`${copies.toFixed(2)} copies`);
+      t.true(copies < 1.5);
     }
     t.deepEqual(retries, []);
   },
