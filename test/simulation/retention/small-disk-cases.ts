@@ -206,8 +206,7 @@ export const smallDiskCases: readonly Case[] = [
       const { id } = getLeader();
       cluster.cut(id, other.id);
       await fixture.run(3000);
-      cluster.env.network.unblock(id, other.id);
-      cluster.env.network.unblock(other.id, id);
+      cluster.heal(id, other.id);
       assert(await fixture.run(10_000, () => (cluster.leader?.commit.term ?? 0) > term));
       small.start();
       await fixture.assertCatchesUp();

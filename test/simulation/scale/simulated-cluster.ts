@@ -190,7 +190,7 @@ export class SimulatedCluster {
     this.env.network.block(b, a);
   }
 
-  mend(a: NodeId, b: NodeId): void {
+  heal(a: NodeId, b: NodeId): void {
     this.env.network.unblock(a, b);
     this.env.network.unblock(b, a);
   }

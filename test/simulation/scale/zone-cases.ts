@@ -105,7 +105,7 @@ const downloadsNearby = (title: string, layout: Layout): Case => ({
     returning.start();
     const getDonor = (): NodeId | undefined => returning.replica?.pulling.fetchingFrom;
     await cluster.run(800, () => getDonor() !== undefined);
-    for (const { id } of neighbours) cluster.mend(id, returning.id);
+    for (const { id } of neighbours) cluster.heal(id, returning.id);
     assert.ok(await cluster.run(5000, () => getDonor() !== undefined));
     assert.equal(getSite(getDonor() ?? ''), getSite(returning.id));
   },
@@ -202,7 +202,7 @@ export const zoneCases: readonly Case[] = [
       cluster.cut('n1' as NodeId, 'n4' as NodeId);
       await cluster.run(600);
       assert.ok(countRelayed(await cluster.record(1000)) > 200);
-      cluster.mend('n1' as NodeId, 'n4' as NodeId);
+      cluster.heal('n1' as NodeId, 'n4' as NodeId);
       await cluster.run(2000);
       assert.ok(countRelayed(await cluster.record(5000)) <= 60);
     },
