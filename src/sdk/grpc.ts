@@ -14,6 +14,6 @@ export {
 } from '../client/kv/key-helpers.ts';
 export { TextKeys } from '../client/kv/text-keys.ts';
 export { GrpcBullTransport } from './bullmq/grpc-transport.ts';
-export { GrpcTransport } from './client/grpc-transport.ts';
+export { GrpcTransport } from './client/transport/grpc-transport.ts';
 export { connect } from './connect.ts';
 export { GrpcBackend } from './jobs/backend/grpc-backend.ts';

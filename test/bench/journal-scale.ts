@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
-import type { LogReadOptions } from '../../src/sdk/client/journal-entries.ts';
+import type { LogReadOptions } from '../../src/sdk/client/journal/journal-entries.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { entriesPerStream, FilledJournal, toStreamName } from './filled-journal.ts';

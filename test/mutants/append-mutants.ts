@@ -15,36 +15,40 @@ export const appendMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'appends: a call passes a waiting one',
-    inFile('sdk/client/appends/append-queue.ts', 'blocked.add(stream);', ''),
+    inFile('sdk/client/journal/appends/append-queue.ts', 'blocked.add(stream);', ''),
   ),
   clientMutant(
     'appends: returned calls keep the order of their responses',
-    inFile('sdk/client/appends/append-queue.ts', 'this.#hasReturnedCalls = true;', ''),
+    inFile('sdk/client/journal/appends/append-queue.ts', 'this.#hasReturnedCalls = true;', ''),
   ),
   mutant(
     'appends: a group follows one that has no ID',
-    inFile('sdk/client/appends/append-queue.ts', ' || last.link.batchId === undefined', ''),
+    inFile('sdk/client/journal/appends/append-queue.ts', ' || last.link.batchId === undefined', ''),
   ),
   clientMutant(
     'appends: a group forgets one of two predecessors',
-    inFile('sdk/client/appends/append-queue.ts', ' && !followsOther(newest, lane)', ''),
+    inFile('sdk/client/journal/appends/append-queue.ts', ' && !followsOther(newest, lane)', ''),
   ),
   mutant(
     'appends: a call loses its fence in a group',
-    inFile('sdk/client/appends/append-group.ts', 'call.guard === first.guard', 'true'),
+    inFile('sdk/client/journal/appends/append-group.ts', 'call.guard === first.guard', 'true'),
   ),
   mutant(
     'appends: an old server gets a group before its predecessor',
-    inFile('sdk/client/appends/group-sender.ts', 'if (follows === undefined) {', 'if (body) {'),
+    inFile(
+      'sdk/client/journal/appends/group-sender.ts',
+      'if (follows === undefined) {',
+      'if (body) {',
+    ),
   ),
   mutant(
     'appends: traces split a group for a cluster that misreads several batches',
-    inFile('sdk/client/appends/group-sender.ts', 'group.calls.length > 1', 'false'),
+    inFile('sdk/client/journal/appends/group-sender.ts', 'group.calls.length > 1', 'false'),
   ),
   mutant(
     'appends: a refused retry hides a lost attempt',
     inFile(
-      'sdk/client/appends/group-sender.ts',
+      'sdk/client/journal/appends/group-sender.ts',
       "predecessor?.failure === 'rejected'",
       'predecessor',
     ),
@@ -59,16 +63,16 @@ export const appendMutants: readonly Mutant[] = [
   ),
   mutant(
     'appends: a replayed group vouches for its predecessor',
-    inFile('sdk/client/appends/group-sender.ts', 'result.batch === link.batchId', 'true'),
+    inFile('sdk/client/journal/appends/group-sender.ts', 'result.batch === link.batchId', 'true'),
   ),
   mutant(
     'appends: a condition fails before its predecessor has arrived',
-    inFile('sdk/client/appends/group-sender.ts', "isEarly ? 'overtook' : error", 'error'),
+    inFile('sdk/client/journal/appends/group-sender.ts', "isEarly ? 'overtook' : error", 'error'),
   ),
   mutant(
     'appends: a conflict hides a lost attempt with the same key',
     inFile(
-      'sdk/client/appends/group-sender.ts',
+      'sdk/client/journal/appends/group-sender.ts',
       'isInDoubt && idempotencyKey !== undefined',
       'false',
     ),

@@ -3,7 +3,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const clientMutant = withFocus('gateway');
 
 const retry = 'sdk/session/retry.ts';
-const keeper = 'sdk/client/lease-keeper.ts';
+const keeper = 'sdk/client/leases/lease-keeper.ts';
 
 /** Mutants of `createClient` and of the journal stream that it reads. */
 export const clientMutants: readonly Mutant[] = [
@@ -37,7 +37,7 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'createClient: a watch delivers part of a revision, and repeats it after a reconnect',
-    inFile('sdk/client/http-transport.ts', 'if (position === through) yield', 'yield'),
+    inFile('sdk/client/transport/http-transport.ts', 'if (position === through) yield', 'yield'),
   ),
   clientMutant(
     'createClient: a lease is counted from the response to its renewal',
@@ -45,15 +45,15 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'createClient: a lock counts as held although the event loop was blocked past its TTL',
-    inFile('sdk/client/locks.ts', 'keeper.checkExpiry();', ''),
+    inFile('sdk/client/leases/locks.ts', 'keeper.checkExpiry();', ''),
   ),
   clientMutant(
     'createClient: two requests for a lock share a holder name',
-    inFile('sdk/client/acquire-lock.ts', 'createHolderId(request.holder)', 'request.holder'),
+    inFile('sdk/client/leases/acquire-lock.ts', 'createHolderId(request.holder)', 'request.holder'),
   ),
   clientMutant(
     'createClient: an observer goes back to an earlier leader',
-    inFile('sdk/client/lock-holders.ts', 'revision < last.revision', 'revision < 0'),
+    inFile('sdk/client/leases/lock-holders.ts', 'revision < last.revision', 'revision < 0'),
   ),
   clientMutant(
     'createClient: a redirect takes the token to another origin',
@@ -73,6 +73,6 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'client transactions: a list is shortened beside a write',
-    inFile('sdk/client/transaction-fallback.ts', ' || !isReadOnly', ''),
+    inFile('sdk/client/transactions/transaction-fallback.ts', ' || !isReadOnly', ''),
   ),
 ];

@@ -3,7 +3,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const nearMutant = withFocus('regions');
 
 const pages = 'client/read/read-journal.ts';
-const consumer = 'sdk/client/consumer.ts';
+const consumer = 'sdk/client/consumers/consumer.ts';
 const withoutIndex = inFile(
   pages,
   '{ appliedIndex: minIndex, consistency }',
@@ -55,7 +55,11 @@ export const nearReadMutants: readonly Mutant[] = [
   ),
   nearMutant(
     'near consumers: untilCaughtUp takes its end from a follower',
-    inFile('sdk/client/cluster-position.ts', 'from: next }', 'from: next, mayLag: true }'),
+    inFile(
+      'sdk/client/consumers/cluster-position.ts',
+      'from: next }',
+      'from: next, mayLag: true }',
+    ),
   ),
   nearMutant(
     'near consumers: a page that ends before the position moves it back',

@@ -31,20 +31,24 @@ export const promiseMutants: readonly Mutant[] = [
   ),
   mutant(
     'clients: a consumer stores its position after a handler has left its batch',
-    inFile('sdk/client/handler-runner.ts', '!hasFinished && commits.length === 0', 'false'),
+    inFile(
+      'sdk/client/consumers/handler-runner.ts',
+      '!hasFinished && commits.length === 0',
+      'false',
+    ),
   ),
   mutant(
     "clients: a consumer skips the entries that the application's database has lost",
     inFile(
-      'sdk/client/application-position.ts',
+      'sdk/client/consumers/application-position.ts',
       'return { next, from: next, history };',
       'return { next, from: Math.max(next, storedNext), history };',
     ),
   ),
   mutant(
     'clients: a holder that renews late relies on its lock beyond the TTL',
-    inFile('sdk/client/lease-keeper.ts', 'renewalShare = 0.2', 'renewalShare = 2'),
-    inFile('sdk/client/lease-keeper.ts', 'validShare = 0.8', 'validShare = 3'),
+    inFile('sdk/client/leases/lease-keeper.ts', 'renewalShare = 0.2', 'renewalShare = 2'),
+    inFile('sdk/client/leases/lease-keeper.ts', 'validShare = 0.8', 'validShare = 3'),
   ),
   withFocus('cutClient')(
     'clients: a client that is cut off from the leader tries no relay',

@@ -26,11 +26,11 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'scan: the pages come from two histories',
-    inFile('sdk/client/journal-scan.ts', 'history = page.history;', ''),
+    inFile('sdk/client/journal/journal-scan.ts', 'history = page.history;', ''),
   ),
   mutant(
     'scan: a stream that is deleted between two pages passes for complete',
-    inFile('sdk/client/journal-scan.ts', 'page !== firstPage', 'false'),
+    inFile('sdk/client/journal/journal-scan.ts', 'page !== firstPage', 'false'),
   ),
   mutant(
     'after: a deleted stream counts as unchanged',
@@ -58,35 +58,39 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'after: only the first page of a scan is checked',
-    inFile('sdk/client/journal-scan.ts', '{ after: from - 1 }', '{ from, after: undefined }'),
+    inFile(
+      'sdk/client/journal/journal-scan.ts',
+      '{ after: from - 1 }',
+      '{ from, after: undefined }',
+    ),
   ),
   mutant(
     'rebuild: a consumer without a filter reports no loss',
-    inFile('sdk/client/rebuild-check.ts', 'entryCount < checkedSeq', 'false'),
+    inFile('sdk/client/consumers/rebuild-check.ts', 'entryCount < checkedSeq', 'false'),
   ),
   mutant(
     'rebuild: only the first batch is checked',
-    inFile('sdk/client/rebuild-check.ts', 'findPageEnd(batch) > rebuild.lastSeq', 'true'),
+    inFile('sdk/client/consumers/rebuild-check.ts', 'findPageEnd(batch) > rebuild.lastSeq', 'true'),
   ),
   mutant(
     'rebuild: the batches that were read ahead hide a loss',
     inFile(
-      'sdk/client/read-ahead.ts',
+      'sdk/client/consumers/read-ahead.ts',
       '{ ...page, entries',
       '{ ...page, truncated: false, entries',
     ),
   ),
   mutant(
     "consumers: the application's position is accepted after a restore has taken it back",
-    inFile('sdk/client/application-position.ts', 'from: next, history,', 'from: next,'),
+    inFile('sdk/client/consumers/application-position.ts', 'from: next, history,', 'from: next,'),
   ),
   mutant(
     'read-ahead: a consumer gets entries that were trimmed before its commit',
-    inFile('sdk/client/read-ahead.ts', ' && this.#epoch === previousEpoch', ''),
+    inFile('sdk/client/consumers/read-ahead.ts', ' && this.#epoch === previousEpoch', ''),
   ),
   mutant(
     'read-ahead: a consumer gets entries that its handler trimmed after the commit',
-    inFile('sdk/client/read-ahead.ts', 'this.#confirmation === confirmation', 'false'),
+    inFile('sdk/client/consumers/read-ahead.ts', 'this.#confirmation === confirmation', 'false'),
   ),
   mutant(
     "read-ahead: the journal's epoch ignores trims of streams",
@@ -94,7 +98,7 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'read-ahead: a consumer ignores that it was moved',
-    inFile('sdk/client/read-ahead.ts', 'from !== this.#from || ', ''),
+    inFile('sdk/client/consumers/read-ahead.ts', 'from !== this.#from || ', ''),
   ),
   mutant(
     'streams: a trim forgets a stream that still has an entry',

@@ -9,8 +9,8 @@ import { listConsumers } from '../../src/requests/journal-reads.ts';
 import { listRetention } from '../../src/requests/journal-retention.ts';
 import { runTrim } from '../../src/requests/journal-trim.ts';
 import { sendToCluster } from '../../src/requests/send-transaction.ts';
-import { sendPrepared } from '../../src/sdk/client/transaction.ts';
-import type { ClientSession } from '../../src/sdk/client/transport.ts';
+import { sendPrepared } from '../../src/sdk/client/transactions/transaction.ts';
+import type { ClientSession } from '../../src/sdk/client/transport/transport.ts';
 
 const timeoutMs = 1000;
 const refusalMs = 300;

@@ -2,7 +2,7 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { asBuffer } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { joinJsonArray } from '../../common/codec/stored-json.ts';
-import type { AppendResult } from '../../sdk/client/operations.ts';
+import type { AppendResult } from '../../sdk/client/transactions/operations.ts';
 import { isTraceRefused } from '../../sdk/trace-context.ts';
 import type { Api } from '../support/api.ts';
 import { Gateway } from '../support/gateway.ts';

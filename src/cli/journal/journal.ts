@@ -7,8 +7,12 @@ import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import { startPolling } from '../../common/platform/polling.ts';
 import { runToEnd } from '../../common/steps.ts';
-import { followEntries, type TailPosition } from '../../sdk/client/journal-entries.ts';
-import type { ClientSession, EntryPageBody, QueryParameters } from '../../sdk/client/transport.ts';
+import { followEntries, type TailPosition } from '../../sdk/client/journal/journal-entries.ts';
+import type {
+  ClientSession,
+  EntryPageBody,
+  QueryParameters,
+} from '../../sdk/client/transport/transport.ts';
 import { type RequestOptions, Session } from '../../sdk/session/session.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
@@ -124,7 +128,7 @@ async function* reportConnectFailures<Item>(
 }
 
 async function createGrpcSession({ client }: NonNullable<Api['servers']>): Promise<ClientSession> {
-  const { GrpcTransport } = await import('../../sdk/client/grpc-transport.ts');
+  const { GrpcTransport } = await import('../../sdk/client/transport/grpc-transport.ts');
   return new Session(new GrpcTransport(client), {
     timeoutMs: commandTimeoutMs,
     onRetry: undefined,

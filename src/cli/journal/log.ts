@@ -3,7 +3,7 @@ import { logTimeSchema } from '../../api/services/log-period.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import { timerMaxMs } from '../../common/types.ts';
-import type { QueryParameters } from '../../sdk/client/transport.ts';
+import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { printNotice, toJsonLine } from '../support/print.ts';

@@ -13,8 +13,8 @@ import {
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
-import { sendOperation } from '../../sdk/client/transaction.ts';
-import type { ItemBody, QueryParameters } from '../../sdk/client/transport.ts';
+import { sendOperation } from '../../sdk/client/transactions/transaction.ts';
+import type { ItemBody, QueryParameters } from '../../sdk/client/transport/transport.ts';
 import { type Api, createGatewayApi } from '../support/api.ts';
 import type { Gateway } from '../support/gateway.ts';
 import type { Keys } from './kv-commands.ts';

@@ -1,5 +1,5 @@
-import { GrpcTransport } from '../../sdk/client/grpc-transport.ts';
-import type { ClientSession } from '../../sdk/client/transport.ts';
+import { GrpcTransport } from '../../sdk/client/transport/grpc-transport.ts';
+import type { ClientSession } from '../../sdk/client/transport/transport.ts';
 import { Session } from '../../sdk/session/session.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import type { Connected } from '../support/discover-cluster.ts';

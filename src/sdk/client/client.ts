@@ -2,23 +2,23 @@ import { copyOptions } from '../../common/copy-arguments.ts';
 import { guardMethods } from '../../common/errors/surplus-arguments.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { ClusterInfo } from './cluster-status.ts';
-import { Election } from './election.ts';
-import { Journal } from './journal.ts';
-import { KeyValueStore } from './key-value.ts';
-import { Leases } from './leases.ts';
-import { type HeldLock, type LockOptions, Locks, runWithLock } from './locks.ts';
+import { Journal } from './journal/journal.ts';
+import { KeyValueStore } from './keys/key-value.ts';
+import { automaticFormat } from './keys/values.ts';
+import { Election } from './leases/election.ts';
+import { Leases } from './leases/leases.ts';
+import { type HeldLock, type LockOptions, Locks, runWithLock } from './leases/locks.ts';
 import { createMachineClient, type MachineClient } from './machine.ts';
-import type { TxnOperation } from './operations.ts';
 import { Services } from './services.ts';
+import type { TxnOperation } from './transactions/operations.ts';
 import {
   type FencedWriteOptions,
   prepareTransaction,
   runTransaction,
   type TxnArgument,
   type TxnResult,
-} from './transaction.ts';
-import type { ClientSession } from './transport.ts';
-import { automaticFormat } from './values.ts';
+} from './transactions/transaction.ts';
+import type { ClientSession } from './transport/transport.ts';
 
 /**
  * A client from `createClient`. Calls retry across failovers until their deadline, and a write takes

@@ -1,6 +1,6 @@
 import { guardMethods } from '../../common/errors/surplus-arguments.ts';
-import { type CallOptions, checkCallOptions } from './call-options.ts';
-import type { ClientSession, StatusBody } from './transport.ts';
+import { type CallOptions, checkCallOptions } from './arguments/call-options.ts';
+import type { ClientSession, StatusBody } from './transport/transport.ts';
 
 export type MemberStatus = {
   readonly id: string;

@@ -19,11 +19,11 @@ import {
   milliseconds,
   object,
   optional,
-} from './checks.ts';
+} from './arguments/checks.ts';
 import { Client } from './client.ts';
-import { type Connection, withConnection } from './connection.ts';
-import { createHttpTransport } from './http-transport.ts';
-import type { Transport } from './transport.ts';
+import { type Connection, withConnection } from './transport/connection.ts';
+import { createHttpTransport } from './transport/http-transport.ts';
+import type { Transport } from './transport/transport.ts';
 
 type HttpOptions = {
   /**

@@ -1,13 +1,25 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { guardFunction } from '../../common/errors/surplus-arguments.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import { type CallOptions, callFields } from './call-options.ts';
-import { expect, isRecord, json, milliseconds, object, oneOf, optional } from './checks.ts';
-import type { KeyReadOptions } from './key-pages.ts';
-import type { MachineOperation } from './operations.ts';
-import { encodeOperation } from './operations.ts';
-import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
-import type { ClientSession } from './transport.ts';
+import { type CallOptions, callFields } from './arguments/call-options.ts';
+import {
+  expect,
+  isRecord,
+  json,
+  milliseconds,
+  object,
+  oneOf,
+  optional,
+} from './arguments/checks.ts';
+import type { KeyReadOptions } from './keys/key-pages.ts';
+import type { MachineOperation } from './transactions/operations.ts';
+import { encodeOperation } from './transactions/operations.ts';
+import {
+  checkFencedWriteOptions,
+  type FencedWriteOptions,
+  sendOperation,
+} from './transactions/transaction.ts';
+import type { ClientSession } from './transport/transport.ts';
 
 export type MachineQueryOptions = CallOptions &
   Pick<KeyReadOptions, 'consistency' | 'maxStalenessMs'>;

@@ -6,7 +6,7 @@ import {
   checkWriteOptions,
   type WriteOptions,
   writeFields,
-} from './call-options.ts';
+} from './arguments/call-options.ts';
 import {
   boolean,
   integer,
@@ -16,8 +16,8 @@ import {
   object,
   optional,
   pathName,
-} from './checks.ts';
-import type { ClientSession, DeploymentBody, DeploymentChange } from './transport.ts';
+} from './arguments/checks.ts';
+import type { ClientSession, DeploymentBody, DeploymentChange } from './transport/transport.ts';
 
 export type DeployOptions = WriteOptions & {
   /** The name of the deployment. In a file with `ServiceType`, the file's own `name` wins. */

@@ -23,8 +23,8 @@ import {
 } from '../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { jobStates, nameMaxBytes } from '../../machines/jobs/job.ts';
-import { convertibleJson } from '../client/checks.ts';
-import { findConnection } from '../client/connection.ts';
+import { convertibleJson } from '../client/arguments/checks.ts';
+import { findConnection } from '../client/transport/connection.ts';
 import {
   backoffAdvice,
   deduplicationAdvice,

@@ -1,6 +1,6 @@
 import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { system, wait } from '../../common/platform/system.ts';
-import type { ConsumerHandler } from '../../sdk/client/consumer-options.ts';
+import type { ConsumerHandler } from '../../sdk/client/consumers/consumer-options.ts';
 import type { Environment } from '../cluster/environment.ts';
 import { assertInvariant } from '../core/failure.ts';
 import type { ModelJournalEntry } from '../models/journal-data.ts';

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { system, wait } from '../../common/platform/system.ts';
-import type { Transport } from '../../sdk/client/transport.ts';
+import type { Transport } from '../../sdk/client/transport/transport.ts';
 import type { Attempt } from '../../sdk/session/attempt.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';

@@ -1,5 +1,5 @@
 import { onAbort, sleep } from '../../common/platform/abort.ts';
-import type { HeldLock } from '../../sdk/client/locks.ts';
+import type { HeldLock } from '../../sdk/client/leases/locks.ts';
 import type { Environment } from '../cluster/environment.ts';
 import { type Application, getOutcome } from './application.ts';
 

@@ -1,5 +1,5 @@
 import { wait } from '../../common/platform/system.ts';
-import type { ConsumerHandler } from '../../sdk/client/consumer-options.ts';
+import type { ConsumerHandler } from '../../sdk/client/consumers/consumer-options.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { Application } from './application.ts';
 

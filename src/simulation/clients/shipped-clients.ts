@@ -1,8 +1,8 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { NodeId } from '../../common/types.ts';
 import { Client } from '../../sdk/client/client.ts';
-import { GrpcTransport } from '../../sdk/client/grpc-transport.ts';
-import type { Transport } from '../../sdk/client/transport.ts';
+import { GrpcTransport } from '../../sdk/client/transport/grpc-transport.ts';
+import type { Transport } from '../../sdk/client/transport/transport.ts';
 import { Session } from '../../sdk/session/session.ts';
 import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';

@@ -1,6 +1,6 @@
 import { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { Client } from '../../../src/sdk/client/client.ts';
-import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
+import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
 import { createClient } from '../../../src/sdk/client.ts';
 import { Session } from '../../../src/sdk/session/session.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';

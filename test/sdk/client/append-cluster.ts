@@ -3,9 +3,9 @@ import { toTransactResponse } from '../../../src/client/write/transact-response.
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { isAppend } from '../../../src/machines/journal/appends.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
-import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
-import { Journal } from '../../../src/sdk/client/journal.ts';
-import type { Transport } from '../../../src/sdk/client/transport.ts';
+import { Journal } from '../../../src/sdk/client/journal/journal.ts';
+import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
+import type { Transport } from '../../../src/sdk/client/transport/transport.ts';
 import { Session } from '../../../src/sdk/session/session.ts';
 import { LogHarness } from '../../machines/runtime/log-harness.ts';
 

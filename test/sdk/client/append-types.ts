@@ -1,4 +1,4 @@
-import type { Journal } from '../../../src/sdk/client/journal.ts';
+import type { Journal } from '../../../src/sdk/client/journal/journal.ts';
 
 /* Compile-time tests: the build fails if a type changes. Nothing here runs. */
 

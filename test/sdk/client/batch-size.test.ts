@@ -1,5 +1,5 @@
 import test from 'ava';
-import { BatchSize } from '../../../src/sdk/client/batch-size.ts';
+import { BatchSize } from '../../../src/sdk/client/consumers/batch-size.ts';
 
 test('BatchSize seldom retries a size that keeps failing, and recovers once it succeeds', t => {
   const size = new BatchSize(100);

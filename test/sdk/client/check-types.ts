@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { assertArgument, optionsSchema } from '../../../src/common/errors/arguments.ts';
-import { boolean, object } from '../../../src/sdk/client/checks.ts';
-import type { Journal } from '../../../src/sdk/client/journal.ts';
+import { boolean, object } from '../../../src/sdk/client/arguments/checks.ts';
+import type { Journal } from '../../../src/sdk/client/journal/journal.ts';
 
 /* Compile-time tests: the build fails if a type changes. Nothing here runs. */
 

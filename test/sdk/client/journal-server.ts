@@ -10,7 +10,7 @@ import {
 } from '../../../src/host/journal/journal-queries.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { Client } from '../../../src/sdk/client/client.ts';
-import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
+import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
 import { Session } from '../../../src/sdk/session/session.ts';
 import type { JournalFixture } from '../../host/journal/journal-fixture.ts';
 

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
-import { readAfter } from '../../../src/sdk/client/bounded-reads.ts';
-import { createHttpTransport } from '../../../src/sdk/client/http-transport.ts';
+import { readAfter } from '../../../src/sdk/client/transport/bounded-reads.ts';
+import { createHttpTransport } from '../../../src/sdk/client/transport/http-transport.ts';
 import { GatewayPool } from '../../../src/sdk/session/gateway-pool.ts';
 import { until } from '../../fixtures/until.ts';
 import { type MockGateway, respond, withMockGateways } from './mock-gateways.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { nextTurn, replaceSystem } from '../../../src/common/platform/system.ts';
-import type { LogPage } from '../../../src/sdk/client/journal-entries.ts';
-import { type BatchRange, ReadAhead } from '../../../src/sdk/client/read-ahead.ts';
+import { type BatchRange, ReadAhead } from '../../../src/sdk/client/consumers/read-ahead.ts';
+import type { LogPage } from '../../../src/sdk/client/journal/journal-entries.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
 

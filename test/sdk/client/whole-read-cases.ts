@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import { ApplicationPosition } from '../../../src/sdk/client/application-position.ts';
-import type { Batch } from '../../../src/sdk/client/handler-runner.ts';
-import { scanEntries } from '../../../src/sdk/client/journal-scan.ts';
-import type { PositionActions } from '../../../src/sdk/client/position-store.ts';
-import type { ClientSession } from '../../../src/sdk/client/transport.ts';
+import { ApplicationPosition } from '../../../src/sdk/client/consumers/application-position.ts';
+import type { Batch } from '../../../src/sdk/client/consumers/handler-runner.ts';
+import type { PositionActions } from '../../../src/sdk/client/consumers/position-store.ts';
+import { scanEntries } from '../../../src/sdk/client/journal/journal-scan.ts';
+import type { ClientSession } from '../../../src/sdk/client/transport/transport.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 /** A stream of four entries. A restore takes back those after the first. */

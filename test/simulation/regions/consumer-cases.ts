@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
 import { system, wait } from '../../../src/common/platform/system.ts';
 import { waitForConsumers } from '../../../src/requests/consumer-wait.ts';
-import { readAfter } from '../../../src/sdk/client/bounded-reads.ts';
 import type { Client } from '../../../src/sdk/client/client.ts';
-import type { ConsumeOptions, ConsumerHandler } from '../../../src/sdk/client/consumer-options.ts';
-import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
+import type {
+  ConsumeOptions,
+  ConsumerHandler,
+} from '../../../src/sdk/client/consumers/consumer-options.ts';
+import { readAfter } from '../../../src/sdk/client/transport/bounded-reads.ts';
+import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
 import { createSdk } from '../../../src/simulation/clients/shipped-clients.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import {

@@ -3,7 +3,7 @@ import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { system, wait } from '../../../src/common/platform/system.ts';
 import type { NodeId } from '../../../src/common/types.ts';
 import type { Client } from '../../../src/sdk/client/client.ts';
-import { GrpcTransport } from '../../../src/sdk/client/grpc-transport.ts';
+import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
 import { connectShippedClient } from '../../../src/simulation/clients/connect.ts';
 import { createSdk } from '../../../src/simulation/clients/shipped-clients.ts';
 import { withVirtualSystem } from '../../../src/simulation/clients/virtual-system.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ConsumerHandler } from '../../../src/sdk/client/consumer-options.ts';
+import type { ConsumerHandler } from '../../../src/sdk/client/consumers/consumer-options.ts';
 import { until } from '../../fixtures/until.ts';
 import { consumedPrefix } from './journal-model.ts';
 import { repeat, type WorkloadContext } from './workload.ts';

@@ -6,7 +6,7 @@ import type { ClusterClientOptions } from '../../../client/cluster-client.ts';
 import type { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Attempt, JobState } from '../../../machines/jobs/job.ts';
 import type { AdminAction } from '../../../machines/jobs/operations/admin-operations.ts';
-import type { ClientSession } from '../../client/transport.ts';
+import type { ClientSession } from '../../client/transport/transport.ts';
 import type { Access } from '../../http/access-options.ts';
 import type { AdminBackend } from './admin-backend.ts';
 

@@ -1,6 +1,6 @@
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import type { Client } from '../../client/client.ts';
-import { type Connection, findConnection } from '../../client/connection.ts';
+import { type Connection, findConnection } from '../../client/transport/connection.ts';
 import { resolveAccess } from '../../http/access-options.ts';
 import { loadGrpc } from '../../load-grpc.ts';
 import type { BackendAddress, BackendOptions, JobBackend } from './backend.ts';

@@ -51,8 +51,8 @@ import {
   type TransactionResult,
 } from '../../../machines/runtime/transaction.ts';
 import { sendToCluster } from '../../../requests/send-transaction.ts';
-import { GrpcTransport } from '../../client/grpc-transport.ts';
-import type { ClientSession } from '../../client/transport.ts';
+import { GrpcTransport } from '../../client/transport/grpc-transport.ts';
+import type { ClientSession } from '../../client/transport/transport.ts';
 import { Session } from '../../session/session.ts';
 import type { AdminBackend } from './admin-backend.ts';
 import {

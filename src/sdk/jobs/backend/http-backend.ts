@@ -10,7 +10,7 @@ import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
 import { system, wait } from '../../../common/platform/system.ts';
 import type { AdminAction } from '../../../machines/jobs/operations/admin-operations.ts';
-import type { ClientSession } from '../../client/transport.ts';
+import type { ClientSession } from '../../client/transport/transport.ts';
 import type { GatewayRequest } from '../../session/gateway-pool.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { RequestOptions } from '../../session/session.ts';

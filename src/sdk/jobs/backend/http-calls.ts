@@ -6,8 +6,8 @@ import {
 } from '../../../api/calls/route-request.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { onAbort } from '../../../common/platform/abort.ts';
-import { createHttpTransport } from '../../client/http-transport.ts';
-import type { ClientSession } from '../../client/transport.ts';
+import { createHttpTransport } from '../../client/transport/http-transport.ts';
+import type { ClientSession } from '../../client/transport/transport.ts';
 import { GatewayPool, type GatewayRequest } from '../../session/gateway-pool.ts';
 import { type RequestOptions, Session } from '../../session/session.ts';
 import { type BackendOptions, defaultRequestTimeoutMs } from './backend.ts';

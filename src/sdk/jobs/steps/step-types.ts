@@ -1,5 +1,9 @@
-import type { TxnOperation } from '../../client/operations.ts';
-import type { FencedWriteOptions, TxnArgument, TxnResult } from '../../client/transaction.ts';
+import type { TxnOperation } from '../../client/transactions/operations.ts';
+import type {
+  FencedWriteOptions,
+  TxnArgument,
+  TxnResult,
+} from '../../client/transactions/transaction.ts';
 import type { Untyped } from '../../untyped.ts';
 import type { JobOptions } from '../job-options.ts';
 import type { CompleteJob } from '../worker/transactional-completion.ts';

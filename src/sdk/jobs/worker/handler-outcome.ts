@@ -3,7 +3,7 @@ import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import type { ErrorDetails } from '../../../api/jobs/job-notes.ts';
 import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
 import { durationMaxMs, errorMaxBytes, resultMaxBytes } from '../../../machines/jobs/job.ts';
-import { convertibleJson } from '../../client/checks.ts';
+import { convertibleJson } from '../../client/arguments/checks.ts';
 import { isError } from '../../is-error.ts';
 import { PostponeError, RetryError, UnrecoverableError } from '../job.ts';
 import { describeErrorDetails } from './error-details.ts';

@@ -1,8 +1,8 @@
 import { copyOptions } from '../../../common/copy-arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { checkSurplus } from '../../../common/errors/surplus-arguments.ts';
-import { checkOperation, type TxnOperation } from '../../client/operations.ts';
-import { prepareOperation } from '../../client/prepared-transaction.ts';
+import { checkOperation, type TxnOperation } from '../../client/transactions/operations.ts';
+import { prepareOperation } from '../../client/transactions/prepared-transaction.ts';
 import {
   checkFencedWriteOptions,
   type FencedWriteOptions,
@@ -10,7 +10,7 @@ import {
   runTransaction,
   type TxnArgument,
   type TxnResult,
-} from '../../client/transaction.ts';
+} from '../../client/transactions/transaction.ts';
 import type { PatientOptions } from '../../session/patience.ts';
 import type { JobBackend } from '../backend/backend.ts';
 import { toStoredResult } from './handler-outcome.ts';

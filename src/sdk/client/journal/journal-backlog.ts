@@ -1,0 +1,47 @@
+import type { StreamCall } from '../../session/subscription.ts';
+import type { ClientSession } from '../transport/transport.ts';
+import {
+  type EntrySelection,
+  type LogEntry,
+  readPage,
+  type TailPosition,
+} from './journal-entries.ts';
+
+/** A tail reads pages while it is this far behind. A page costs much less than its events. */
+const pageEntries = 2000;
+/** After this time without a page, the event stream takes over. It needs no leader. */
+const pageTimeoutMs = 5000;
+
+export const hasBacklog = ({ from }: TailPosition, last: number): boolean =>
+  from + pageEntries <= last;
+
+/**
+ * Yields the entries that a tail has yet to read, in pages, and advances `position`. It stops near
+ * `last`, or at any failure or restore, which the event stream then reports or outlasts.
+ */
+export async function* readBacklog<Data>(
+  session: ClientSession,
+  selection: EntrySelection & Pick<StreamCall, 'signal'>,
+  position: TailPosition,
+  last: number,
+): AsyncGenerator<readonly LogEntry<Data>[], void> {
+  const { history } = position;
+  const options = { ...selection, history, limit: pageEntries, timeoutMs: pageTimeoutMs };
+  const startRead = (from: number) => ({
+    from,
+    page: readPage<Data>(session, { ...options, from }).catch(() => undefined),
+  });
+  let ahead: ReturnType<typeof startRead> | undefined;
+  let isPredictable = false;
+  while (hasBacklog(position, last) || ahead?.from === position.from) {
+    const read = ahead?.from === position.from ? ahead : startRead(position.from);
+    const expectedNext: number = read.from + pageEntries;
+    // The server builds the next page while this one is parsed.
+    ahead = isPredictable && expectedNext <= last ? startRead(expectedNext) : undefined;
+    const page = await read.page;
+    if (page === undefined || page.history !== history || page.last < last) return;
+    yield page.entries;
+    position.from = page.next ?? page.last + 1;
+    isPredictable = page.next === expectedNext;
+  }
+}

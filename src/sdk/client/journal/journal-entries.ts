@@ -1,0 +1,205 @@
+import { RequestProblem } from '../../../api/core/problem.ts';
+import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import type { StreamFilter } from '../../../common/journal-filter.ts';
+import type { RequestOptions } from '../../session/session.ts';
+import type { StreamCall } from '../../session/subscription.ts';
+import type { CallOptions } from '../arguments/call-options.ts';
+import type { BoundedFields } from '../transport/bounded-reads.ts';
+import type {
+  ClientSession,
+  EntryBody,
+  QueryParameters,
+  TailBatch,
+  Transport,
+} from '../transport/transport.ts';
+
+/* Pages and tails of the journal, for `client.log`, its consumers and the CLI. */
+
+export type JsonObject = Record<string, unknown>;
+
+export type LogEntry<Data = JsonObject> = {
+  /** The sequence number. The entries of all streams together are numbered from 1. Only trims leave gaps. */
+  readonly seq: number;
+  readonly data: Data;
+  readonly stream?: string;
+  /**
+   * When the leader appended the entry, in RFC 3339. Undefined from servers up to 0.6.0. Without a
+   * `stream`, it is not enumerable, so that such an entry equals `{ seq, data }`.
+   */
+  readonly time?: string | undefined;
+  /**
+   * The trace context of the append, if it had one, as headers such as `traceparent`. Like `time`, it
+   * is enumerable only with a `stream`.
+   */
+  readonly trace?: Readonly<Record<string, string>> | undefined;
+};
+
+export type EntrySelection = StreamFilter & {
+  /** Selects the entries from this time on: a date, or a time in RFC 3339. */
+  readonly since?: Date | string | undefined;
+  /** The `history` of the position. The call fails with `restored` if the cluster lacks that entry. */
+  readonly history?: string | undefined;
+};
+
+export type LogReadOptions = CallOptions &
+  EntrySelection & {
+    /** The sequence number to start at. Defaults to the oldest retained entry, or the newest. */
+    readonly from?: number | undefined;
+    /**
+     * Instead of `from`: the last entry of `stream` that you have, as in a snapshot, or 0 for none.
+     * The call fails with `forgotten` if a later entry may be gone, or if the stream was deleted.
+     * Gateways and servers up to 0.9.0 reject this option.
+     */
+    readonly after?: number | undefined;
+    /** The maximum number of entries, up to 10,000. Defaults to 100. A page also ends at 4 MiB. */
+    readonly limit?: number | undefined;
+    /** Selects the entries before this time. */
+    readonly until?: Date | string | undefined;
+    /** `descend` returns the newest entries first. Defaults to `ascend`. */
+    readonly order?: 'ascend' | 'descend' | undefined;
+    /**
+     * `lease` is faster, and linearizable if clocks drift by at most 10%. By default, a page that may
+     * include the newest entry is a `quorum` read. Gateways up to 0.8.0 reject this option.
+     */
+    readonly consistency?: 'lease' | 'quorum' | undefined;
+  };
+
+export type LogPage<Data = JsonObject> = {
+  readonly entries: LogEntry<Data>[];
+  /** The `from` of the next page, or its `after` plus 1. Undefined if no further entry matches. */
+  readonly next: number | undefined;
+  /** The sequence number of the newest entry in the whole journal, or 0 if there is none. */
+  readonly last: number;
+  /** True if the `stream`, or with `prefix` any stream on the page, has lost its first entries. */
+  readonly truncated?: boolean;
+  /** Store it with a sequence number, to detect a restore. Undefined below feature level 15. */
+  readonly history?: string | undefined;
+};
+
+export const formatTime = (time: Date | string | undefined): string | undefined =>
+  typeof time === 'object' ? time.toISOString() : time;
+
+export function decodeEntry<Data>({ seq, data, stream, time, trace }: EntryBody): LogEntry<Data> {
+  if (stream !== undefined)
+    return trace === undefined
+      ? { seq, stream, time, data: data as Data }
+      : { seq, stream, time, trace, data: data as Data };
+  const entry = { seq, data: data as Data };
+  if (trace !== undefined) Object.defineProperty(entry, 'trace', { value: trace, writable: true });
+  return Object.defineProperty(entry, 'time', { value: time, writable: true });
+}
+
+function decodeEntries<Data>(items: readonly EntryBody[]): LogEntry<Data>[] {
+  const entries: LogEntry<Data>[] = [];
+  for (const { seq: firstSeq, count, data: content, stream, time, trace } of items) {
+    let seq = firstSeq;
+    for (const data of count === undefined ? [content] : (content as unknown[]))
+      entries.push(decodeEntry({ seq: seq++, data, stream, time, trace }));
+  }
+  return entries;
+}
+
+export async function readPage<Data>(
+  session: ClientSession,
+  options: LogReadOptions,
+  bounded?: BoundedFields,
+): Promise<LogPage<Data>> {
+  const { from, after, limit, stream, prefix, order, history, consistency } = options;
+  const period = { since: formatTime(options.since), until: formatTime(options.until) };
+  // A gateway that knows histories also knows this parameter.
+  const grouped = history === undefined ? undefined : true;
+  const page = await session.read(options, (transport, attempt) =>
+    transport.readEntries(
+      {
+        from,
+        after,
+        limit,
+        stream,
+        prefix,
+        order,
+        history,
+        grouped,
+        consistency,
+        ...period,
+        ...bounded,
+      },
+      attempt,
+    ),
+  );
+  const { entries, last, next, first_kept: oldest } = page;
+  if (from !== undefined && from < oldest && entries[0]?.seq !== from) {
+    const message = `retention has dropped journal entry ${from}; the oldest entry is ${oldest}`;
+    throw new ClusterError('forgotten', message, { oldest });
+  }
+  return {
+    entries: decodeEntries<Data>(entries),
+    next: next ?? undefined,
+    last,
+    history: page.history,
+    ...(page.truncated && { truncated: true }),
+  };
+}
+
+/** The next entry of a tail, and the history of the entries before it. */
+export type TailPosition = { from: number; history: string | undefined };
+
+/** Yields entries as JSON text, and advances `position`. It reconnects for as long as it takes. */
+export async function* followEntries(
+  session: ClientSession,
+  call: StreamCall & Pick<RequestOptions, 'onRetry'> & { readonly hasConnected?: boolean },
+  filter: QueryParameters,
+  position: TailPosition,
+): AsyncGenerator<TailBatch, void> {
+  let { hasConnected = false } = call;
+  async function* open(transport: Transport): AsyncGenerator<TailBatch, void> {
+    // After its first item, a stream outlasts any outage.
+    if (hasConnected) yield { changes: [], through: 0 };
+    hasConnected = false;
+    yield* openTail(transport, { ...filter, ...position }, call.signal);
+  }
+  for await (const batch of session.follow(call, open)) {
+    position.history = batch.history ?? position.history;
+    yield batch;
+    position.from = Math.max(position.from, batch.through + 1);
+  }
+}
+
+async function* openTail(
+  transport: Transport,
+  query: QueryParameters,
+  signal: AbortSignal,
+): AsyncGenerator<TailBatch, void> {
+  let history: string | undefined;
+  try {
+    for await (const batch of transport.tailEntries(query, signal)) {
+      history ??= batch.history;
+      yield batch;
+    }
+  } catch (error) {
+    // The next connection finds out whether the restore concerns this reader's position.
+    if (history !== undefined && (await isRestore(error, transport, { ...query, history }, signal)))
+      return;
+    if (query['history'] === undefined || !lacksHistories(error)) throw error;
+    yield* transport.tailEntries({ ...query, history: undefined }, signal);
+  }
+}
+
+/** A restored cluster has a new ID, so it first refuses a tail as any other cluster would. */
+async function isRestore(
+  error: unknown,
+  transport: Transport,
+  { stream, prefix, history }: QueryParameters,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!(error instanceof ClusterError)) return false;
+  if (error.code !== 'refused') return error.code === 'restored';
+  for await (const start of transport.tailEntries({ stream, prefix }, signal))
+    return start.history !== history;
+  return false;
+}
+
+/** During an upgrade, a tail can move to a gateway up to 0.6.0. */
+const lacksHistories = (error: unknown): boolean =>
+  error instanceof RequestProblem &&
+  error.code === 'badParameter' &&
+  error.message.includes('"history"');

@@ -1,0 +1,85 @@
+import { warnOnce } from '../../../common/errors/warn-once.ts';
+import {
+  all,
+  boolean,
+  type Check,
+  exclusive,
+  type FieldChecks,
+  integer,
+  isRecord,
+  nonEmptyText,
+  object,
+  oneOf,
+  optional,
+} from '../arguments/checks.ts';
+import { hasKeyOrRange, type KeyRange, rangeFields, selectRange } from '../keys/key-range.ts';
+import { automaticFormat, type Value, type ValueFormat } from '../keys/values.ts';
+
+/** A property of a key. A missing key has the revisions and version 0, and equals no value. */
+export type KeyTest<Type = Value> =
+  | { readonly exists: boolean }
+  | { readonly value: Type }
+  | { readonly revision: number }
+  | { readonly createRevision: number }
+  | { readonly version: number };
+
+/** A test of one key, of every key in a range, or of a lock's fencing token. */
+export type TxnComparison =
+  | (({ readonly key: string } | KeyRange) &
+      KeyTest & {
+        /**
+         * How the stored property compares to the given one. Defaults to `=`. With `<` and `>`, a
+         * `value` that is a number is compared as a number, and any other in byte order.
+         */
+        readonly is?: '=' | '!=' | '<' | '>' | undefined;
+      })
+  | LockComparison;
+
+type LockComparison = { readonly lock: string; readonly token: number };
+
+export const keyTestFields = (format: Pick<ValueFormat<never>, 'check'>): FieldChecks<KeyTest> => ({
+  exists: optional(boolean),
+  value: optional(format.check),
+  revision: optional(integer(0)),
+  createRevision: optional(integer(0)),
+  version: optional(integer(0)),
+});
+export const hasOneTest = exclusive(Object.keys(keyTestFields(automaticFormat)));
+
+const checkKeyComparison = all(
+  object<Exclude<TxnComparison, LockComparison>>({
+    key: optional(nonEmptyText),
+    ...rangeFields,
+    ...keyTestFields(automaticFormat),
+    is: optional(oneOf(['=', '!=', '<', '>'])),
+  }),
+  hasKeyOrRange,
+  hasOneTest,
+);
+const checkLockComparison = object<LockComparison>({ lock: nonEmptyText, token: integer(0) });
+
+export const checkComparison: Check = (value, path) =>
+  (isRecord(value) && 'lock' in value ? checkLockComparison : checkKeyComparison)(value, path);
+
+export function encodeKeyTest<Type>(test: KeyTest<Type>, format: ValueFormat<Type>): object {
+  const { exists, value, revision, createRevision, version } = test as Record<string, unknown>;
+  if (value === undefined) {
+    return { exists, mod_revision: revision, create_revision: createRevision, version };
+  }
+  const { type: _, ...stored } = format.encode(value as Type);
+  return stored;
+}
+
+export function encodeComparison(comparison: TxnComparison): object {
+  if ('lock' in comparison) return comparison;
+  const { key, value } = comparison as { readonly key?: string; readonly value?: unknown };
+  const keys = key === undefined ? selectRange(comparison as KeyRange) : { key };
+  const { is } = comparison;
+  if (typeof value === 'number' && (is === '<' || is === '>')) return { ...keys, value, is };
+  if ((is === '<' || is === '>') && typeof value === 'object' && !ArrayBuffer.isView(value))
+    warnOnce(
+      'object comparison',
+      `"${is}" compares an object or null by its JSON text; for a counter, pass Number(entry.value)`,
+    );
+  return { ...keys, ...encodeKeyTest(comparison, automaticFormat), is };
+}

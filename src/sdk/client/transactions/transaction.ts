@@ -1,0 +1,201 @@
+import { copyOptions } from '../../../common/copy-arguments.ts';
+import { startTimeLimit } from '../../../common/platform/time-limit.ts';
+import type { PatientOptions } from '../../session/patience.ts';
+import { type AddTrace, sendTraced, withoutTrace } from '../../trace-context.ts';
+import { type WriteOptions, writeFields } from '../arguments/call-options.ts';
+import {
+  arrayOf,
+  condition,
+  expect,
+  type FieldChecks,
+  isRecord,
+  object,
+  optional,
+} from '../arguments/checks.ts';
+import type { ClientSession, TransactionResponseBody } from '../transport/transport.ts';
+import { checkComparison, encodeComparison, type TxnComparison } from './comparisons.ts';
+import {
+  checkOperation,
+  decodeResult,
+  type TxnOperation,
+  type TxnOperationResult,
+} from './operations.ts';
+import {
+  type PreparedOperation,
+  type PreparedTransaction,
+  prepareOperation,
+} from './prepared-transaction.ts';
+import { findFallback } from './transaction-fallback.ts';
+
+export type FencedWriteOptions = WriteOptions & {
+  /** A held lock or leadership. Once it is lost, the write is rejected with `staleToken`. */
+  readonly fence?: { readonly name: string; readonly token: number } | undefined;
+};
+
+type Operations = readonly TxnOperation[];
+
+export type TxnRequest<Success extends Operations, Failure extends Operations> = {
+  /** All comparisons must hold for `success` to run. Defaults to none. */
+  readonly compare?: readonly TxnComparison[] | undefined;
+  readonly success?: Success | undefined;
+  /** Runs instead of `success` if a comparison does not hold. */
+  readonly failure?: Failure | undefined;
+};
+
+/** A request as an argument. The unions keep `op` a literal in operations that `map` creates. */
+export type TxnArgument<Success extends Operations, Failure extends Operations> = TxnRequest<
+  Success | Operations,
+  Failure | Operations
+>;
+
+type Results<Branch extends Operations> = {
+  -readonly [Index in keyof Branch]: TxnOperationResult<Branch[Index]>;
+};
+
+/** `results` has one element for each operation of the branch that ran. */
+export type TxnResult<Success extends Operations, Failure extends Operations> = {
+  /** The revision of the keys afterwards. Undefined if no operation involved keys. */
+  readonly revision: number | undefined;
+} & (
+  | { readonly succeeded: true; readonly results: Results<Success> }
+  | { readonly succeeded: false; readonly results: Results<Failure> }
+);
+
+const isFence = (value: unknown): boolean =>
+  isRecord(value) && typeof value['name'] === 'string' && Number.isSafeInteger(value['token']);
+
+export const fencedWriteFields: FieldChecks<FencedWriteOptions> = {
+  ...writeFields,
+  fence: condition(expect('a held lock: { name, token }', isFence), 'pass a held lock'),
+};
+export const checkFencedWriteOptions = object<FencedWriteOptions>(fencedWriteFields);
+
+const checkTransactionRequest = object<TxnRequest<Operations, Operations>>(
+  {
+    compare: optional(arrayOf(checkComparison)),
+    success: optional(arrayOf(checkOperation)),
+    failure: optional(arrayOf(checkOperation)),
+  },
+  Object.fromEntries([
+    ['if', 'use "compare"'],
+    ['then', 'use "success"'],
+    ['else', 'use "failure"'],
+  ]),
+);
+
+export function prepareTransaction(
+  call: string,
+  request: TxnRequest<Operations, Operations>,
+): PreparedTransaction {
+  checkTransactionRequest(request, `${call}: request`);
+  const { compare = [], success = [], failure = [] } = request;
+  return {
+    compare: compare.map(comparison => ({ ...encodeComparison(comparison) })),
+    success: success.map(prepareOperation),
+    failure: failure.map(prepareOperation),
+  };
+}
+
+/** Implements `client.transaction`. */
+export async function runTransaction<Success extends Operations, Failure extends Operations>(
+  session: ClientSession,
+  transaction: PreparedTransaction,
+  options: FencedWriteOptions,
+  patience?: PatientOptions,
+): Promise<TxnResult<Success, Failure>> {
+  checkFencedWriteOptions(options, 'transaction: options');
+  const response = await sendPrepared(
+    session,
+    transaction,
+    patience
+      ? { ...options, ...patience, signal: options.signal ?? patience.signal }
+      : copyOptions(options),
+  );
+  return decodeTransaction(transaction, response);
+}
+
+export function decodeTransaction<Success extends Operations, Failure extends Operations>(
+  transaction: PreparedTransaction,
+  { succeeded, revision, results }: TransactionResponseBody,
+): TxnResult<Success, Failure> {
+  const branch = succeeded ? transaction.success : transaction.failure;
+  return {
+    succeeded,
+    revision: revision ?? undefined,
+    results: branch.map((operation, index) => decodeResult(operation, results[index])),
+  } as TxnResult<Success, Failure>;
+}
+
+export async function sendPrepared(
+  session: ClientSession,
+  transaction: PreparedTransaction,
+  options: SendOptions,
+): Promise<TransactionResponseBody> {
+  const { compare, success, failure } = transaction;
+  const timeLeftMs = startTimeLimit(options.timeoutMs ?? session.timeoutMs);
+  const getFallbackOptions = (): SendOptions => ({ ...options, timeoutMs: timeLeftMs() });
+  let sendCount = 0;
+  const sendWith = (toJobs: AddTrace, toAppends: AddTrace): Promise<TransactionResponseBody> => {
+    const encode = ({ op, body }: PreparedOperation): object => {
+      if (op === 'append') return toAppends([body])[0] as object;
+      return 'jobs' in body ? { ...body, jobs: toJobs(body.jobs as readonly object[]) } : body;
+    };
+    const branches = { success: success.map(encode), failure: failure.map(encode) };
+    const sendOptions = sendCount++ === 0 ? options : getFallbackOptions();
+    return sendTransaction(session, { compare, ...branches }, sendOptions);
+  };
+  // A gateway that refuses the traces of appends may still accept those of jobs.
+  const send = (toJobs: AddTrace): Promise<TransactionResponseBody> =>
+    toJobs !== withoutTrace && [...success, ...failure].some(({ op }) => op === 'append')
+      ? sendTraced(toAppends => sendWith(toJobs, toAppends))
+      : sendWith(toJobs, withoutTrace);
+  try {
+    // The caller may repeat its key in another trace, and the request must then be identical.
+    return await (options.idempotencyKey === undefined ? sendTraced(send) : send(withoutTrace));
+  } catch (error) {
+    // Each fallback removes its own cause, so at most two follow.
+    const fallback = await findFallback(session, transaction, getFallbackOptions(), error);
+    return await sendPrepared(session, fallback, getFallbackOptions());
+  }
+}
+
+/** A transaction whose parts have the shape of `POST /v1/txn`. */
+type EncodedTransaction = {
+  readonly [Part in 'compare' | 'success' | 'failure']?: readonly object[];
+};
+type SendOptions = FencedWriteOptions & Parameters<ClientSession['write']>[0];
+
+export const encodeFence = ({ name, token }: NonNullable<FencedWriteOptions['fence']>): object => ({
+  op: 'guard',
+  lock: name,
+  token,
+});
+
+export function sendTransaction(
+  session: ClientSession,
+  { compare = [], success = [], failure = [] }: EncodedTransaction,
+  options: SendOptions,
+): Promise<TransactionResponseBody> {
+  const { fence } = options;
+  // The guard aborts the whole transaction, so it can come last and leave the positions unchanged.
+  const guard = fence === undefined ? [] : [encodeFence(fence)];
+  // Serialize once, because a retry must be identical even if the caller changes its objects.
+  const body = JSON.stringify({
+    compare,
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
+    then: [...success, ...guard],
+    else: [...failure, ...guard],
+  });
+  return session.write(options, (transport, attempt) => transport.transact(body, attempt));
+}
+
+/** Runs one encoded operation. `decode` states and converts the body of its result. */
+export async function sendOperation<Body, Result>(
+  session: ClientSession,
+  operation: object,
+  options: SendOptions,
+  decode: (body: Body) => Result,
+): Promise<Result> {
+  const { results } = await sendTransaction(session, { success: [operation] }, options);
+  return decode(results[0] as Body);
+}
