@@ -38,12 +38,14 @@ import { WriteScheduler } from './core/write-scheduler.ts';
 import { type CodeLimits, CodeRunner } from './custom/code-runner.ts';
 import { CommandExecutor } from './custom/command-executor.ts';
 import { CustomMachineManager } from './custom/custom-machines.ts';
+import { createMachineQueries } from './custom/queries.ts';
 import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
 import { StateRepair } from './integrity/state-repair.ts';
 import { StateVerifier } from './integrity/state-verifier.ts';
 import { createBullmqScheduler } from './jobs/bullmq-scheduler.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
+import { createJobQueries } from './jobs/overview.ts';
 import { ScheduleLateness } from './jobs/schedule-lateness.ts';
 import { createScheduler } from './jobs/scheduler.ts';
 import { Compactor } from './journal/compactor.ts';
@@ -59,6 +61,7 @@ import {
 import type { JournalRetention } from './retention/journal-retention.ts';
 import { NodeLease } from './services/node-lease.ts';
 import { NodeMonitor } from './services/node-monitor.ts';
+import { createServiceQueries } from './services/queries.ts';
 import { watchServices } from './services/service-conditions.ts';
 import { SpaceReclaimer } from './space-reclaimer.ts';
 import { SkewMonitor } from './time/skew-monitor.ts';
@@ -247,9 +250,14 @@ function createTasks(
     retention,
     proposer,
   ];
-  const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
-  const readers = { dispatcher, meter, runner, ...journal };
-  const queries = new QueryExecutor({ ...context, ...sources, ...readers });
+  const queries = new QueryExecutor(
+    { archive, leases: leaseManager, ...context, ...journal },
+    {
+      ...createJobQueries({ applyLoop: context.applyLoop, dispatcher, meter }),
+      ...createServiceQueries(context, nodeLease, nodeMonitor),
+      ...createMachineQueries(context, customMachines, runner),
+    },
+  );
   const writes = new WriteScheduler(context, options.limits.transactionMaxCost);
   context.conditions.addSource(() =>
     [queries, writes, executor].flatMap(source => source.listConditions()),

@@ -1,20 +1,17 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
 import { CostLimiter, type CostLimits } from '../common/scheduling/cost-limiter.ts';
 import { isSteps } from '../common/steps.ts';
-import { getState } from '../machines/contract/draft.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
-import { customState, isActive } from '../machines/custom/state.ts';
 import { isJustRestored } from '../machines/runtime/apply/restore-jump.ts';
-import { executeQuery, queryCost, startQuery } from '../machines/runtime/query.ts';
+import { queryCost, startQuery } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
-import { listAssignments } from '../machines/services/queries.ts';
-import { servicesSlot } from '../machines/services/state.ts';
 import { awaitConsumers } from './consumers/await-consumers.ts';
 import { ConsumerMonitor } from './consumers/consumer-monitor.ts';
 import { describeCaller, type RequestCaller } from './core/describe-caller.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
 import { logClockNow } from './core/log-time.ts';
+import type { QueryHandlers } from './core/query-handlers.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
 import {
   BusyError,
@@ -22,12 +19,10 @@ import {
   minIndexRejection,
   type ReadRejection,
   rejectIfDiverged,
+  UndecidedError,
 } from './core/rejection.ts';
 import { whenRestoreFinished } from './core/restore-finisher.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
-import type { CodeRunner } from './custom/code-runner.ts';
-import type { CustomMachineManager } from './custom/custom-machines.ts';
-import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
 import {
   listConsumers,
   type SelectRequest,
@@ -45,8 +40,6 @@ import type { EntryDates } from './retention/entry-dates.ts';
 import type { GroupProposer } from './retention/group-proposer.ts';
 import { findAgeLimit } from './retention/journal-limits.ts';
 import { planTrim } from './retention/trim-plan.ts';
-import type { NodeLease } from './services/node-lease.ts';
-import type { NodeMonitor } from './services/node-monitor.ts';
 
 export type ReadOptions = ConsistencyOptions & {
   /** The result must reflect all log entries up to this index. */
@@ -68,25 +61,12 @@ export type QueryReply<Name extends QueryName> =
     }
   | { readonly answer: undefined; readonly refused: ReadRejection };
 
-/**
- * Thrown when a lease keep-alive cannot be answered, because the log entry that extends or expires
- * the lease is not known to be committed. The client retries.
- */
-class UndecidedError extends Error {
-  override readonly name = 'UndecidedError';
-}
-
-type QueryServices = HostContext &
-  OverviewSources & {
-    readonly archive: Archive;
-    readonly dates: EntryDates;
-    readonly groups: Pick<GroupProposer, 'describe'>;
-    readonly leases: LeaseManager;
-    readonly nodeLease: NodeLease;
-    readonly nodeMonitor: NodeMonitor;
-    readonly customMachines: CustomMachineManager;
-    readonly runner: CodeRunner;
-  };
+type QueryServices = HostContext & {
+  readonly archive: Archive;
+  readonly dates: EntryDates;
+  readonly groups: Pick<GroupProposer, 'describe'>;
+  readonly leases: LeaseManager;
+};
 
 const staleDiskReadRejection: ReadRejection = {
   reason: 'tooStale',
@@ -113,6 +93,7 @@ const noTurnRejection: ReadRejection = {
 /** Executes state machine queries at the requested consistency level. */
 export class QueryExecutor {
   readonly #context: QueryServices;
+  readonly #handlers: QueryHandlers;
   readonly #barrier: ReadBarrier;
   readonly #consumers = new ConsumerMonitor({
     getSources: () => this.#journalSources,
@@ -122,8 +103,9 @@ export class QueryExecutor {
   /** Admits expensive reads, also those that the etcd port runs itself. */
   readonly limiter: CostLimiter;
 
-  constructor(context: QueryServices) {
+  constructor(context: QueryServices, handlers: QueryHandlers = {}) {
     this.#context = context;
+    this.#handlers = handlers;
     this.#barrier = new ReadBarrier(context);
     const timers = {
       after: (delayMs: number, run: () => void) => context.timers.after(delayMs, run),
@@ -183,7 +165,11 @@ export class QueryExecutor {
     options: ReadOptions,
     receivedAtMs: number,
   ): Promise<QueryReply<Name>> {
-    let consistency = effectiveConsistency(name, options);
+    const required = this.#handlers[name]?.consistency;
+    let consistency =
+      required === undefined
+        ? effectiveConsistency(name, options)
+        : { ...options, consistency: required };
     if (name === 'leases.keepAlive') {
       const { leases } = query as QueryFields<'leases.keepAlive'>;
       consistency = { ...consistency, canPass: () => this.#context.leases.canRenewEarly(leases) };
@@ -248,32 +234,12 @@ export class QueryExecutor {
     }
     const journalRead = this.#startJournalRead(name, query, withheldPageBytes);
     if (journalRead !== undefined) return journalRead;
-    if (name === 'services.duties') {
-      const assignments = this.#readAssignments(query as QueryFields<'services.duties'>);
-      return () => assignments;
-    }
-    if (name === 'services.ballot') {
-      const { nodeMonitor } = this.#context;
-      return () => nodeMonitor.renewNow().then(() => ({}));
-    }
-    if (name === 'custom.status') {
-      const status = this.#context.customMachines.describeMachines();
-      return () => status;
-    }
-    if (name === 'jobs.activity') {
-      const activity = describeActivity(this.#context, query as QueryFields<'jobs.activity'>);
-      return () => activity;
-    }
-    if (name === 'jobs.workerPage') {
-      const workers = listWorkers(this.#context, query as QueryFields<'jobs.workerPage'>);
-      return () => workers;
-    }
     if (name === 'leases.keepAlive') {
       return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, receivedAtMs);
     }
     try {
-      if (name === 'custom.read')
-        return this.#queryMachine(query as QueryFields<'custom.read'>, waitMaxMs);
+      const handler = this.#handlers[name];
+      if (handler !== undefined) return handler.start(query, { view: this.view(), waitMaxMs });
       const { states } = this.#context.applyLoop.state;
       const started = startQuery(states, name, query, this.view());
       if (!isSteps(started)) return () => started;
@@ -284,27 +250,6 @@ export class QueryExecutor {
         throw error;
       };
     }
-  }
-
-  /** Takes the machine's state now and may run the query later, because that state is immutable. */
-  #queryMachine(query: QueryFields<'custom.read'>, waitMaxMs: number | undefined) {
-    const { customMachines, applyLoop, runner } = this.#context;
-    const { detail, isTransient } = customMachines.checkQuery(query) ?? {};
-    if (detail !== undefined)
-      throw isTransient ? new UndecidedError(detail) : new UpgradingError(detail);
-    const [{ states }, view] = [applyLoop.state, this.view()];
-    const record = customState(states).records.get(query.machine);
-    if (!isActive(record) || record.version < (query.minVersion ?? 0)) {
-      // The query fails before it reaches user code.
-      return () => executeQuery(states, 'custom.read', query, view);
-    }
-    const call = { ...query, context: { nowMs: view.nowMs, wallMs: view.wallMs } };
-    return async (): Promise<QueryResult<'custom.read'>> => {
-      const answer = await runner.queries.run(call, record, waitMaxMs);
-      if (answer === undefined)
-        throw new BusyError('slow state machine code keeps this server busy');
-      return { result: answer.result, failure: answer.failure };
-    };
   }
 
   /**
@@ -330,25 +275,6 @@ export class QueryExecutor {
         }
       }
       return { leases: results };
-    };
-  }
-
-  /**
-   * Reads the service instances assigned to a node together with its lease to run them, so that a
-   * newer lease cannot keep an instance running that has since been reassigned.
-   */
-  #readAssignments({
-    node,
-    standing: status,
-  }: QueryFields<'services.duties'>): QueryResult<'services.duties'> {
-    const { applyLoop, host } = this.#context;
-    const state = getState(applyLoop.state.states, servicesSlot);
-    const isLocalNode = host.view().identity.id === node;
-    if (isLocalNode) this.#context.nodeLease.reportStatus(status);
-    return {
-      duties: isLocalNode ? listAssignments(state, node, applyLoop.state.level) : [],
-      leaseMs: isLocalNode ? this.#context.nodeLease.remainingMs() : 0,
-      changes: state.changes,
     };
   }
 
@@ -414,12 +340,10 @@ export class QueryExecutor {
 }
 
 /**
- * Raises the consistency of queries that need proof of leadership. Only the leader tracks lease
+ * Raises the consistency of a keep-alive to prove leadership. Only the leader tracks lease
  * deadlines, so a keep-alive confirmed by any other server would promise time that does not count.
  */
 function effectiveConsistency(name: QueryName, options: ConsistencyOptions): ConsistencyOptions {
-  // This query exists to force a heartbeat to a quorum: the replies carry each member's load.
-  if (name === 'services.ballot') return { ...options, consistency: 'quorum' };
   const provesLeadership = options.consistency === 'lease' || options.consistency === 'quorum';
   if (name !== 'leases.keepAlive' || provesLeadership) return options;
   return { ...options, consistency: 'lease' };

@@ -1,8 +1,7 @@
-import { isUnsupported } from '../api/jobs/job-notes.ts';
 import type { AppendOperation as Append } from '../api/journal/append-operation.ts';
 import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
 import type { TransactResponse } from '../client/write/transact-response.ts';
-import { ClusterError } from '../common/errors/cluster-error.ts';
+import { ClusterError, isUnsupported } from '../common/errors/cluster-error.ts';
 import { system } from '../common/platform/system.ts';
 import { getTimeLeftMs } from '../common/platform/time-limit.ts';
 import { cheapMaxRows } from '../common/scheduling/cost-limiter.ts';

@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path/posix';
 import test from 'ava';
 import ts from 'typescript';
+import { assemblers, coreModules, exceptions, featurePattern } from './features.ts';
 import { allowedImports } from './modules.ts';
 import { readSources, type Source } from './sources.ts';
 
@@ -57,6 +58,16 @@ test('each module imports only the modules that the import table allows', t => {
     return !allowed.some(directory => isIn(to, directory));
   });
   t.deepEqual(violations, []);
+});
+
+test('the core imports a feature only in the listed files, and each of those needs its row', t => {
+  const listed = [...assemblers, ...Object.keys(exceptions)];
+  const importers = internalImports
+    .filter(({ from }) => coreModules.includes(moduleName(from)) && !featurePattern.test(from))
+    .filter(({ to }) => featurePattern.test(to))
+    .map(({ from }) => from.slice('src/'.length))
+    .map(file => listed.find(path => path.endsWith('/') && file.startsWith(path)) ?? file);
+  t.deepEqual([...new Set(importers)].sort(byName), listed.sort(byName));
 });
 
 test('modules have no import cycles', t => {

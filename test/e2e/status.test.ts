@@ -7,7 +7,7 @@ import test from 'ava';
 import { fetchClusterView } from '../../src/client/cluster/cluster-view.ts';
 import { stopChild } from '../../src/launcher/stop-child.ts';
 import { connect } from '../../src/sdk/client.ts';
-import { reportedQueuesMax } from '../../src/server/rpc/reads/queue-activity.ts';
+import { reportedQueuesMax } from '../../src/server/rpc/jobs/queue-activity.ts';
 import { addJobOperation, txn } from '../fixtures/commands.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';

@@ -99,7 +99,7 @@ export const accessMutants: readonly Mutant[] = [
   accessMutant(
     'RPC access: claims are not checked',
     inFile(
-      'server/rpc/work/claim-access.ts',
+      'server/rpc/jobs/claim-access.ts',
       'authorizeClaim(authContext, principal, request)',
       'undefined',
     ),

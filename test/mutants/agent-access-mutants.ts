@@ -5,7 +5,7 @@ const request = 'orchestrator/proxy/agent-request.ts';
 const tokenLine = 'gateway/services/token-line.ts';
 const operations = 'machines/services/access-operations.ts';
 const execServer = 'orchestrator/exec/exec-server.ts';
-const allowLists = 'server/rpc/allow-lists.ts';
+const allowLists = 'server/rpc/services/allow-lists.ts';
 
 const mutant = (name: string, file: string, from: string, to: string): Mutant =>
   withFocus('agentAccess')(`agent and CLI: ${name}`, inFile(file, from, to));

@@ -19,7 +19,12 @@ export const validationMutants: readonly Mutant[] = [
     "proposedBy: 'leader'",
     "proposedBy: 'client'",
   ),
-  mutant('deployments are trusted', transaction, 'validateDeployment(operation)', 'undefined'),
+  mutant(
+    'deployments are trusted',
+    'server/validation/feature-handlers.ts',
+    '...serviceValidators,',
+    '',
+  ),
   mutant('payloads are trusted', jobs, 'job.payload', 'undefined'),
   mutant('results are trusted', jobs, 'request.result', 'undefined'),
   mutant('cron patterns are trusted', jobs, 'validateTiming(schedule.timing)', 'undefined'),

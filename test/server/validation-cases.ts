@@ -34,6 +34,14 @@ const configure = (queue: string, settings: object) => ({
   settings,
   unset: [],
 });
+const bullJob = (fields: object) => ({
+  ...{ queue: 'q', name: 'n', data: '{}', options: '{}', timestampMs: 0, attempts: 1 },
+  ...{ delayMs: 0, priority: 0, isLifo: false, hasChildren: false, ...fields },
+});
+const stage = (fields: object) => ({
+  ...{ op: 'bullmq.stage', queue: 'q', id: 'flow', index: 0 },
+  jobs: [bullJob(fields)],
+});
 const deploy = (fields: object) => ({
   op: 'services.deploy',
   name: 'shop',
@@ -78,6 +86,9 @@ const invalidCases: readonly (readonly [object, string])[] = [
   [schedule({ timing: { type: 'every', everyMs: 999 } }), 'timing.everyMs'],
   [cron('daily'), 'timing.pattern'],
   [cron('* * * * *', 'Mars/Olympus'), 'timing.timezone'],
+  [{ op: 'bullmq.add', atMs: 0, isFlow: false, jobs: [bullJob({ options: '{,}' })] }, '].options'],
+  [stage({ data: '{' }), '].data is not'],
+  [stage({ queue: 'c/d' }), 'queue is "c/d"'],
   [{ ...deploy({}), name: '../x' }, 'name is "../x"'],
   [deploy({ content: 'services:' }), 'content is not'],
   [deploy({ content: '{}' }), 'content.services is invalid'],
@@ -104,6 +115,7 @@ const validOperations = [
   cron('0 8 * * MON', 'Europe/Rome'),
   settle({ type: 'complete' }),
   configure('a/b', {}),
+  stage({}),
   service({}),
   mount('/data', '/data'),
 ];

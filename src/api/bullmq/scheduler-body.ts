@@ -1,5 +1,5 @@
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import { formatDate } from '../jobs/job-body.ts';
+import { formatDate } from '../core/format-date.ts';
 
 type Scheduler = QueryResult<'bullmq.schedulerPage'>['schedulers'][number];
 

@@ -1,5 +1,5 @@
+import { isUnsupported } from '../../common/errors/cluster-error.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import { isUnsupported } from './job-notes.ts';
 
 export type GroupRules = QueryResult<'jobs.groupRules'>['rules'][number];
 

@@ -3,8 +3,8 @@ import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import { type Attempt, getJobId } from '../../machines/jobs/job.ts';
-import { dateMaxMs } from '../../machines/runtime/input-rules.ts';
 import type { ClaimedJob, QueryResult } from '../../machines/runtime/registry.ts';
+import { formatDate } from '../core/format-date.ts';
 import type { AddResult } from './add-operation.ts';
 import { parseErrorDetails, toTraceBody } from './job-notes.ts';
 import { toRetryPolicyBody } from './retry-policy.ts';
@@ -13,12 +13,6 @@ import { toRetryPolicyBody } from './retry-policy.ts';
 
 type ListedJob = QueryResult<'jobs.list'>['jobs'][number] & NotedJob;
 type JobDetails = NonNullable<QueryResult<'jobs.get'>['found']> & NotedJob;
-
-/**
- * Formats a Unix time in milliseconds as an ISO date, capped at year 9999. Releases up to 0.3.0
- * could store times that `Date` cannot represent.
- */
-export const formatDate = (ms: number): string => new Date(Math.min(ms, dateMaxMs)).toISOString();
 
 const toJobFields = (job: ListedJob) => ({
   id: getJobId(job),

@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { decodeUtf8, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { logLineMaxBytes, logMaxLines } from '../../machines/jobs/job-log.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
+import { formatDate } from '../core/format-date.ts';
 import type { ResultFor } from '../core/operation-result.ts';
-import { formatDate } from './job-body.ts';
 import { jobTokenSchema } from './job-fields.ts';
 import { jobNotFoundProblem, staleTokenProblem } from './job-problems.ts';
 

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import type { ByteString } from '../../common/codec/byte-string.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { traceMaxBytes } from '../../common/trace.ts';
 import { errorDetailsMaxBytes } from '../../machines/jobs/notes.ts';
 import { serializeWithinLimit } from '../core/raw-json.ts';
@@ -53,8 +52,3 @@ function parseStored<Value>(schema: z.ZodType<Value>, json: string): Value | und
     return undefined;
   }
 }
-
-/** Whether the cluster is below a request's feature level, or its server cannot decode it. */
-export const isUnsupported = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  ['level', 'notUnderstood', 'invalidOperation'].includes(error.code);

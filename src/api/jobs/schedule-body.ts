@@ -3,7 +3,8 @@ import { formatJobId } from '../../machines/jobs/job.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { nextOccurrence } from '../../machines/schedules/occurrences.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
-import { formatDate, stringifyWithRaw } from './job-body.ts';
+import { formatDate } from '../core/format-date.ts';
+import { stringifyWithRaw } from './job-body.ts';
 import { toRetryPolicyBody } from './retry-policy.ts';
 
 type Schedule = QueryResult<'schedules.list'>['schedules'][number];

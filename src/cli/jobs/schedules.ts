@@ -1,11 +1,11 @@
 import { RequestProblem, unlessRejected } from '../../api/core/problem.ts';
 import { validateInput } from '../../api/core/validate.ts';
-import { isUnsupported } from '../../api/jobs/job-notes.ts';
 import type { ScheduleBody } from '../../api/jobs/schedule-body.ts';
 import { scheduleSchema } from '../../api/jobs/schedule-fields.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { isUnsupported } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import type { ClientOptions } from '../support/access.ts';

@@ -1,4 +1,4 @@
-import { formatDate } from '../../api/jobs/job-body.ts';
+import { formatDate } from '../../api/core/format-date.ts';
 import { accessGroup } from '../../api/routes/access.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { setReadHeaders } from '../http/read-headers.ts';

@@ -1,6 +1,6 @@
 import { toResultField } from '../../api/custom/call-fields.ts';
 import { machinesGroup } from '../../api/routes/machines.ts';
-import { runMachineQuery } from '../../requests/machine-query.ts';
+import { runMachineQuery } from '../../requests/custom.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';

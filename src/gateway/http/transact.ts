@@ -4,7 +4,6 @@ import { requireApplied } from '../../api/transaction-result.ts';
 import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
 import { mebibyte } from '../../common/types.ts';
-import { jobsPerAddMax } from '../../machines/jobs/add.ts';
 import { isRemedyTransaction } from '../../machines/runtime/quota/remedies.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import {
@@ -12,6 +11,7 @@ import {
   singleOperation,
   type Transaction,
 } from '../../machines/runtime/transaction.ts';
+import { isSlowToEncode } from '../../requests/feature-handlers.ts';
 import { sendToCluster } from '../../requests/send-transaction.ts';
 import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -21,8 +21,8 @@ import { requireTimeLeftMs } from './request-state.ts';
 import { setRoleHeader } from './role-header.ts';
 import type { WriteOptions } from './route.ts';
 
-/** Encoding many jobs waits in line with the parsing of bodies of this size. */
-const manyJobsBytes = mebibyte;
+/** A slow encoding waits in line with the parsing of bodies of this size. */
+const slowEncodingBytes = mebibyte;
 
 /** The result of a transaction that was applied without aborting. */
 export type AppliedTransaction = {
@@ -54,8 +54,8 @@ export async function sendTransaction(
 ): Promise<TransactResponse> {
   const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
   if (refusal !== undefined) throw refusal;
-  const isLarge = hasManyJobs(transaction);
-  if (isLarge) await computeInSlices(ctx, manyJobsBytes, encodeAhead(transaction));
+  const isLarge = isSlowToEncode(transaction);
+  if (isLarge) await computeInSlices(ctx, slowEncodingBytes, encodeAhead(transaction));
   const options: InternalTransactOptions = {
     timeoutMs: isLarge ? Math.min(deadlineMs, requireTimeLeftMs(ctx)) : deadlineMs,
     idempotency,
@@ -69,13 +69,6 @@ export async function sendTransaction(
   setRoleHeader(ctx, context);
   if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;
-}
-
-/** Only jobs are so small and numerous that encoding one body's worth takes longer than a batch. */
-function hasManyJobs({ success, failure }: Transaction): boolean {
-  const addJobs = (sum: number, operation: Operation): number =>
-    sum + ('jobs' in operation ? operation.jobs.length : 0);
-  return failure.reduce(addJobs, success.reduce(addJobs, 0)) > jobsPerAddMax;
 }
 
 /** Sets the log position and idempotency headers. Clients pass the index as a read's `minIndex`. */

@@ -68,3 +68,11 @@ export function rejectIfDiverged({ host }: { readonly host: Host }): ReadRejecti
 export class BusyError extends Error {
   override readonly name = 'BusyError';
 }
+
+/**
+ * Refuses a query whose result depends on an entry that is not known to be committed, such as the
+ * one that extends or expires a lease. The client retries.
+ */
+export class UndecidedError extends Error {
+  override readonly name = 'UndecidedError';
+}

@@ -8,15 +8,31 @@ import { jobsSlot } from '../../machines/jobs/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
+import type { QueryHandlers } from '../core/query-handlers.ts';
 import type { JobDispatcher } from './dispatcher.ts';
 import type { JobMeter } from './metrics.ts';
 
 /* Queries that combine the replicated jobs with what only this server knows. */
 
-export type OverviewSources = Pick<HostContext, 'applyLoop'> & {
+type OverviewSources = Pick<HostContext, 'applyLoop'> & {
   readonly dispatcher: JobDispatcher;
   readonly meter: JobMeter;
 };
+
+export const createJobQueries = (sources: OverviewSources): QueryHandlers => ({
+  'jobs.activity': {
+    start(query) {
+      const activity = describeActivity(sources, query);
+      return () => activity;
+    },
+  },
+  'jobs.workerPage': {
+    start(query) {
+      const workers = listWorkers(sources, query);
+      return () => workers;
+    },
+  },
+});
 
 /** Maximum number of queues listed for one worker. */
 const workerQueuesMax = 32;
@@ -37,7 +53,7 @@ function listIdleBullWorkers({ states, clock }: ReplicatedState, queue: string):
   return [...idle];
 }
 
-export const describeActivity = (
+const describeActivity = (
   { applyLoop, meter, dispatcher }: OverviewSources,
   { queues }: QueryFields<'jobs.activity'>,
 ): QueryResult<'jobs.activity'> => ({
@@ -47,7 +63,7 @@ export const describeActivity = (
   })),
 });
 
-export function listWorkers(
+function listWorkers(
   { applyLoop, dispatcher }: OverviewSources,
   page: QueryFields<'jobs.workerPage'>,
 ): QueryResult<'jobs.workerPage'> {

@@ -1,8 +1,8 @@
 import { decode } from '../../common/codec/codec.ts';
+import { traceCodec } from '../../common/codec/trace-codec.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
 import { type BatchChunk, chunkMaxBatches, takeChunk } from '../../formats/batch-chunks.ts';
 import { type ArchivedBatch, continueAfterBatch, isSelected } from '../../formats/journal-batch.ts';
-import { traceCodec } from '../../machines/jobs/notes.ts';
 import { extendChecksum, extendChecksumByWords } from '../../machines/journal/checksum.ts';
 import type { LogPlace } from '../../machines/journal/position-table.ts';
 import {

@@ -1,7 +1,7 @@
 /*
  * This module holds the pure state machines (keys, leases, journal, jobs and so on). Each
  * implements the contract in this file, and is registered in `runtime/built-in.ts`. The entry point
- * is `applyEntry` in `runtime/replicated-state.ts`. See docs/internals/architecture.md.
+ * is `applyEntry` in `runtime/replicated-state.ts`. See docs/internals/state-machines.md.
  */
 
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';

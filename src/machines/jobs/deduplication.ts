@@ -1,5 +1,6 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
+import { traceCodec } from '../../common/codec/trace-codec.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { mapRows } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
@@ -23,7 +24,6 @@ import {
   deduplicationModeCodec,
 } from './deduplication-table.ts';
 import { durationMaxMs, jobStateCodec, queueNameCodec } from './job.ts';
-import { traceCodec } from './notes.ts';
 import { needsSubmit } from './permissions.ts';
 import { jobsSlot, releaseDeduplicationKey } from './state.ts';
 

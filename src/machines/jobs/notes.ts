@@ -1,14 +1,13 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
-import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
-import { traceMaxBytes } from '../../common/trace.ts';
+import { byteString, count, fields, list, optional } from '../../common/codec/codecs.ts';
+import { traceCodec } from '../../common/codec/trace-codec.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 
 export const errorDetailsMaxBytes = 8 * 1024;
 /** A job keeps the error details of this many attempts. Changing it needs a new feature level. */
 export const errorDetailsKept = 5;
 
-export const traceCodec = text({ min: 1, max: traceMaxBytes });
 /** JSON with an error's stack and causes. */
 export const errorDetailsCodec = byteString({ min: 1, max: errorDetailsMaxBytes });
 

@@ -1,6 +1,7 @@
 import { encode, type ValuesOf } from '../../common/codec/codec.ts';
 import { bytes, count, identifier, optional } from '../../common/codec/codecs.ts';
 import { storedBatchText } from '../../common/codec/stored-json.ts';
+import { traceCodec } from '../../common/codec/trace-codec.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
@@ -9,7 +10,6 @@ import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
-import { traceCodec } from '../jobs/notes.ts';
 import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
 import { findDivergence, historyCodec, type JournalState, journalSlot } from './state.ts';

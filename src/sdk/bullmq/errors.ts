@@ -1,6 +1,5 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { isUnsupported } from '../../api/jobs/job-notes.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { ClusterError, isUnsupported } from '../../common/errors/cluster-error.ts';
 import { isTransient } from '../session/retry.ts';
 import { ConnectionClosedError, RedisQueueBackend } from './bullmq-package.ts';
 

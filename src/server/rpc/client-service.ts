@@ -19,6 +19,8 @@ import {
   wrapServerStream,
   wrapUnary,
 } from './handlers.ts';
+import { createWorkHandler } from './jobs/work.ts';
+import { getWorkStreams } from './jobs/work-streams.ts';
 import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
 import { rulesByPermissionName } from './permissions.ts';
 import { createQueriesHandler } from './reads/queries.ts';
@@ -34,8 +36,6 @@ import {
 } from './rejections.ts';
 import { createRelayHandler } from './relay.ts';
 import { prepareSnapshot, takeSnapshot } from './take-snapshot.ts';
-import { createWorkHandler } from './work/work.ts';
-import { getWorkStreams } from './work/work-streams.ts';
 import { ackEntries } from './writes/ack-entries.ts';
 import { openSession } from './writes/open-session.ts';
 import { putEntries } from './writes/put-entries.ts';

@@ -16,7 +16,7 @@ import { writeCondition } from '../../transport/wire/conditions.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
-import { describeQueues } from './reads/queue-activity.ts';
+import { describeQueues } from './jobs/queue-activity.ts';
 import { getReadiness } from './reads/readiness.ts';
 
 const reportedCallersMax = 1000;

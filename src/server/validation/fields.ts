@@ -1,9 +1,20 @@
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { scanJson } from '../../common/codec/scan-json.ts';
-import { runToEnd, type Steps } from '../../common/steps.ts';
+import { type MaybeSteps, runToEnd, type Steps } from '../../common/steps.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 
 /** A message that starts with the path of the invalid field; undefined if the input is valid. */
 export type Violation = string | undefined;
+
+export type OperationInput<Name extends Operation['op']> = Extract<
+  Operation,
+  { readonly op: Name }
+>;
+
+/** An operation without a validator has no rules beyond those of its encoding. */
+export type Validators = {
+  readonly [Name in Operation['op']]?: (operation: OperationInput<Name>) => MaybeSteps<Violation>;
+};
 
 /** The first violation in a list, prefixed with the path of its element. */
 export function validateEach<Item>(

@@ -1,4 +1,5 @@
 import { cronCalendar, isTimezone } from '../../common/platform/calendar.ts';
+import type { Steps } from '../../common/steps.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
   customIdMaxBytes,
@@ -18,46 +19,67 @@ import {
   retainedJobsMax,
   scheduleIntervalMinMs,
 } from '../../machines/runtime/input-rules.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
-import { invalidValue, type Violation, validateJson } from './fields.ts';
+import {
+  invalidValue,
+  type OperationInput,
+  type Validators,
+  type Violation,
+  validateEach,
+  validateEachInSteps,
+  validateJson,
+} from './fields.ts';
 
-type OperationInput<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
+const validateNewJobs = ({ jobs }: { readonly jobs: readonly NewJob[] }): Steps<Violation> =>
+  validateEachInSteps('jobs', jobs, validateNewJob);
 
-export function validateNewJob(job: NewJob): Violation {
+export const jobValidators: Validators = {
+  'jobs.add': validateNewJobs,
+  'jobs.addDeduplicated': validateNewJobs,
+  'jobs.addTraced': validateNewJobs,
+  'jobs.claim': ({ takers }) => validateEach('takers', takers, validateClaim),
+  'jobs.settle': ({ words }) => validateEachInSteps('words', words, validateSettlement),
+  'jobs.finish': ({ result }) => validateJson('result', result),
+  'jobs.reportSteps': ({ reports }) => validateEachInSteps('reports', reports, validateStepReport),
+  'jobs.finishStep': ({ value }) => validateJson('value', value),
+  'jobs.send': ({ name, data }) => validateStepName(name) ?? validateJson('data', data),
+  'jobs.configure': validateQueueSettings,
+  'jobs.configureGroups': ({ queue }) => validateName('queue', queue),
+  'schedules.put': schedule =>
+    validateName('id', schedule.id) ??
+    validateJobTemplate(schedule) ??
+    validateTiming(schedule.timing),
+};
+
+function validateNewJob(job: NewJob): Violation {
   if (job.startsAtMs > dateMaxMs) {
     return invalidValue('startsAtMs', job.startsAtMs, `expected at most ${dateMaxMs} (year 9999)`);
   }
   return validateJobId(job.name) ?? validateJobTemplate(job);
 }
 
-export function validateClaim({ worker }: ClaimRequest): Violation {
+function validateClaim({ worker }: ClaimRequest): Violation {
   const ruleMessage = findStringProblem(worker, 2 * nameMaxBytes);
   return ruleMessage && invalidValue('worker', worker, ruleMessage);
 }
 
-export function validateSettlement(
-  request: OperationInput<'jobs.settle'>['words'][number],
-): Violation {
+function validateSettlement(request: OperationInput<'jobs.settle'>['words'][number]): Violation {
   if (request.type === 'complete') return validateJson('result', request.result);
   if (request.type === 'failWithDetails') return validateJson('details', request.details);
   return request.type === 'heartbeat' ? validateJson('progress', request.progress) : undefined;
 }
 
-export function validateStepName(name: string): Violation {
+function validateStepName(name: string): Violation {
   const ruleMessage = findStringProblem(name, stepNameMaxBytes);
   return ruleMessage && invalidValue('name', name, ruleMessage);
 }
 
-export function validateStepReport(report: StepReport): Violation {
+function validateStepReport(report: StepReport): Violation {
   if (report.type === 'suspend') return undefined;
   return 'value' in report ? validateJson('value', report.value) : validateStepName(report.name);
 }
 
-export function validateQueueSettings({
-  queue,
-  settings,
-}: OperationInput<'jobs.configure'>): Violation {
+function validateQueueSettings({ queue, settings }: OperationInput<'jobs.configure'>): Violation {
   // Clearing settings must also work for a queue that was stored under an invalid name.
   if (Object.values(settings).every(value => value === undefined)) return undefined;
   for (const [state, count] of Object.entries(settings.keep ?? {})) {
@@ -67,11 +89,6 @@ export function validateQueueSettings({
   }
   return validateName('queue', queue) ?? validateRetryRules('settings.rules', settings.rules);
 }
-
-export const validateSchedule = (schedule: OperationInput<'schedules.put'>): Violation =>
-  validateName('id', schedule.id) ??
-  validateJobTemplate(schedule) ??
-  validateTiming(schedule.timing);
 
 function validateTiming(timing: Recurrence): Violation {
   if (timing.type === 'every') {

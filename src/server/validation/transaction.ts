@@ -1,8 +1,7 @@
-import { scanJson, scanJsonInSteps } from '../../common/codec/scan-json.ts';
+import { scanJsonInSteps } from '../../common/codec/scan-json.ts';
 import { isSteps, type MaybeSteps, runToEnd, type Steps } from '../../common/steps.ts';
 import { isEntryTrace } from '../../common/trace.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
-import type { NewJob } from '../../machines/jobs/add.ts';
 import {
   contentTypeMaxLength,
   isContentType,
@@ -11,26 +10,8 @@ import {
 } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { getOperationRule, type Transaction } from '../../machines/runtime/transaction.ts';
-import { validateBullOperation } from './bullmq.ts';
-import { validateDeployment } from './deployment.ts';
-import {
-  invalidJson,
-  invalidValue,
-  type Violation,
-  validateEach,
-  validateEachInSteps,
-  validateJson,
-} from './fields.ts';
-import {
-  validateClaim,
-  validateName,
-  validateNewJob,
-  validateQueueSettings,
-  validateSchedule,
-  validateSettlement,
-  validateStepName,
-  validateStepReport,
-} from './jobs.ts';
+import { featureValidators } from './feature-handlers.ts';
+import { invalidJson, invalidValue, type OperationInput, type Violation } from './fields.ts';
 
 const branchNames = ['success', 'failure'] as const;
 
@@ -84,43 +65,15 @@ function validateOperation(operation: Operation): MaybeSteps<Violation> {
       return (
         validateLockName('lock', operation.lock) ?? validateLockName('holder', operation.holder)
       );
-    case 'bullmq.add':
-    case 'bullmq.advance':
-    case 'bullmq.configure':
-    case 'bullmq.move':
-    case 'bullmq.schedule':
-    case 'bullmq.update':
-      return validateBullOperation(operation);
-    case 'jobs.add':
-    case 'jobs.addDeduplicated':
-    case 'jobs.addTraced':
-      return validateEachInSteps<NewJob>('jobs', operation.jobs, validateNewJob);
-    case 'jobs.claim':
-      return validateEach('takers', operation.takers, validateClaim);
-    case 'jobs.settle':
-      return validateEachInSteps('words', operation.words, validateSettlement);
-    case 'jobs.finish':
-      return validateJson('result', operation.result);
-    case 'jobs.reportSteps':
-      return validateEachInSteps('reports', operation.reports, validateStepReport);
-    case 'jobs.finishStep':
-      return validateJson('value', operation.value);
-    case 'jobs.send':
-      return validateStepName(operation.name) ?? validateJson('data', operation.data);
-    case 'jobs.configure':
-      return validateQueueSettings(operation);
-    case 'jobs.configureGroups':
-      return validateName('queue', operation.queue);
-    case 'schedules.put':
-      return validateSchedule(operation);
-    case 'custom.call':
-      return validateMachineInput(operation.input);
-    case 'services.deploy':
-      return validateDeployment(operation);
     default:
-      return undefined;
+      return validateFeatureOperation(operation.op, operation);
   }
 }
+
+const validateFeatureOperation = <Name extends Operation['op']>(
+  name: Name,
+  operation: OperationInput<Name>,
+): MaybeSteps<Violation> => featureValidators[name]?.(operation);
 
 /** A journal batch is a JSON array of exactly `count` objects. */
 export function* validateBatch(data: Uint8Array, count: number): Steps<Violation> {
@@ -142,20 +95,12 @@ function validateTraced({
   trace,
   stream,
   after,
-}: Extract<Operation, { op: 'journal.appendTraced' }>): Violation {
+}: OperationInput<'journal.appendTraced'>): Violation {
   if (stream === undefined && after !== undefined)
     return invalidValue('after', after, 'which needs a stream');
   return isEntryTrace(trace)
     ? undefined
     : 'trace is invalid, expected a JSON object of strings as JSON.stringify writes it';
-}
-
-function validateMachineInput(input: string | undefined): Violation {
-  if (input === undefined) return undefined;
-  const jsonScan = scanJson(Buffer.from(input));
-  if (!jsonScan.isValid) return invalidJson('input', jsonScan.errorOffset);
-  if (jsonScan.depth <= jsonDepthMax) return undefined;
-  return `input has ${jsonScan.depth} nested levels, expected at most ${jsonDepthMax}`;
 }
 
 function validateContentType(type: string): Violation {

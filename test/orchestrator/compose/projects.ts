@@ -12,7 +12,7 @@ import type { LocalProject } from '../../../src/orchestrator/compose/project/fin
 import { inspectDeployment } from '../../../src/orchestrator/compose/read-deployment.ts';
 import type { AllowList } from '../../../src/orchestrator/spec/requirements.ts';
 import { unitSpecSchema } from '../../../src/orchestrator/spec/unit-spec.ts';
-import { validateDeployment } from '../../../src/server/validation/deployment.ts';
+import { validateDeployment } from '../../../src/server/validation/services/deployment.ts';
 
 export type Files = Readonly<Record<string, string | Buffer>>;
 

@@ -4,7 +4,7 @@ import test from 'ava';
 import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
 import { getBufferBudget } from '../../../src/common/memory/process-budget.ts';
 import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
-import { WorkStreams } from '../../../src/server/rpc/work/work-streams.ts';
+import { WorkStreams } from '../../../src/server/rpc/jobs/work-streams.ts';
 import { putEntries } from '../../../src/server/rpc/writes/put-entries.ts';
 import type { PutEntriesReply } from '../../../src/transport/generated/gossipraft/PutEntriesReply.ts';
 import { chunkMaxBytes, reassembledMaxBytes } from '../../../src/transport/wire/chunks.ts';

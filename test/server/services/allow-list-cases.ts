@@ -8,7 +8,7 @@ import { captureState } from '../../../src/machines/runtime/encoding/snapshot-re
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
 import { LiveAllowList } from '../../../src/orchestrator/daemon/live-allow-list.ts';
-import { findDisallowed, refuseDisallowed } from '../../../src/server/rpc/allow-lists.ts';
+import { findDisallowed, refuseDisallowed } from '../../../src/server/rpc/services/allow-lists.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { defaultUnit, nodeStatus, ServicesHarness } from '../../fixtures/services-harness.ts';
 import { until } from '../../fixtures/until.ts';

@@ -48,6 +48,7 @@ import type {
 } from '../../../machines/runtime/registry.ts';
 import { singleOperation } from '../../../machines/runtime/transaction.ts';
 import { waitForConsumers } from '../../../requests/consumer-wait.ts';
+import { runMachineQuery } from '../../../requests/custom.ts';
 import {
   listConsumers,
   listStreams,
@@ -55,7 +56,6 @@ import {
   readEntryPage,
 } from '../../../requests/journal-reads.ts';
 import { runTrim } from '../../../requests/journal-trim.ts';
-import { runMachineQuery } from '../../../requests/machine-query.ts';
 import { readKeyPage } from '../../../requests/read-key-page.ts';
 import { sendToCluster } from '../../../requests/send-transaction.ts';
 import { collectLoadReports } from '../../../requests/services/load-reports.ts';

@@ -1,11 +1,14 @@
 import { once } from 'node:events';
 import { RequestProblem } from '../../../api/core/problem.ts';
-import { isUnsupported } from '../../../api/jobs/job-notes.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import type { StepBody } from '../../../api/jobs/steps.ts';
 import { copyJson } from '../../../common/copy-arguments.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
-import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
+import {
+  ClusterError,
+  clusterErrors,
+  isUnsupported,
+} from '../../../common/errors/cluster-error.ts';
 import { guardFunction } from '../../../common/errors/surplus-arguments.ts';
 import { isError } from '../../is-error.ts';
 import {

@@ -11,12 +11,11 @@ import { writeEntryTraces } from '../../../transport/wire/entry-traces.ts';
 import { asWireMessage } from '../../../transport/wire/validate.ts';
 import type { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
-import { findDisallowed } from '../allow-lists.ts';
 import { CallBuffers } from '../call-buffers.ts';
+import { resultHandlers } from '../feature-handlers.ts';
 import type { UnaryHandler } from '../handlers.ts';
 import { createRefusal, hostRejectionToRefusal } from '../rejections.ts';
 import { reportFailure } from '../request-failure.ts';
-import { describeJobNotes } from './job-notes.ts';
 import {
   estimateBytes,
   type PreparedReply,
@@ -109,16 +108,12 @@ async function runQuery(
   const { answer } = result;
   if (answer === undefined)
     return prepareReply({ refused: hostRejectionToRefusal(result.refused) });
-  const violation = name === 'services.plan' ? checkPlan(context, fields) : undefined;
-  if (violation !== undefined)
-    return prepareReply({ refused: createRefusal('REFUSAL_TOO_LARGE', `notAllowed ${violation}`) });
-  if (name === 'services.duties') {
-    requestTimes?.onAgentPolled(answer as QueryResult<'services.duties'>, receivedAtMs);
-  }
+  const { refused, jobNotes = [] } =
+    handleResult(context, name, answer, { fields, receivedAtMs }) ?? {};
+  if (refused !== undefined) return prepareReply({ refused });
   const { leaseRemainingMs, staleMs } = result.guarantee;
   const consistency = writeConsistency(result.guarantee.consistency);
   const view = describeServerView(context, result.index);
-  const jobNotes = describeJobNotes(context.applyLoop.state, name, answer);
   const encode = (): QueryReply => {
     const bytes = encodeQueryResult(name, answer);
     if (bytes.length > responseMaxBytes) {
@@ -147,9 +142,12 @@ const isEntryPage = (name: QueryName): boolean =>
   name === 'journal.selectStreams' ||
   name === 'journal.continueStream';
 
-/** A dry run refuses what the deployment would refuse, in the form of its other abort reasons. */
-const checkPlan = ({ applyLoop }: ServerContext, fields: QueryFields<QueryName>) =>
-  findDisallowed(applyLoop.state.states, (fields as QueryFields<'services.plan'>).units);
+const handleResult = <Name extends QueryName>(
+  context: ServerContext,
+  name: Name,
+  result: QueryResult<Name>,
+  request: { readonly fields: QueryFields<Name>; readonly receivedAtMs: number },
+) => resultHandlers[name]?.(context, result, request);
 
 /** Describes how current this server is, for a result read at `appliedIndex`. */
 function describeServerView({ host, nodeId }: ServerContext, appliedIndex: number): WireServerView {

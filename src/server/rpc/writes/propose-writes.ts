@@ -7,7 +7,7 @@ import { writeBacklogMessage } from '../../../machines/runtime/quota/write-cost.
 import type { PutEntriesReply } from '../../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
 import type { ServerContext } from '../../core/server-context.ts';
-import { refuseDisallowed } from '../allow-lists.ts';
+import { checkFeatureWrites } from '../feature-handlers.ts';
 import {
   admissionToRefusal,
   coreRejectionToRefusal,
@@ -136,14 +136,7 @@ const checkWrites = (
   commands: readonly TransactCommand[],
 ): Refused | undefined =>
   admissionToRefusal(admitWrites(context, commands, measureBytes(message))) ??
-  checkAllowLists(context, commands);
-
-/** A follower's copy of the allow lists may be outdated, and it refuses the request anyway. */
-const checkAllowLists = (
-  { host, applyLoop }: ServerContext,
-  commands: readonly TransactCommand[],
-): Refused | undefined =>
-  host.view().role === 'leader' ? refuseDisallowed(applyLoop.state.states, commands) : undefined;
+  checkFeatureWrites(context, commands);
 
 function mirrorRequests(
   { textMirror, host }: ServerContext,

@@ -1,20 +1,20 @@
-import { decodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
-import { workloadsSchema } from '../../config/workloads-settings.ts';
-import type { States } from '../../machines/contract/draft.ts';
-import { getState } from '../../machines/contract/draft.ts';
-import type { TransactCommand } from '../../machines/runtime/command.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
-import { type Plan, type ServicesState, servicesSlot } from '../../machines/services/state.ts';
-import type { Unit } from '../../machines/services/unit.ts';
+import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
+import { workloadsSchema } from '../../../config/workloads-settings.ts';
+import type { States } from '../../../machines/contract/draft.ts';
+import { getState } from '../../../machines/contract/draft.ts';
+import type { TransactCommand } from '../../../machines/runtime/command.ts';
+import type { Operation } from '../../../machines/runtime/registry.ts';
+import { type Plan, type ServicesState, servicesSlot } from '../../../machines/services/state.ts';
+import type { Unit } from '../../../machines/services/unit.ts';
 import {
   type AllowList,
   describeRefusals,
   listRefusals,
-} from '../../orchestrator/spec/requirements.ts';
-import { unitSpecSchema } from '../../orchestrator/spec/unit-spec.ts';
-import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import type { Violation } from '../validation/fields.ts';
-import { createRefusal } from './rejections.ts';
+} from '../../../orchestrator/spec/requirements.ts';
+import { unitSpecSchema } from '../../../orchestrator/spec/unit-spec.ts';
+import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
+import type { Violation } from '../../validation/fields.ts';
+import { createRefusal } from '../rejections.ts';
 
 const violationMaxBytes = 2000;
 

@@ -1,18 +1,23 @@
-import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import type { MaybeSteps } from '../../common/steps.ts';
-import type { QueryFields } from '../../machines/runtime/registry.ts';
-import { addressesMax } from '../../machines/services/instance.ts';
-import type { Unit } from '../../machines/services/unit.ts';
-import { composeNameSchema } from '../../orchestrator/spec/field-rules.ts';
-import { type ServiceSpec, unitSpecSchema } from '../../orchestrator/spec/unit-spec.ts';
+import { decodeUtf8 } from '../../../common/codec/byte-string.ts';
+import type { MaybeSteps } from '../../../common/steps.ts';
+import type { QueryFields } from '../../../machines/runtime/registry.ts';
+import { addressesMax } from '../../../machines/services/instance.ts';
+import type { Unit } from '../../../machines/services/unit.ts';
+import { composeNameSchema } from '../../../orchestrator/spec/field-rules.ts';
+import { type ServiceSpec, unitSpecSchema } from '../../../orchestrator/spec/unit-spec.ts';
 import {
   invalidValue,
+  type Validators,
   type Violation,
   validateEach,
   validateEachInSteps,
   validateJson,
-} from './fields.ts';
+} from '../fields.ts';
 import { validateRuntime } from './service.ts';
+
+export const serviceValidators: Validators = {
+  'services.deploy': deployment => validateDeployment(deployment),
+};
 
 /**
  * Checks that a deployment is well formed, so that every node's agent can parse it. Allowed

@@ -6,49 +6,47 @@ import { countChildren, getLinks } from '../../../machines/jobs/bull/bull-links.
 import { getJobId, type JobRecord } from '../../../machines/jobs/job.ts';
 import { jobsSlot } from '../../../machines/jobs/state.ts';
 import { countSteps } from '../../../machines/jobs/steps/step-store.ts';
-import type { QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
-import type { ReplicatedState } from '../../../machines/runtime/replicated-state.ts';
+import type { QueryResult } from '../../../machines/runtime/registry.ts';
 import type { JobNotes } from '../../../transport/generated/gossipraft/JobNotes.ts';
+import type { ServerContext } from '../../core/server-context.ts';
+import type { ResultHandlers } from '../reads/result-handlers.ts';
 import { createWaitSelector, summarizeSteps } from './step-summary.ts';
 
 /** A listing shows this much of an error message. */
 const listedErrorMaxBytes = 256;
 
 /**
- * Returns the notes that accompany the result of a query. The encodings of the job queries are
- * fixed, so the reply carries the notes beside them, where older clients ignore them.
+ * Adds notes to the results of the job queries. Their encodings are fixed, so the reply carries the
+ * notes beside them, where older clients ignore them.
  */
-export function describeJobNotes(
-  { states }: ReplicatedState,
-  name: QueryName,
-  result: unknown,
-): JobNotes[] {
-  const describe = (
-    jobs: readonly ({ readonly number: number } | undefined)[],
-    select: (job: JobRecord) => JobNotes | undefined,
-  ): JobNotes[] =>
-    jobs.flatMap(listed => {
-      const job = listed && getState(states, jobsSlot).table.get(listed.number);
-      const notes = job && select(job);
-      return job && notes ? [{ job: job.number, ...notes }] : [];
-    });
-  switch (name) {
-    case 'jobs.get':
-      return describe([(result as QueryResult<'jobs.get'>).found], job => selectAll(job, states));
-    case 'jobs.claimed':
-      return describe((result as QueryResult<'jobs.claimed'>).jobs, job =>
-        selectForWorker(job, states),
-      );
-    case 'jobs.list': {
-      const selectWaits = createWaitSelector(getState(states, jobsSlot));
-      return describe(
-        (result as QueryResult<'jobs.list'>).jobs,
-        job => selectLastFailure(job) ?? selectWaits(job),
-      );
-    }
-    default:
-      return [];
-  }
+export const jobResultHandlers: ResultHandlers = {
+  'jobs.get': (context, { found }) => collectNotes(context, [found], selectAll),
+  'jobs.claimed': describeClaimedJobs,
+  'jobs.list': (context, { jobs }) => {
+    const selectWaits = createWaitSelector(getState(context.applyLoop.state.states, jobsSlot));
+    return collectNotes(context, jobs, job => selectLastFailure(job) ?? selectWaits(job));
+  },
+};
+
+export function describeClaimedJobs(
+  context: ServerContext,
+  { jobs }: QueryResult<'jobs.claimed'>,
+): { readonly jobNotes: JobNotes[] } {
+  return collectNotes(context, jobs, selectForWorker);
+}
+
+function collectNotes(
+  { applyLoop }: ServerContext,
+  jobs: readonly ({ readonly number: number } | undefined)[],
+  select: (job: JobRecord, states: States) => JobNotes | undefined,
+): { readonly jobNotes: JobNotes[] } {
+  const { states } = applyLoop.state;
+  const jobNotes = jobs.flatMap(listed => {
+    const job = listed && getState(states, jobsSlot).table.get(listed.number);
+    const notes = job && select(job, states);
+    return job && notes ? [{ job: job.number, ...notes }] : [];
+  });
+  return { jobNotes };
 }
 
 const selectTrace = ({ notes }: JobRecord): JobNotes | undefined =>

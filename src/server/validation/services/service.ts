@@ -1,7 +1,10 @@
-import { linuxSignals } from '../../common/linux-signals.ts';
-import { absolutePathSchema, unsafeVariablePattern } from '../../orchestrator/spec/field-rules.ts';
-import type { ServiceSpec } from '../../orchestrator/spec/unit-spec.ts';
-import { invalidValue, type Violation, validateEach } from './fields.ts';
+import { linuxSignals } from '../../../common/linux-signals.ts';
+import {
+  absolutePathSchema,
+  unsafeVariablePattern,
+} from '../../../orchestrator/spec/field-rules.ts';
+import type { ServiceSpec } from '../../../orchestrator/spec/unit-spec.ts';
+import { invalidValue, type Violation, validateEach } from '../fields.ts';
 
 /** Applies the rules for a service in a Compose file to the form that its driver receives. */
 export function validateRuntime(service: ServiceSpec, driver: string): Violation {

@@ -18,10 +18,10 @@ import type { ServerContext } from '../../core/server-context.ts';
 import { CallBuffers } from '../call-buffers.ts';
 import { denyStream } from '../end-stream.ts';
 import type { StreamHandler } from '../handlers.ts';
-import { describeJobNotes } from '../reads/job-notes.ts';
 import { inlineMaxMs, waitToRead } from '../reads/wait-to-read.ts';
 import { createRefusal, notLeaderRefusal } from '../rejections.ts';
 import { AuthorizedClaims } from './claim-access.ts';
+import { describeClaimedJobs } from './job-notes.ts';
 import type { WorkStreams } from './work-streams.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
@@ -132,9 +132,9 @@ function handleRequest(
   return undefined;
 }
 
-function toClaimedReply({ applyLoop, queries }: ServerContext, claim: string): WorkReply {
-  const { states } = applyLoop.state;
-  const result = executeQuery(states, 'jobs.claimed', { claim }, queries.view());
-  const jobNotes = describeJobNotes(applyLoop.state, 'jobs.claimed', result);
+function toClaimedReply(context: ServerContext, claim: string): WorkReply {
+  const { states } = context.applyLoop.state;
+  const result = executeQuery(states, 'jobs.claimed', { claim }, context.queries.view());
+  const { jobNotes } = describeClaimedJobs(context, result);
   return { id: claim, jobs: encodeQueryResult('jobs.claimed', result), jobNotes };
 }
