@@ -28,7 +28,7 @@ jobs:
         stage: >-
           ${{ fromJSON((github.event_name == 'pull_request' || github.event_name == 'push')
           && '["gate"]'
-          || '["fast","mutants","simulation","cluster","containers","package","systems"]') }}
+          || '["fast","mutants","simulation","cluster","compatibility","containers","package","systems"]') }}
     # The tests need Debian's packages, root, and their own namespaces and containers.
     container:
       image: node:20-bookworm

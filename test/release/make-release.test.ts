@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { testOnPosix } from '../fixtures/prerequisites.ts';
-import { makeRelease, type ReleaseSteps, testCandidate } from './make-release.ts';
+import { stages } from '../stages/stages.ts';
+import { makeRelease, type ReleaseSteps } from './make-release.ts';
 import { ReleaseError, readVersion, tablePath, toPinsPath } from './release-edits.ts';
 
 const test = testOnPosix('the release scripts');
@@ -45,12 +46,13 @@ function createRepository(t: ExecutionContext) {
   commit('CHANGELOG.md', '# Changelog\n\n## Unreleased\n\n### Added\n\n- Paint.\n\n## 7.9.0\n');
 
   const calls: string[] = [];
-  const passedIds = new Set<string>();
-  const runTests = (codeId: string): void => {
-    if (!passedIds.has(codeId)) calls.push('test');
-    passedIds.add(codeId);
-  };
-  const release = (replaced: Partial<ReleaseSteps> = {}, requested = version): string => {
+  const passesOn = (commit: string) => stages.map(stage => `${stage}=${commit}`);
+  const first = git('rev-parse', 'HEAD');
+  const release = (
+    replaced: Partial<ReleaseSteps> = {},
+    requested = version,
+    passes = passesOn(first),
+  ): string => {
     const steps: ReleaseSteps = {
       record() {
         calls.push('record');
@@ -59,11 +61,11 @@ function createRepository(t: ExecutionContext) {
         mkdirSync(join(root, toPinsPath(readVersion(root))));
         write(pinsFile, read('source.txt'));
       },
-      test: runTests,
+      runGate: () => void calls.push('gate'),
       pack: () => void calls.push('pack'),
       ...replaced,
     };
-    return makeRelease({ root, version: requested, featureLevel: 21, steps });
+    return makeRelease({ root, version: requested, featureLevel: 21, passes, steps });
   };
   const expectRefusal = (message: RegExp, ...args: Parameters<typeof release>): void => {
     t.throws(() => release(...args), { instanceOf: ReleaseError, message });
@@ -82,7 +84,7 @@ function createRepository(t: ExecutionContext) {
     write,
     commit,
     calls,
-    runTests,
+    passesOn,
     release,
     expectRefusal,
     expectReleased,
@@ -96,7 +98,7 @@ function fail(): never {
 test('a release tags the tested commit with its pins, and the next commit starts a new version', t => {
   const { git, read, calls, release, expectReleased } = createRepository(t);
   t.is(release(), 'results/gossip-raft-7.10.0.tgz');
-  t.deepEqual(calls, ['test', 'record', 'pack']);
+  t.deepEqual(calls, ['record', 'gate', 'pack']);
   expectReleased();
 
   const show = (path: string) => git('show', `v${version}:${path}`);
@@ -117,19 +119,35 @@ test('a release tags the tested commit with its pins, and the next commit starts
   t.true(read(tablePath).includes(row));
 });
 
-test('a release changes nothing until the tests pass, and accepts an earlier run on the same code', t => {
-  const { root, git, read, commit, calls, runTests, release, expectRefusal, expectReleased } =
-    createRepository(t);
-  expectRefusal(/^the test run failed/, { test: fail });
-  testCandidate(root, { test: runTests });
-  t.deepEqual([git('rev-list', '--count', 'HEAD'), git('status', '--porcelain')], ['1', '']);
-  commit('package.json', read('package.json').replace('"MIT"', '"ISC"'));
-  testCandidate(root, { test: runTests });
-  t.deepEqual(calls.splice(0), ['test', 'test']);
-  commit('README.md', 'new');
-  release();
-  t.deepEqual(calls, ['record', 'pack']);
+test('a release runs the gate on the commit that it tags, and names the commit of each stage', t => {
+  const { git, commit, passesOn, release, expectReleased } = createRepository(t);
+  const before = git('rev-parse', 'HEAD');
+  commit('source.txt', 'fixed');
+  const after = git('rev-parse', 'HEAD');
+  let tested = '';
+  const runGate = (): void => {
+    tested = git('rev-parse', 'HEAD') + git('status', '--porcelain');
+  };
+  release({ runGate }, version, [...passesOn(before.slice(0, 8)).slice(1), 'fast=HEAD']);
   expectReleased();
+  t.is(tested, git('rev-parse', `v${version}^{commit}`));
+  t.deepEqual(
+    git('log', '-1', '--format=%b', tested).split('\n').slice(2),
+    stages.map(stage => `${stage}: ${stage === 'fast' ? after : before}`),
+  );
+});
+
+test('a release changes nothing unless every stage has passed since the last release', t => {
+  const { git, read, commit, calls, passesOn, expectRefusal } = createRepository(t);
+  const all = passesOn('HEAD');
+  for (const passes of [[], all.slice(1), [...all, 'fast=HEAD'], [...all.slice(1), 'fsat=HEAD']])
+    expectRefusal(/each stage passed: fast=COMMIT mutants=COMMIT/, {}, version, passes);
+  expectRefusal(/rev-parse --verify missing/, {}, version, passesOn('missing'));
+  const elsewhere = git('commit-tree', 'HEAD^{tree}', '-p', 'HEAD', '-m', 'another branch');
+  expectRefusal(/not between the release of 7\.9\.0 and HEAD/, {}, version, passesOn(elsewhere));
+  commit(tablePath, read(tablePath).replace("'7.9.0'", "'7.9.1'"));
+  expectRefusal(/not between the release of 7\.9\.1 and HEAD/);
+  t.deepEqual([calls, git('status', '--porcelain')], [[], '']);
 });
 
 test('a release changes nothing if the version, the working tree or the changelog is unfit', t => {
@@ -150,7 +168,7 @@ test('a release changes nothing if the version, the working tree or the changelo
   t.deepEqual([calls, git('status', '--porcelain')], [[], '']);
 });
 
-test('a release continues after each failed step, and repeats none that passed', t => {
+test('a release continues after each failed step, and records its pins once', t => {
   const { root, git, write, calls, release, expectRefusal, expectReleased } = createRepository(t);
   const recordPart = () => {
     write(pinsFile, 'partial');
@@ -158,14 +176,14 @@ test('a release continues after each failed step, and repeats none that passed',
   };
   expectRefusal(/^recording the pins failed: broken/, { record: recordPart });
   expectRefusal(/7\.10\.0 is unfinished/, {}, '8.0.0');
-  expectRefusal(/^the test run failed/, { test: fail });
+  expectRefusal(/^the gate failed/, { runGate: fail });
   expectRefusal(/^packing or checking the tarball failed/, { pack: fail });
   t.is(git('tag'), '');
   write('.git/hooks/pre-commit', '#!/bin/sh\nexit 1\n', 0o755);
   expectRefusal(/^git commit .* failed/);
   rmSync(join(root, '.git/hooks/pre-commit'));
   release();
-  t.deepEqual(calls, ['test', 'record', 'pack']);
+  t.deepEqual(calls, ['record', 'gate', 'gate', 'pack']);
   expectReleased();
   expectRefusal(/7\.10\.0 is already released/);
 });
@@ -176,35 +194,14 @@ test('a release records and tests again after a fix was committed', t => {
   commit('source.txt', 'fixed');
   expectRefusal(/recording the pins failed/, { record: fail });
   release();
-  t.deepEqual(calls, ['test', 'record', 'test', 'record', 'pack']);
+  t.deepEqual(calls, ['record', 'gate', 'record', 'gate', 'pack']);
   t.is(git('show', `v${version}:${pinsFile}`), 'fixed');
   expectReleased();
 });
 
-test('the ID of the tested code changes with the source, but not with tests or documents', t => {
-  const { commit, expectRefusal } = createRepository(t);
-  const ids: string[] = [];
-  const test = (codeId: string) => {
-    ids.push(codeId);
-    fail();
-  };
-  const paths = [
-    ...['test/a.test.ts', 'docs/a.svg', 'README.md', 'src/simulation/checkers/a.ts'],
-    ...['src/test/a.md', 'src/simulation/a.ts', 'scripts/a.sh'],
-  ];
-  for (const path of paths) {
-    commit(path, 'changed');
-    expectRefusal(/test run failed/, { test });
-  }
-  t.deepEqual(
-    ids.map(id => ids.indexOf(id)),
-    [0, 0, 0, 0, 4, 5, 6],
-  );
-});
-
 test('a release is not tagged if the source changes while it is tested or packed', t => {
   const { git, write, commit, expectRefusal } = createRepository(t);
-  expectRefusal(/HEAD moved/, { test: () => commit('source.txt', 'second') });
+  expectRefusal(/HEAD moved/, { runGate: () => commit('source.txt', 'second') });
   expectRefusal(/has changes.*\n.*source\.txt/, { pack: () => write('source.txt', 'third') });
   t.is(git('tag'), '');
 });

@@ -1,13 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { stages } from '../stages/stages.ts';
 import {
   checkChangelog,
   editedLinePattern,
   listEditedPaths,
   listTableVersions,
-  manifestPaths,
   nameRelease,
   ReleaseError,
   readVersion,
@@ -15,15 +14,14 @@ import {
   startNextVersion,
   tablePath,
   toPinsPath,
-  withVersion,
 } from './release-edits.ts';
 
 /** The slow steps of a release. Each throws if it fails. */
 export type ReleaseSteps = {
-  /** Runs the tests that have not yet passed on the code with this ID. */
-  test(codeId: string): void;
-  /** Writes the pins of the version in `package.json`, and checks them. */
+  /** Writes the pins of the version in `package.json`. */
   record(): void;
+  /** Runs the gate on `HEAD`. */
+  runGate(): void;
   /** Writes the tarball to this path, relative to the root, and checks it. */
   pack(tarball: string): void;
 };
@@ -33,13 +31,15 @@ export type ReleaseOptions = {
   readonly root: string;
   readonly version: string;
   readonly featureLevel: number;
+  /** For each stage, `STAGE=COMMIT` with the commit on which it passed. */
+  readonly passes: readonly string[];
   readonly steps: ReleaseSteps;
 };
 
 /**
- * Tests, commits, packs and tags a release, and then commits the start of the next version. Returns
- * the tarball's path. Publishes and pushes nothing. After a failure, a second call continues with the
- * step that failed.
+ * Commits, tests, packs and tags a release, and then commits the start of the next version. Returns
+ * the tarball's path. Publishes and pushes nothing. After a failure, a second call continues the
+ * release.
  */
 export function makeRelease(options: ReleaseOptions): string {
   const { root, version, steps } = options;
@@ -48,8 +48,8 @@ export function makeRelease(options: ReleaseOptions): string {
   const tarball = `results/gossip-raft-${version}.tgz`;
   if (git(root, 'tag', '--list', `v${version}`) === '') {
     checkChangelog(root, version);
-    runStep(options, 'the test run', () => steps.test(identifyCode(root)));
-    commitRelease(options);
+    commitRelease(options, describePasses(options));
+    runStep(options, 'the gate', () => steps.runGate());
     runStep(options, 'packing or checking the tarball', () => steps.pack(tarball));
     requireCleanTree(root);
     git(root, 'tag', '--annotate', '--message', `Release ${version}`, `v${version}`);
@@ -58,19 +58,11 @@ export function makeRelease(options: ReleaseOptions): string {
   return tarball;
 }
 
-/** Runs only the tests of a release. A later release of the same code does not repeat them. */
-export function testCandidate(root: string, steps: Pick<ReleaseSteps, 'test'>): void {
-  requireCleanTree(root);
-  runStep({ root, version: readVersion(root) }, 'the test run', () =>
-    steps.test(identifyCode(root)),
-  );
-}
-
 function checkVersion(root: string, version: string): void {
   if (!/^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$/.test(version)) {
     throw new ReleaseError(`the version is "${version}"; pass three numbers, such as 1.2.0.`);
   }
-  const latest = listTableVersions(git(root, 'show', `HEAD:${tablePath}`)).at(-1) ?? '0.0.0';
+  const latest = findLatestRelease(root, 'HEAD');
   if (version.localeCompare(latest, 'en', { numeric: true }) <= 0) {
     throw new ReleaseError(`${latest} is already released; pass a higher version than that.`);
   }
@@ -80,6 +72,32 @@ function checkVersion(root: string, version: string): void {
       `the release of ${current} is unfinished. Pass that version to finish it, or revert its changes.`,
     );
   }
+}
+
+const findLatestRelease = (root: string, commit: string): string =>
+  listTableVersions(git(root, 'show', `${commit}:${tablePath}`)).at(-1) ?? '0.0.0';
+
+/** Returns the body of the release commit. Throws unless every stage has one commit. */
+function describePasses({ root, passes }: ReleaseOptions): string {
+  const named = passes.map(pass => /^(\w+)=(\w.*)$/.exec(pass)?.slice(1) ?? []);
+  const commits = new Map(named.map(([stage, commit = '']) => [stage, commit]));
+  if (passes.length !== stages.length || !stages.every(stage => commits.has(stage))) {
+    throw new ReleaseError(
+      `name the commit on which each stage passed: ${stages.map(stage => `${stage}=COMMIT`).join(' ')}`,
+    );
+  }
+  const lines = stages.map(stage => `${stage}: ${resolvePass(root, commits.get(stage) ?? '')}`);
+  return `Each stage passed on this commit:\n\n${lines.join('\n')}`;
+}
+
+function resolvePass(root: string, name: string): string {
+  const commit = git(root, 'rev-parse', '--verify', `${name}^{commit}`);
+  const latest = findLatestRelease(root, 'HEAD');
+  const isAncestor = git(root, 'merge-base', commit, 'HEAD') === commit;
+  if (isAncestor && findLatestRelease(root, commit) === latest) return commit;
+  throw new ReleaseError(
+    `${name} is not between the release of ${latest} and HEAD. Run its stage on a commit that is.`,
+  );
 }
 
 /** Accepts only the uncommitted edits that an interrupted run leaves. */
@@ -110,28 +128,16 @@ function requireCleanTree(root: string, allowed: readonly string[] = []): void {
   }
 }
 
-function commitRelease(options: ReleaseOptions): void {
+function commitRelease(options: ReleaseOptions, body: string): void {
   const { root, version, steps } = options;
-  const subject = `release: record ${version}`;
+  const message = `release: record ${version}\n\n${body}`;
   // A later commit, such as the fix for a failed test, may change what the pins must contain.
-  const isRecorded = git(root, 'log', '-1', '--format=%s') === subject;
+  const isRecorded = git(root, 'log', '-1', '--format=%B') === message;
   if (isRecorded && git(root, 'status', '--porcelain') === '') return;
   nameRelease(root, version);
   rmSync(join(root, toPinsPath(version)), { recursive: true, force: true });
   runStep(options, 'recording the pins', () => steps.record());
-  commit(root, version, subject);
-}
-
-/** Hashes `HEAD` without its version, tests, simulator assertions and documentation. */
-function identifyCode(root: string): string {
-  const entries = git(root, 'ls-tree', '-r', 'HEAD').split('\n');
-  const ignored =
-    /\t((test|\.ci|\.github|src\/simulation\/checkers|docs)\/|[^/]*\.md$|package(-lock)?\.json$)/;
-  const code = [
-    ...entries.filter(entry => !ignored.test(entry)),
-    ...manifestPaths.map(path => withVersion(git(root, 'show', `HEAD:${path}`), '')),
-  ];
-  return createHash('sha256').update(code.join('\n')).digest('hex').slice(0, 12);
+  commit(root, version, message);
 }
 
 function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): void {
@@ -148,19 +154,15 @@ function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): voi
   commit(root, version, `release: start ${next}`);
 }
 
-function commit(root: string, version: string, subject: string): void {
+function commit(root: string, version: string, message: string): void {
   requireCleanTree(root, listEditedPaths(version));
   requireOnlyReleaseEdits(root);
   git(root, 'add', '--all');
-  git(root, 'commit', '--allow-empty', '--message', subject);
+  git(root, 'commit', '--allow-empty', '--message', message);
 }
 
 /** Fails if the source changes during the step, whose result would then not hold for the tag. */
-function runStep(
-  { root, version }: Pick<ReleaseOptions, 'root' | 'version'>,
-  name: string,
-  run: () => void,
-): void {
+function runStep({ root, version }: ReleaseOptions, name: string, run: () => void): void {
   const head = git(root, 'rev-parse', 'HEAD');
   try {
     run();

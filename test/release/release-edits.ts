@@ -7,7 +7,7 @@ import { join } from 'node:path';
 export class ReleaseError extends Error {}
 
 export const tablePath = 'test/compatibility/release-table.ts';
-export const manifestPaths = ['package.json', 'package-lock.json'];
+const manifestPaths = ['package.json', 'package-lock.json'];
 const changelogPath = 'CHANGELOG.md';
 const unreleased = '\n## Unreleased\n';
 
@@ -81,7 +81,7 @@ function setVersion(root: string, version: string): void {
 }
 
 /** Replaces the package's own version in the text of a manifest. */
-export function withVersion(text: string, version: string): string {
+function withVersion(text: string, version: string): string {
   const manifest = { ...JSON.parse(text), version };
   if (manifest.packages !== undefined) manifest.packages[''].version = version;
   return `${JSON.stringify(manifest, undefined, 2)}\n`;

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 
 /**
  * Remembers in a file what has passed, one line each, so that an interrupted or failed run can
- * continue. The file must belong to one version of the product. Without a file, every step runs.
+ * continue. It does not notice changes to the product. Without a file, every step runs.
  */
 export class PassedSteps {
   readonly #path: string | undefined;

@@ -8,6 +8,7 @@ export const stages = [
   'mutants',
   'simulation',
   'cluster',
+  'compatibility',
   'containers',
   'package',
   'systems',
@@ -153,6 +154,7 @@ export function findStage(file: string): Stage {
   if (hasPrefix(file, ['systems/'])) return 'systems';
   if (!hasPrefix(file, ['e2e/']) && !file.endsWith('.extended.test.ts')) return 'fast';
   if (hasPrefix(file, ['simulation/'])) return 'simulation';
+  if (hasPrefix(file, ['compatibility/'])) return 'compatibility';
   if (hasPrefix(file, packaging)) return 'package';
   return hasPrefix(file, containers) ? 'containers' : 'cluster';
 }
