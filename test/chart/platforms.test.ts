@@ -1,11 +1,10 @@
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ExecutionContext } from 'ava';
 import { parse } from 'yaml';
 import { readCodeBlocks } from '../docs/pages.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
-import { extractRelease, missingRelease } from '../fixtures/release-build.ts';
+import { missingRelease } from '../fixtures/release-build.ts';
+import { createFolder, createParent, extractReleasedChart } from './folders.ts';
 import {
   chart,
   everyOption,
@@ -20,28 +19,6 @@ import {
 /* The chart under a parent chart, beside other tools, and as the successor of a released one. */
 
 const testWithRelease = testUnless(missingProgram('helm') ?? missingRelease('0.9.0'));
-
-function createFolder(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'chart-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
-
-/** Returns the path of a chart that includes ours once for each dependency. */
-function createParent(t: ExecutionContext, entries: readonly object[]): string {
-  const folder = createFolder(t);
-  cpSync(chart, join(folder, 'charts/gossip-raft'), { recursive: true });
-  const dependencies = entries.map(entry => ({ name: 'gossip-raft', version: '*', ...entry }));
-  const description = { apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies };
-  writeFileSync(join(folder, 'Chart.yaml'), JSON.stringify(description));
-  return folder;
-}
-
-function extractReleasedChart(t: ExecutionContext): string {
-  const folder = createFolder(t);
-  extractRelease('0.9.0', [chart], folder);
-  return join(folder, chart);
-}
 
 const listNames = (objects: readonly Manifest[], kind: string): string[] =>
   objects.filter(object => object['kind'] === kind).map(({ metadata }) => metadata.name);
@@ -124,7 +101,11 @@ testWithHelm("the manual's parent chart renders, and fullnameOverride keeps a na
     'shop',
     parent,
   );
-  t.deepEqual(objects, await render({}, 'shop'));
+  const expected = await render({}, 'shop');
+  Object.assign(find(expected, 'StatefulSet')?.['metadata'].annotations, {
+    'gossip-raft/alias': 'orders',
+  });
+  t.deepEqual(objects, expected);
 });
 
 testWithHelm('replicas: null leaves out only that field, also under a parent', async t => {

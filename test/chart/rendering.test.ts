@@ -22,13 +22,21 @@ test("the chart's schema is up to date with the configuration's", t => {
   t.is(readFileSync(valuesSchemaFile, 'utf8'), renderValuesSchema(), 'run "npm run docs"');
 });
 
-testWithHelm('the chart renders the same each time, without hooks or lookups', async t => {
-  const rendering = await renderText(everyOption);
-  t.is(await renderText(everyOption), rendering);
-  t.notRegex(rendering, /helm\.sh\/hook/);
-  for (const name of readdirSync(`${chart}/templates`))
-    t.notRegex(readPage(`${chart}/templates/${name}`), /\blookup\b|\.Release\.(Is|Revision)/, name);
-});
+testWithHelm(
+  'the chart renders the same each time, without hooks, and looks up only the old name of an alias',
+  async t => {
+    const rendering = await renderText(everyOption);
+    t.is(await renderText(everyOption), rendering);
+    t.notRegex(rendering, /helm\.sh\/hook/);
+    const unstable = readdirSync(`${chart}/templates`).flatMap(
+      name =>
+        readPage(`${chart}/templates/${name}`).match(
+          /\blookup\b.*\||\blookup\b|\.Release\.(Is|Revision)/g,
+        ) ?? [],
+    );
+    t.deepEqual(unstable, ['lookup "apps/v1" "StatefulSet" .Release.Namespace $name |']);
+  },
+);
 
 testWithHelm("a server's zone is its pod's label, and a pod without one starts too", async t => {
   const { env } = findPodTemplate(await render())['spec'].containers[0];

@@ -1,26 +1,38 @@
 {{/*
-The name of the StatefulSet. It has at most 40 characters, which leaves room for the suffixes of
-the chart and of Kubernetes. A shortened name ends in a hash, so that it stays unique.
+The name of the StatefulSet. Under an alias, .Chart.Name is that alias. It is appended even if the
+release's name contains it, because that name may contain two aliases.
 
-Under an alias, .Chart.Name is that alias. It is appended even if the release's name contains it,
-because that name may contain two aliases.
+The chart of 0.9.0 ignored aliases. Its StatefulSet keeps its name, because a new name would be a
+new, empty cluster. An annotation tells which alias a later StatefulSet belongs to.
 */}}
 {{- define "gossip-raft.name" -}}
 {{- $name := .Release.Name -}}
-{{- if or (ne .Chart.Name "gossip-raft") (not (contains "gossip-raft" $name)) -}}
-{{- $name = printf "%s-%s" $name (.Chart.Name | lower | replace "_" "-" | trimAll "-") -}}
-{{- end -}}
-{{- if and (regexMatch "(?i).[-_](api|backup|secrets)$" .Chart.Name) (not .Values.fullnameOverride) -}}
+{{- if not (contains "gossip-raft" $name) }}{{ $name = printf "%s-gossip-raft" $name }}{{ end -}}
+{{- $name = include "gossip-raft.shorten" $name -}}
+{{- if .Values.fullnameOverride -}}
+{{- $name = .Values.fullnameOverride -}}
+{{- else if ne .Chart.Name "gossip-raft" -}}
+{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" dict -}}
+{{- $isOurs := eq (get $existing "meta.helm.sh/release-name") .Release.Name -}}
+{{- if not (and $isOurs (has (get $existing "gossip-raft/alias") (list "" .Chart.Name))) -}}
+{{- if regexMatch "(?i).[-_](api|backup|secrets)$" .Chart.Name -}}
 {{- fail (printf "the alias %q ends like the name of an object of another alias; choose one that does not end in -api, -backup or -secrets, or set fullnameOverride" .Chart.Name) -}}
 {{- end -}}
-{{- if gt (len $name) 40 -}}
-{{- $name = printf "%s-%s" (trunc 31 $name | trimSuffix "-") (sha256sum $name | trunc 8) -}}
+{{- $name = printf "%s-%s" .Release.Name (.Chart.Name | lower | replace "_" "-" | trimAll "-") | include "gossip-raft.shorten" -}}
 {{- end -}}
-{{- $name = .Values.fullnameOverride | default $name -}}
+{{- end -}}
 {{- if not (regexMatch "^[a-z][a-z0-9-]*$" $name) -}}
 {{- fail (printf "%q cannot name a Service, which must start with a letter and have no dot; choose another release name, or set fullnameOverride" $name) -}}
 {{- end -}}
 {{- $name -}}
+{{- end -}}
+
+{{/*
+Limits a name to 40 characters, which leaves room for the suffixes of the chart and of Kubernetes.
+A shortened name ends in a hash, so that it stays unique.
+*/}}
+{{- define "gossip-raft.shorten" -}}
+{{- if gt (len .) 40 }}{{ trunc 31 . | trimSuffix "-" }}-{{ sha256sum . | trunc 8 }}{{ else }}{{ . }}{{ end -}}
 {{- end -}}
 
 {{/* The names of a Service of this release, as a JSON list. Takes the root context and the name. */}}

@@ -5,6 +5,8 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "gossip-raft.metadata" (list . "") | nindent 2 }}
+  annotations:
+    gossip-raft/alias: {{ .Chart.Name | quote }}
 spec:
   serviceName: {{ $name }}
   {{- if not (kindIs "invalid" .Values.replicas) }}
