@@ -173,6 +173,18 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.see('live');
   });
 
+  consoleTest('a consumer that has missed entries also shows whether it runs', async tab => {
+    await api('POST /put_all?stream=brief/1', [{}]);
+    const open = '{"op":"open_consumer","name":"late","prefix":"brief/"}';
+    await api('POST /v1/txn', `{"then":[${open}]}`);
+    await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
+    await tab.follow('Journal', 'Consumers');
+    await tab.row('Consumers', /stopped\s+missed entries/).waitFor();
+    await tab.review('missed-entries');
+    await api('POST /v1/locks/consumers:late/acquire', { holder: 'worker', ttl: 600 });
+    await tab.row('Consumers', /running\s+missed entries/).waitFor();
+  });
+
   consoleTest('streams and consumers are listed, and a stream is browsed by time', async tab => {
     await api(`POST /put_all?stream=${encodeURIComponent(`orders/${markup}`)}`, [{ step: 'new' }]);
     await api(
