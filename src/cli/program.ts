@@ -30,7 +30,7 @@ import { addToolCommands } from './tools/commands.ts';
  */
 export function createProgram(): Command {
   const program = new Command('gossip-raft')
-    .description('Run and manage a Raft cluster with a key-value store, job queues and services.')
+    .description('Run and manage a Raft cluster with a journal, keys, job queues and services.')
     .version(
       `${version} (feature level ${supportedFeatureLevel})`,
       '-V, --version',

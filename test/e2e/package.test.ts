@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { build } from 'esbuild';
 import { startCluster } from '../../src/testing/index.ts';
+import { readSources } from '../architecture/sources.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { InstalledPackage } from '../fixtures/installed-package.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
@@ -98,11 +99,23 @@ async function runQuietly(t: ExecutionContext, cwd: string, node: string, ...arg
   return stdout;
 }
 
+test.serial('the npm tarball contains the changelog and every page that a message cites', t => {
+  const cited = readSources('src')
+    .flatMap(({ text }) => text.split('\n'))
+    .filter(line => !/^\s*(\/\/|\/?\*)/.test(line))
+    .flatMap(line => line.match(/docs\/[\w/-]+\.md/g) ?? []);
+  t.true(cited.includes('docs/reference/http-api.md'));
+  t.deepEqual(
+    ['CHANGELOG.md', ...cited].filter(page => !installed.files.includes(page)),
+    [],
+  );
+});
+
 test.serial(
   'the npm tarball provides a working CLI and SDK when installed in an empty project',
   async t => {
     const allowedFiles =
-      /^(package\.json|README\.md|LICENSE|proto\/[\w-]+\.proto|scripts\/monitoring\/(alerts\.yaml|dashboard\.json)|dist\/[\w-]+\.(c?js|d\.cts)|dist\/src\/.+\.(c?js|d\.ts))$/;
+      /^(package\.json|README\.md|CHANGELOG\.md|LICENSE|docs\/((concepts|guides|operations|reference)\/)?[\w-]+\.md|proto\/[\w-]+\.proto|scripts\/monitoring\/(alerts\.yaml|dashboard\.json)|dist\/[\w-]+\.(c?js|d\.cts)|dist\/src\/.+\.(c?js|d\.ts))$/;
     t.deepEqual(
       installed.files.filter(path => !allowedFiles.test(path)),
       [],
