@@ -41,7 +41,7 @@ function wrapInlineCode({ renderer: { rules } }) {
 // biome-ignore lint/style/noDefaultExport: VitePress requires it.
 export default defineConfig({
   title: 'Gossip-Raft',
-  description: 'A Raft cluster for events, keys and jobs, in one npm package',
+  description: 'A Raft cluster for a journal of events, keys and jobs, in one npm package',
   head: [
     ['link', { rel: 'icon', href: '/icon.svg' }],
     ['link', { rel: 'stylesheet', href: '/tables.css' }],
