@@ -1,5 +1,5 @@
 import type { ExecutionContext } from 'ava';
-import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
+import { featureLevels, supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
 import { missingRelease } from '../../fixtures/release-build.ts';
@@ -7,6 +7,7 @@ import type { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { runCli } from '../../security/run-cli.ts';
 import { type Release, releases } from '../release-table.ts';
+import { FollowingBackup } from './following-backup.ts';
 import { LoadedCluster } from './loaded-cluster.ts';
 
 /** Declares the test that upgrades a cluster of a release to the current build. */
@@ -20,6 +21,9 @@ export function testRollingUpgrade(version: Release): void {
 async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void> {
   const loaded = await LoadedCluster.start(t, version);
   const { cluster, hasExtensions } = loaded;
+  const hasBackup = releases[version].featureLevel >= featureLevels.journalStreams;
+  const backup = hasBackup ? new FollowingBackup(t, cluster) : undefined;
+  await backup?.restart(version);
   await loaded.restart('n0');
   await loaded.lead('n0');
   await loaded.writeAll('new-leader');
@@ -38,8 +42,10 @@ async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void>
   await until('the new feature level', () => loaded.hasLevel(supportedFeatureLevel));
   await loaded.writeAll('old-gateway');
   await loaded.restartGateway();
+  await backup?.restart();
   await loaded.writeAll('after');
   await loaded.check();
+  await backup?.checkRestore();
 }
 
 /** Checks that the cluster refuses to add a non-voter, with a message that matches `message`. */
