@@ -29,7 +29,7 @@ export const backupMutants: readonly Mutant[] = [
     inFile(
       archive,
       'return this.#manifest.lastSeq === 0 ? undefined : this.#manifest.firstSeq;',
-      'return this.#files[0]?.firstSeq;',
+      'return this.files[0]?.firstSeq;',
     ),
   ),
   mutant(

@@ -230,8 +230,8 @@ export const storageMutants: readonly Mutant[] = [
     'archive files are deleted before the manifest is updated',
     inFile(
       archive,
-      '    const lastSeq = Math.max(this.lastSeq, firstSeq - 1);\n',
-      '    const lastSeq = Math.max(this.lastSeq, firstSeq - 1);\n    await this.#removeBefore(firstSeq);\n',
+      '// Update the manifest first, so that a crash during removal does not look like data loss.',
+      'await this.#fileSet.removeBefore(Math.min(firstSeq, this.#deletableBefore));',
     ),
   ),
   mutant(
