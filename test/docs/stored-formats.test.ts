@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import test from 'ava';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import { version } from '../../src/index.ts';
 import { readSources } from '../architecture/sources.ts';
 import { captureAll, readPage } from './pages.ts';
 
@@ -25,6 +26,7 @@ const countTo = (length: number): number[] => Array.from({ length }, (_, index) 
 test('the page on versions has one row for every feature level', t => {
   const levels = captureAll(page, /^\| (\d+) \| (?:[\d.]+|Unreleased) \| [^|]+ \|$/gm);
   t.deepEqual(levels.map(Number), countTo(supportedFeatureLevel));
+  t.true(version.endsWith('-dev') || !page.includes('Unreleased'), `name ${version} in the table`);
 });
 
 test('the page on versions has one row for every version of every stored format', t => {

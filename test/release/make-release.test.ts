@@ -128,7 +128,7 @@ test('a release runs the gate on the commit that it tags, and names the commit o
   const runGate = (): void => {
     tested = git('rev-parse', 'HEAD') + git('status', '--porcelain');
   };
-  release({ runGate }, version, [...passesOn(before.slice(0, 8)).slice(1), 'fast=HEAD']);
+  release({ runGate }, version, [...passesOn(before.slice(0, 8)).slice(1), `fast=${after}`]);
   expectReleased();
   t.is(tested, git('rev-parse', `v${version}^{commit}`));
   t.deepEqual(
@@ -139,14 +139,15 @@ test('a release runs the gate on the commit that it tags, and names the commit o
 
 test('a release changes nothing unless every stage has passed since the last release', t => {
   const { git, read, commit, calls, passesOn, expectRefusal } = createRepository(t);
-  const all = passesOn('HEAD');
-  for (const passes of [[], all.slice(1), [...all, 'fast=HEAD'], [...all.slice(1), 'fsat=HEAD']])
-    expectRefusal(/each stage passed: fast=COMMIT mutants=COMMIT/, {}, version, passes);
-  expectRefusal(/rev-parse --verify missing/, {}, version, passesOn('missing'));
+  const [fast = '', ...others] = passesOn(git('rev-parse', 'HEAD'));
+  expectRefusal(/these stages passed: fast=HASH$/, {}, version, others);
+  for (const bad of ['fast=HEAD', fast.replace('fast', 'fsat'), ...others.slice(0, 1)])
+    expectRefusal(new RegExp(`^"${bad}" is invalid or repeated`), {}, version, [...others, bad]);
   const elsewhere = git('commit-tree', 'HEAD^{tree}', '-p', 'HEAD', '-m', 'another branch');
-  expectRefusal(/not between the release of 7\.9\.0 and HEAD/, {}, version, passesOn(elsewhere));
+  for (const hash of [elsewhere, '0000000'])
+    expectRefusal(/between the release of 7\.9\.0 and HEAD/, {}, version, passesOn(hash));
   commit(tablePath, read(tablePath).replace("'7.9.0'", "'7.9.1'"));
-  expectRefusal(/not between the release of 7\.9\.1 and HEAD/);
+  expectRefusal(/between the release of 7\.9\.1 and HEAD/);
   t.deepEqual([calls, git('status', '--porcelain')], [[], '']);
 });
 
@@ -156,6 +157,7 @@ test('a release changes nothing if the version, the working tree or the changelo
     expectRefusal(/three numbers/, {}, malformed);
   }
   for (const old of ['7.9.0', '7.8.11']) expectRefusal(/7\.9\.0 is already released/, {}, old);
+  for (const other of ['7.9.1', '71.0.0']) expectRefusal(/has 7\.10\.0-dev/, {}, other);
   for (const path of ['notes.txt', 'CHANGELOG.md']) {
     write(path, 'draft');
     expectRefusal(new RegExp(`has changes.*\n.* ${path}$`));

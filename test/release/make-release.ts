@@ -31,7 +31,7 @@ export type ReleaseOptions = {
   readonly root: string;
   readonly version: string;
   readonly featureLevel: number;
-  /** For each stage, `STAGE=COMMIT` with the commit on which it passed. */
+  /** For each stage, `STAGE=HASH` with the commit on which it passed. */
   readonly passes: readonly string[];
   readonly steps: ReleaseSteps;
 };
@@ -72,37 +72,55 @@ function checkVersion(root: string, version: string): void {
       `the release of ${current} is unfinished. Pass that version to finish it, or revert its changes.`,
     );
   }
+  const committed = readVersionAt(root, 'HEAD');
+  if (committed !== version && committed !== `${version}-dev`) {
+    throw new ReleaseError(
+      `package.json has ${committed}. Pass that version without "-dev", or first commit ${version}-dev.`,
+    );
+  }
 }
+
+const readVersionAt = (root: string, commit: string): string =>
+  JSON.parse(git(root, 'show', `${commit}:package.json`)).version;
 
 const findLatestRelease = (root: string, commit: string): string =>
   listTableVersions(git(root, 'show', `${commit}:${tablePath}`)).at(-1) ?? '0.0.0';
 
 /** Returns the body of the release commit. Throws unless every stage has one commit. */
 function describePasses({ root, passes }: ReleaseOptions): string {
-  const named = passes.map(pass => /^(\w+)=(\w.*)$/.exec(pass)?.slice(1) ?? []);
-  const commits = new Map(named.map(([stage, commit = '']) => [stage, commit]));
-  if (passes.length !== stages.length || !stages.every(stage => commits.has(stage))) {
-    throw new ReleaseError(
-      `name the commit on which each stage passed: ${stages.map(stage => `${stage}=COMMIT`).join(' ')}`,
-    );
+  const commits = new Map<string, string>();
+  for (const pass of passes) {
+    // A name such as HEAD would mean another commit when the command runs again.
+    const [, name, commit = ''] = /^(\w+)=([\da-f]{7,40})$/.exec(pass) ?? [];
+    const stage = stages.find(stage => stage === name);
+    if (stage === undefined || commits.has(stage)) {
+      throw new ReleaseError(
+        `"${pass}" is invalid or repeated. Pass STAGE=HASH once for each of: ${stages.join(' ')}`,
+      );
+    }
+    commits.set(stage, commit);
   }
+  const missing = stages.filter(stage => !commits.has(stage)).map(stage => `${stage}=HASH`);
+  if (missing.length > 0)
+    throw new ReleaseError(`add the commits on which these stages passed: ${missing.join(' ')}`);
   const lines = stages.map(stage => `${stage}: ${resolvePass(root, commits.get(stage) ?? '')}`);
   return `Each stage passed on this commit:\n\n${lines.join('\n')}`;
 }
 
 function resolvePass(root: string, name: string): string {
-  const commit = git(root, 'rev-parse', '--verify', `${name}^{commit}`);
   const latest = findLatestRelease(root, 'HEAD');
-  const isAncestor = git(root, 'merge-base', commit, 'HEAD') === commit;
-  if (isAncestor && findLatestRelease(root, commit) === latest) return commit;
+  const commit = git(root, 'rev-list', 'HEAD')
+    .split('\n')
+    .find(hash => hash.startsWith(name));
+  if (commit !== undefined && findLatestRelease(root, commit) === latest) return commit;
   throw new ReleaseError(
-    `${name} is not between the release of ${latest} and HEAD. Run its stage on a commit that is.`,
+    `${name} is not a commit between the release of ${latest} and HEAD. Run its stage on one that is.`,
   );
 }
 
 /** Accepts only the uncommitted edits that an interrupted run leaves. */
 function checkWorkingTree(root: string, version: string): void {
-  const committed = JSON.parse(git(root, 'show', 'HEAD:package.json')).version;
+  const committed = readVersionAt(root, 'HEAD');
   if (readVersion(root) !== committed) requireCleanTree(root, listEditedPaths(version));
   else requireCleanTree(root, committed === version ? [toPinsPath(version)] : []);
   requireOnlyReleaseEdits(root);
@@ -142,8 +160,7 @@ function commitRelease(options: ReleaseOptions, body: string): void {
 
 function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): void {
   const tagged = git(root, 'rev-parse', `v${version}^{commit}`);
-  const { version: taggedVersion } = JSON.parse(git(root, 'show', `${tagged}:package.json`));
-  if (tagged !== git(root, 'rev-parse', 'HEAD') || taggedVersion !== version) {
+  if (tagged !== git(root, 'rev-parse', 'HEAD') || readVersionAt(root, tagged) !== version) {
     throw new ReleaseError(
       `the tag v${version} exists, but HEAD is not its release commit. Check out that commit, or, if it was never published, run: git tag --delete v${version}`,
     );

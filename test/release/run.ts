@@ -1,4 +1,4 @@
-/* Implements `npm run release -- VERSION STAGE=COMMIT...`. See "Releasing" in CONTRIBUTING.md. */
+/* Implements `npm run release -- VERSION STAGE=HASH...`. See "Releasing" in CONTRIBUTING.md. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -38,8 +38,8 @@ Release ${version} is tagged. Nothing was published or pushed. To do so, run:
 }
 
 const [version, ...passes] = process.argv.slice(2);
-if (version === undefined) {
-  console.error('usage: npm run release -- VERSION STAGE=COMMIT...');
+if (version === undefined || version.startsWith('-')) {
+  console.error('usage: npm run release -- VERSION STAGE=HASH...');
   process.exit(2);
 }
 
