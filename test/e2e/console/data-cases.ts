@@ -174,8 +174,8 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
   });
 
   consoleTest('a consumer that has missed entries also shows whether it runs', async tab => {
-    await api('POST /put_all?stream=brief/1', [{}]);
-    const open = '{"op":"open_consumer","name":"late","prefix":"brief/"}';
+    const { first } = await api<{ first: number }>('POST /put_all?stream=brief/1', [{}]);
+    const open = `{"op":"open_consumer","name":"late","prefix":"brief/","next":${first}}`;
     await api('POST /v1/txn', `{"then":[${open}]}`);
     await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
     await tab.follow('Journal', 'Consumers');
