@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
 import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 import { findFailingCase } from '../fixtures/cases.ts';
@@ -18,6 +19,7 @@ test('a timeout does not kill a mutant, even if an assertion or a list of cases 
     wrapped,
     () => findFailingCase([{ title: 'waits', run: wrapped }]),
     () => Promise.reject(new DOMException('aborted', 'TimeoutError')),
+    () => wait(60_000, undefined, { signal: AbortSignal.timeout(1) }),
     () => Promise.reject(new ClusterError('noLeader', 'none found')),
   ]) {
     t.like(await runCheck(check), { type: 'inconclusive' }, String(check));

@@ -28,6 +28,7 @@ export type Suite = keyof typeof suites;
 /** These suites wait for sockets or timers, so they would time out at idle priority. */
 export const realTimeSuites: readonly Suite[] = [
   'access',
+  'agentAccess',
   'tls',
   'discovery',
   'etcd',

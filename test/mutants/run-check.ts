@@ -23,6 +23,9 @@ export async function runCheck(check: Check['run']): Promise<CheckOutcome> {
   } catch (error) {
     const isCrash = [SyntaxError, ReferenceError, TypeError].some(kind => error instanceof kind);
     if (isCrash || !(error instanceof Error)) return { type: 'inconclusive', message: `${error}` };
+    // Node.js reports the end of `AbortSignal.timeout` as an AbortError with this cause.
+    if (error.cause instanceof DOMException && error.cause.name === 'TimeoutError')
+      return { type: 'inconclusive', message: `${error.cause}` };
     const code = error.name === 'ClusterError' ? `[${Reflect.get(error, 'code')}]` : '';
     return classify(`${error.name}${code}: ${error.message}`);
   }
