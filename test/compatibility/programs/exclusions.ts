@@ -43,6 +43,7 @@ export const excludedFiles: ByRelease<Reasons> = {
   '0.6.0': { 'test/sdk/endpoints/wrong-path.test.ts': wording },
   '0.7.0': { 'test/sdk/client/safety.test.ts': internals },
   '0.8.0': { 'test/sdk/client/appends.test.ts': internals },
+  '0.9.0': { 'test/sdk/client/whole-reads.test.ts': internals },
 };
 
 /**
