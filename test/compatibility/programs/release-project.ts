@@ -64,7 +64,9 @@ export class ReleaseProject {
     const project = new ReleaseProject(release, root, port);
     // Tests read the release's entry points here. Without a `name`, no import resolves to them.
     const { exports } = JSON.parse(project.read('package.json'));
-    const manifest = { type: 'module', exports, ava: { cache: false } };
+    // Tests also check the ranges of the optional peers, which must be those of the current build.
+    const { peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
+    const manifest = { type: 'module', exports, peerDependencies, ava: { cache: false } };
     project.write('package.json', JSON.stringify(manifest));
     const nodes = { n0: { host: '127.0.0.1', port } };
     project.write('cluster-configuration.json', JSON.stringify({ nodes }));
