@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { createClient } from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { startProgram } from '../fixtures/programs.ts';
@@ -96,6 +97,11 @@ test.serial(
       cluster.url,
     );
     t.is(output, '300\nforgotten\n');
+    t.is(await rebuild(), '3\n');
+
+    const client = createClient({ endpoints: [cluster.url] });
+    t.teardown(() => client.close());
+    await client.log.trim({ stream: 'accounts/1', before: 2 });
     await t.throwsAsync(rebuild, { message: /streams have lost their first entries/ });
   },
 );
