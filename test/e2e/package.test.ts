@@ -2,12 +2,13 @@ import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_pro
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { build } from 'esbuild';
 import { startCluster } from '../../src/testing/index.ts';
 import { readSources } from '../architecture/sources.ts';
+import { captureAll, pages } from '../docs/pages.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { InstalledPackage } from '../fixtures/installed-package.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
@@ -111,11 +112,19 @@ test.serial('the npm tarball contains the changelog and every page that a messag
   );
 });
 
+test.serial('the npm tarball contains every file to which its pages link', t => {
+  const targets = pages.flatMap(({ path, text }) =>
+    captureAll(text, /\]\(([\w./-]+)[#)]/g).map(link => join(dirname(path), link)),
+  );
+  t.true(targets.includes('docs/images/console.png'));
+  t.deepEqual([...new Set(targets.filter(target => !installed.files.includes(target)))], []);
+});
+
 test.serial(
   'the npm tarball provides a working CLI and SDK when installed in an empty project',
   async t => {
     const allowedFiles =
-      /^(package\.json|README\.md|CHANGELOG\.md|LICENSE|docs\/((concepts|guides|operations|reference)\/)?[\w-]+\.md|proto\/[\w-]+\.proto|scripts\/monitoring\/(alerts\.yaml|dashboard\.json)|dist\/[\w-]+\.(c?js|d\.cts)|dist\/src\/.+\.(c?js|d\.ts))$/;
+      /^(package\.json|(README|CHANGELOG|CONTRIBUTING|SECURITY)\.md|LICENSE|docs\/[\w/-]+\.(md|mjs|svg|png)|scripts\/(\w+\.backup\.yaml|[\w-]+-backup\.service|helm\/gossip-raft\/values\.yaml)|proto\/[\w-]+\.proto|scripts\/monitoring\/(alerts\.yaml|dashboard\.json)|dist\/[\w-]+\.(c?js|d\.cts)|dist\/src\/.+\.(c?js|d\.ts))$/;
     t.deepEqual(
       installed.files.filter(path => !allowedFiles.test(path)),
       [],
