@@ -73,6 +73,10 @@ export const streamMutants: readonly Mutant[] = [
     inFile('sdk/client/consumers/rebuild-check.ts', 'findPageEnd(batch) > rebuild.lastSeq', 'true'),
   ),
   mutant(
+    'rebuild: a stream needs no confirmation that it continues',
+    inFile('sdk/client/consumers/rebuild-check.ts', '.code)) return false', '.code)) return true'),
+  ),
+  mutant(
     'rebuild: the batches that were read ahead hide a loss',
     inFile(
       'sdk/client/consumers/read-ahead.ts',

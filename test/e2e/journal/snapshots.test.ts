@@ -87,3 +87,24 @@ testUnless(missingRelease('0.9.0'))(
     t.like(await read(), { entries: [{ seq: 2 }], history: '0' });
   },
 );
+
+testUnless(missingRelease('0.9.0'))(
+  'a rebuild at a cluster of 0.9.0 reports a trim that it cannot check, and continues',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 }, buildRelease('0.9.0').main);
+    const client = openClient(cluster, 'http');
+    t.teardown(() => client.close());
+    const stream = 'a';
+    await client.log.append([{}, {}, {}, {}, {}], { stream });
+    const events: unknown[] = [];
+    await client.log.consume(
+      'c',
+      async ([entry]) => {
+        events.push(entry?.seq);
+        if (entry?.seq === 2) await client.log.trim({ stream, before: 2 });
+      },
+      { stream, limit: 1, untilCaughtUp: true, onError: error => events.push(Object(error).code) },
+    );
+    t.deepEqual(events, [1, 2, 'forgotten', 3, 4, 5]);
+  },
+);

@@ -14,8 +14,9 @@ async function rebuild(
   server: JournalFixture,
   options: ConsumeOptions,
   handler: ConsumerHandler = () => undefined,
+  unknownQueries: readonly string[] = [],
 ): Promise<unknown[]> {
-  const client = connectToFixture(server);
+  const client = connectToFixture(server, ...unknownQueries);
   const codes: unknown[] = [];
   const onError = (error: unknown) => codes.push(Object(error).code);
   await client.log
@@ -104,6 +105,26 @@ export const lossCases: readonly Case[] = [
       assert.deepEqual(codes, ['forgotten', 'own']);
     },
   },
+  ...[
+    { what: 'handled entries', before: 3, expected: [] },
+    { what: 'an entry that has failed', before: 6, expected: ['forgotten'] },
+    { what: 'handled entries at an older server', before: 3, expected: ['forgotten'], isOld: true },
+  ].map(({ what, before, expected, isOld }) => ({
+    title: `a rebuild of a stream has ${expected.length} reports after a trim of ${what}`,
+    async run() {
+      const server = await createServer(...Array.from({ length: 8 }, () => 'a'));
+      let hasFailed = false;
+      const handler: ConsumerHandler = entries => {
+        if (hasFailed || !entries.some(({ seq }) => seq === 5)) return;
+        hasFailed = true;
+        trim(server, 'a', before);
+        throw Object.assign(new Error('failed'), { code: 'own' });
+      };
+      const unknownQueries = isOld ? ['journal.continueStream'] : [];
+      const codes = await rebuild(server, { stream: 'a', limit: 2 }, handler, unknownQueries);
+      assert.deepEqual(codes, ['own', ...expected]);
+    },
+  })),
   {
     title: 'a consumer that continues reports no trim of the entries that it has handled',
     async run() {

@@ -11,10 +11,15 @@ type Rebuild = {
   /** The number of entries in the batches so far, and the last of them. */
   entryCount: number;
   checkedSeq: number;
+  /** The entries of the latest batch, and the last entry that the consumer had passed before it. */
+  latest: Batch<unknown>['entries'];
+  passedSeq: number;
   isReported: boolean;
   /** Whether a batch has reached `lastSeq`. */
   hasEnded: boolean;
 };
+
+const refusalCodes: readonly string[] = ['forgotten', 'badParameter', 'level'];
 
 /**
  * Tells a consumer that starts at the oldest entry, once, if one of its streams has lost its start.
@@ -44,7 +49,12 @@ export class RebuildCheck {
   async check(batch: Batch<unknown>, signal: AbortSignal): Promise<void> {
     const rebuild = this.#follow(batch);
     if (rebuild === undefined || rebuild.isReported || rebuild.hasEnded) return;
-    rebuild.isReported = await this.#isTruncated(batch, rebuild, signal);
+    rebuild.passedSeq =
+      rebuild.latest.findLast(({ seq }) => seq < batch.from)?.seq ?? rebuild.passedSeq;
+    rebuild.latest = batch.entries;
+    rebuild.isReported =
+      (await this.#isTruncated(batch, rebuild, signal)) &&
+      !(await this.#continuesStream(batch, rebuild, signal));
     rebuild.hasEnded = findPageEnd(batch) > rebuild.lastSeq;
     if (!rebuild.isReported) return;
     const { stream } = this.#options;
@@ -54,7 +64,7 @@ export class RebuildCheck {
         : `the stream "${stream}" has lost its`;
     const cause = `the consumer "${this.#name}" starts at the oldest entry, but ${subject} first entries to a trim or to retention`;
     const effect =
-      'it continues without them, so a state that needs every entry must start from a snapshot or a backup';
+      'it continues without those that it had not reached, so a state that needs every entry must start from a snapshot or a backup';
     this.#report(new ClusterError('forgotten', `${cause}; ${effect}`));
   }
 
@@ -63,7 +73,8 @@ export class RebuildCheck {
     const isAtStart = from <= 1;
     if (isAtStart) {
       const isReported = this.#wasAtStart && this.#rebuild?.isReported === true;
-      this.#rebuild = { lastSeq: last, entryCount: 0, checkedSeq: 0, isReported, hasEnded: false };
+      const progress = { entryCount: 0, checkedSeq: 0, latest: [], passedSeq: 0 };
+      this.#rebuild = { lastSeq: last, ...progress, isReported, hasEnded: false };
     }
     this.#wasAtStart = isAtStart;
     return this.#rebuild;
@@ -92,5 +103,26 @@ export class RebuildCheck {
     const page = isInDoubt ? await readPage(this.#session, range) : undefined;
     Object.assign(rebuild, { entryCount, checkedSeq });
     return page?.truncated === true;
+  }
+
+  /**
+   * Whether the cluster confirms that the consumer's stream has lost only entries that it had passed.
+   * For a prefix, this would take a read for each stream of each batch.
+   */
+  async #continuesStream(
+    { from }: Batch<unknown>,
+    { passedSeq: after }: Rebuild,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { stream, timeoutMs } = this.#options;
+    if (stream === undefined || after === 0 || after >= from) return false;
+    try {
+      await readPage(this.#session, { stream, after, limit: 1, timeoutMs, signal });
+      return true;
+    } catch (error) {
+      // Releases up to 0.9.0 refuse `after`. The next turn repeats the check after an outage.
+      if (refusalCodes.includes(Object(error).code)) return false;
+      throw error;
+    }
   }
 }
