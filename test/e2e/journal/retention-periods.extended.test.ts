@@ -10,6 +10,8 @@ import { openClient } from '../../sdk/client/conformance.ts';
 
 const dayMs = 86_400_000;
 const [ordersPerPeriod, logsPerOrder, logBytes] = [30, 100, 300];
+/** The archive's size for the logs of one period, with their framing and all orders. */
+const periodBytes = 1.3 * ordersPerPeriod * logsPerOrder * logBytes;
 const customer = 'customers/erased-customer';
 
 /** A cluster with movable clocks, permanent orders, and logs that are kept for a week. */
@@ -94,24 +96,30 @@ class Shop {
     return findFilesWith(join(this.cluster.folder, 'data'), text);
   }
 
-  /** Waits for the purge, which no command prompts here. */
-  async checkDisks() {
-    await until(
-      'old logs to leave the disks',
-      () => this.find(`log of day ${this.day - 8}.`).length === 0,
-      120_000,
-    );
+  /** Waits until no server's archive is larger than the logs of this many periods. */
+  async checkArchives(periods: number) {
     for (const id of this.cluster.ids) {
-      const folder = join(this.cluster.folder, 'data', id);
-      const sizes = readdirSync(folder)
-        .filter(name => name.startsWith('entries-'))
-        .map(name => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0);
-      this.#t.true(
-        sizes.reduce((a, b) => a + b, 0) < 1.3 * ordersPerPeriod * logsPerOrder * logBytes,
-        `${sizes}`,
-      );
+      const folder = this.cluster.directoryOf(id);
+      const measure = () =>
+        readdirSync(folder)
+          .filter(name => name.startsWith('entries-'))
+          .map(name => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0)
+          .reduce((a, b) => a + b, 0);
+      await until(`the archive of ${id} to shrink`, () => measure() < periods * periodBytes);
     }
-    this.#t.deepEqual(this.find('erased-text'), []);
+  }
+
+  /** The daily purge also runs after a start, and only it must take old logs out of the Raft log. */
+  async checkPurge() {
+    for (const id of this.cluster.ids) {
+      await this.cluster.kill(id);
+      this.start(id);
+      await this.cluster.waitForHealth('GREEN');
+    }
+    const findOldLogs = () => this.find(`log of day ${this.day - 8}.`);
+    await until('the purge', () => findOldLogs().length === 0, 120_000).catch(this.#t.log);
+    this.#t.deepEqual(findOldLogs(), []);
+    await this.checkArchives(1);
   }
 
   async killLeader() {
@@ -174,8 +182,11 @@ test('orders outlive ten periods of logs, with kills, wrong clocks, a join and a
     await event();
     await shop.write();
     await shop.check();
+    // Between purges, a file is rewritten once it holds more expired logs than current ones.
+    await shop.checkArchives(2);
   }
-  await shop.checkDisks();
+  t.deepEqual(shop.find('erased-text'), []);
+  await shop.checkPurge();
   t.false(readFileSync(file).includes('erased-text'));
   await shop.run('snapshot', '--erase');
   t.deepEqual(shop.find(customer), []);
