@@ -106,6 +106,24 @@ export const retentionMutants: readonly Mutant[] = [
     '',
   ),
   retentionMutant(
+    'the last entries of a leader keep the time of a clock that is behind',
+    'host/retention/entry-dates.ts',
+    '() => this.#dateInAdvance()',
+    '() => undefined',
+  ),
+  retentionMutant(
+    'an advance date takes the index that a custom machine has read',
+    'host/retention/entry-dates.ts',
+    'lastIndex === previous.lastIndex',
+    'false',
+  ),
+  retentionMutant(
+    'an advance date begins after entries that await their date',
+    'host/retention/entry-dates.ts',
+    '[this.#firstUndatedSeq,',
+    '[this.#lastSeq + 1,',
+  ),
+  retentionMutant(
     'an entry from the future stops expiry',
     'host/retention/journal-limits.ts',
     'nowMs + timeToleranceMs',

@@ -10,6 +10,8 @@ import { findMajorityTime } from './majority.ts';
 const checkIntervalMs = 250;
 /** Servers gossip their clocks from a second after their start. */
 const requireAttemptsMax = 12;
+/** How long one advance date covers the entries that follow it. */
+const advanceDateMs = 10_000;
 
 /** Doubtful entries, with the extremes of their times minus the monotonic clock. */
 type UncheckedEntries = { first: number; minOffsetMs: number; maxOffsetMs: number };
@@ -25,14 +27,22 @@ export class EntryDates {
   #unchecked: UncheckedEntries | undefined;
   /** The first entry of the proposal in flight. */
   #redatingSeq: number | undefined;
+  #advanceDate: { readonly term: number; readonly wallMs: number } | undefined;
+  #prepared = { lastIndex: 0, atMs: 0 };
   #cancelTimer: (() => void) | undefined;
+  #unsubscribe: (() => void) | undefined;
 
   constructor(context: HostContext) {
     this.#context = context;
     this.#lastSeq = getJournalState(context.applyLoop.state).lastSeq;
   }
 
+  start(): void {
+    this.#unsubscribe = this.#context.requests.onProposing(() => this.#dateInAdvance());
+  }
+
   stop(): void {
+    this.#unsubscribe?.();
     this.#cancelTimer?.();
     // This prevents a new timer.
     this.#cancelTimer = () => undefined;
@@ -57,8 +67,7 @@ export class EntryDates {
     // Releases up to 0.4.0 do not gossip their clocks.
     const isOld = state.level < featureLevels.clockSteps;
     const nowMs = findMajorityTime(host)?.earliestMs ?? (isOld ? host.wallNow() : undefined);
-    const endSeq = this.#redatingSeq ?? this.#unchecked?.first ?? getJournal(state).lastSeq + 1;
-    return nowMs === undefined ? undefined : { nowMs, throughSeq: endSeq - 1 };
+    return nowMs === undefined ? undefined : { nowMs, throughSeq: this.#firstUndatedSeq - 1 };
   }
 
   /** Like `get`, but waits a moment for the clocks. */
@@ -69,6 +78,36 @@ export class EntryDates {
       await new Promise<void>(resolve => this.#context.timers.after(checkIntervalMs, resolve));
     }
     throw new BusyError('the age of entries is unknown until a majority has reported its clocks');
+  }
+
+  get #firstUndatedSeq(): number {
+    const { state } = this.#context.applyLoop;
+    return this.#redatingSeq ?? this.#unchecked?.first ?? getJournal(state).lastSeq + 1;
+  }
+
+  /**
+   * A leader can lose office before it has redated its last entries. If its clock is behind, it
+   * therefore dates an empty range ahead of them, which expiry cannot pass while it is young.
+   */
+  #dateInAdvance(): void {
+    const { host, applyLoop } = this.#context;
+    const [view, nowMs] = [host.view(), host.now()];
+    if (view.role !== 'leader' || applyLoop.state.level < featureLevels.streamTrims) return;
+    const [{ term, lastIndex }, previous] = [view, this.#prepared];
+    this.#prepared = { lastIndex, atMs: nowMs };
+    // Custom machines run between two preparations of their proposal, and may read its index.
+    if (lastIndex === previous.lastIndex && nowMs < previous.atMs + advanceDateMs) return;
+    const majorityMs = Math.round(nowMs + this.#sampleOffsetMs());
+    const lagMs = majorityMs - (view.stamp(nowMs) ?? host.wallNow());
+    if (lagMs <= timeToleranceMs || !Number.isFinite(lagMs)) return;
+    if (term === this.#advanceDate?.term && majorityMs < this.#advanceDate.wallMs) return;
+    // Expiry stops at the first young range in the list, so no later one may begin earlier.
+    const [first, wallMs] = [this.#firstUndatedSeq, majorityMs + advanceDateMs];
+    this.#advanceDate = { term, wallMs };
+    const operation = { op: 'journal.redate', first, last: first - 1, wallMs } as const;
+    void proposeTick(this.#context, [operation]).then(isApplied => {
+      if (!isApplied) this.#advanceDate = undefined;
+    });
   }
 
   /** Returns a recent value of the majority's time minus the monotonic clock, or else Infinity. */

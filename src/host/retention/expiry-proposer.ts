@@ -59,6 +59,7 @@ export class ExpiryProposer {
       maxAgeMs: maxAgeMs && Math.min(maxAgeMs, counterMax),
     };
     this.#context.host.dispatch({ type: 'journalLimits', limits });
+    this.#options.dates.start();
     this.#schedule();
   }
 

@@ -26,24 +26,29 @@ async function start(...limits: (number | undefined)[]) {
   };
   await settle();
   const leader = cluster.get(cluster.leader.identity.id);
-  async function propose(command: Command) {
+  async function propose(command: Command, onApplied?: () => void) {
     let index = 0;
-    getProcess(leader).host.requests.propose([encodeCommand(command)], result => {
-      index = result.type === 'appended' ? result.position.index : assert.fail();
+    const { requests } = getProcess(leader).host;
+    requests.propose([encodeCommand(command)], result => {
+      const position = result.type === 'appended' ? result.position : assert.fail();
+      index = position.index;
+      if (onApplied !== undefined) requests.appliedAt(position, onApplied);
     });
     await settle();
     return index;
   }
-  async function run(...success: Operation[]) {
+  async function transact(success: Operation[], onApplied?: () => void) {
     const session = await propose({ type: 'openSession', nonce: `${cluster.nowMs}` });
     const transaction = { compare: [], success, failure: [] };
     const items = [{ sequence: 1, idempotency: undefined, transaction }];
-    await propose({ type: 'transact', session, ackedBelow: 1, items });
+    await propose({ type: 'transact', session, ackedBelow: 1, items }, onApplied);
   }
   return {
+    cluster,
     leader,
-    run,
-    append: () => run(put(undefined, { batchId: `${cluster.nowMs}` })),
+    run: (...success: Operation[]) => transact(success),
+    append: (onApplied?: () => void) =>
+      transact([put(undefined, { batchId: `${cluster.nowMs}` })], onApplied),
     listStreams: () =>
       cluster.servers
         .map(server => getJournalState(getProcess(server).host.applyLoop.state))
@@ -87,6 +92,58 @@ export const expiryCases: readonly Case[] = [
       assert.deepEqual(listFirstKept(), Array(4).fill(days > 0 ? 4 : 3));
     },
   })),
+  {
+    title: 'entries expire on time although their leader had a slow clock and was then cut off',
+    async run() {
+      const { cluster, leader, append, advance, listFirstKept } = await start(30, 30, 30, 30);
+      await advance(-365, [leader]);
+      await append(() => {
+        for (const { id } of cluster.servers) cluster.cut(leader.id, id);
+      });
+      assert.equal(leader.isLeader, false);
+      for (const { id } of cluster.servers) cluster.heal(leader.id, id);
+      await advance(365, [leader]);
+      await advance(29);
+      assert.deepEqual(listFirstKept(), [1, 1, 1, 1]);
+      await advance(2);
+      assert.deepEqual(listFirstKept(), [2, 2, 2, 2]);
+    },
+  },
+  {
+    title: 'entries expire on time although their leader had a slow clock and knew no other',
+    async run() {
+      const { leader, append, advance, listFirstKept } = await start(30, 30, 30, 30);
+      const view = leader.process?.host.host.view() ?? assert.fail();
+      const { memberClocks } = view;
+      view.memberClocks = () => [];
+      await advance(-365, [leader]);
+      await append();
+      view.memberClocks = memberClocks;
+      await advance(0);
+      await advance(29);
+      assert.deepEqual(listFirstKept(), [1, 1, 1, 1]);
+      await advance(2);
+      assert.deepEqual(listFirstKept(), [2, 2, 2, 2]);
+    },
+  },
+  {
+    title: 'a leader with a slow clock adds no entry between two preparations of a proposal',
+    async run() {
+      const { cluster, leader, advance } = await start();
+      const { host, requests } = leader.process?.host ?? assert.fail();
+      const countAdded = async (afterMs: number) => {
+        await cluster.run(afterMs);
+        const { lastIndex } = host.view();
+        requests.prepareProposal();
+        return host.view().lastIndex - lastIndex;
+      };
+      await advance(-365, [leader]);
+      assert.deepEqual(
+        [await countAdded(20_000), await countAdded(9000), await countAdded(2000)],
+        [1, 0, 0],
+      );
+    },
+  },
   ...[
     [1, 30, undefined, 1],
     [undefined, 1, 30, 1],
