@@ -159,6 +159,8 @@ function assessFollowing(
   description: ServerDescription | undefined,
   leader: ServerDescription | undefined,
 ): boolean {
+  // The leader's gossip can still be that of the server's previous data directory.
+  if (description?.facts[0]?.fact.role === 'fresh') return false;
   const members = config?.members ?? [];
   const isNonVoter = members.some(member => member.id === id && !isVoterOrLearner(member));
   return isNonVoter && isLargeCluster(members.length)

@@ -183,6 +183,13 @@ export const healthCases: readonly Case[] = [
     0,
   ],
   [
+    'a server has lost its disk, and the leader still has recent gossip from the old one',
+    { n0: {}, n1: {}, n2: { own: { role: 'fresh', isReplaying: true } } },
+    'YELLOW',
+    /^n2 is not participating \(unexpected data directory\)$/,
+    0,
+  ],
+  [
     'a server has lost a part of its log',
     { n0: {}, n1: {}, n2: { isRecovering: true } },
     'YELLOW',
