@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { awaitCondition } from '../fixtures/cluster-operations.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 test('a joining server reports the bytes and the time left of its download', async t => {
@@ -17,6 +18,8 @@ test('a joining server reports the bytes and the time left of its download', asy
   cluster.wipe('n2');
   cluster.startServer('n2');
   await cluster.leader();
+  // Until the new process responds, the leader's gossip says that the old one is running.
+  await awaitCondition(cluster, 'wrongDataDirectory', 'n2');
   const { stdout, stderr } = await run('member', 'replace', 'n2');
   t.regex(
     stdout + stderr,
