@@ -66,23 +66,35 @@ export class SimulatedConnection {
     if (packets.push({ ...packet, arrivalMs }) === 1) this.#deliverAt(arrivalMs, packets);
   }
 
-  #deliverAt(atMs: number, packets: Packet[], resendMs = resendFirstMs): void {
+  #deliverAt(atMs: number, packets: Packet[], resendMs = resendFirstMs, wasBusy = false): void {
     const { queue, now } = this.#route.env;
     queue.push(Math.max(atMs, now()), () => {
-      const [packet, next] = packets;
+      const [packet] = packets;
       if (packet === undefined || this.isClosed) return;
       const process = this.#reach(packet);
       if (process === 'reset') this.#break();
       else if (process === 'silent') this.#deliverAt(now() + resendMs, packets, 2 * resendMs);
       else if (packets === this.#toServer && process.now() > now())
-        this.#deliverAt(process.now(), packets);
-      else {
-        packets.shift();
-        if (next !== undefined) this.#deliverAt(next.arrivalMs, packets);
-        this.#establish();
-        packet.deliver(process);
-      }
+        this.#deliverAt(process.now(), packets, resendFirstMs, true);
+      else this.#deliver(packets, wasBusy ? this.#countArrived(process) : 1, process);
     });
+  }
+
+  #deliver(packets: Packet[], count: number, process: SimulatedProcess): void {
+    const [delivered, [next]] = [packets.splice(0, count), packets];
+    if (next !== undefined) this.#deliverAt(next.arrivalMs, packets);
+    this.#establish();
+    for (const [at, packet] of delivered.entries())
+      if (at === 0 || !(this.isClosed || process.hasExited)) packet.deliver(process);
+  }
+
+  /** A server that was busy reads all that has arrived in one turn of its event loop. */
+  #countArrived(process: SimulatedProcess): number {
+    const nowMs = this.#route.env.now();
+    const end = this.#toServer.findIndex(
+      packet => packet.arrivalMs > nowMs || this.#reach(packet) !== process,
+    );
+    return end < 0 ? this.#toServer.length : end;
   }
 
   /** Returns the server's process, or what a packet meets on its way there. */
