@@ -58,7 +58,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     const openStores = async () => {
       const loadedSnapshot = await options.load(path);
       const archive = new JournalArchive(diskSpace.withHalfReserve(), path, directory.metadata, {
-        reserveBytes: diskSpace.reserveBytes,
+        getKeptBytes: () => diskSpace.getKeptBytes(),
       });
       const openedLog = await WriteAheadLog.open({
         directory: path,

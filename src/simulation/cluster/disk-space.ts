@@ -32,11 +32,14 @@ export class SimulatedDiskSpace {
   }
 
   /** Keeps the reserve and the space for a compaction, like the server's `DiskSpace`. */
+  countKeptBytes(disk: DiskContent, log: readonly Entry[]): number {
+    const unarchived = log.filter(({ index }) => index > disk.archive.throughIndex);
+    return this.reserveBytes + countSnapshotBytes(disk) + countLogBytes(unarchived);
+  }
+
   measure(disk: DiskContent, log: readonly Entry[]): Extract<Event, { type: 'diskMeasured' }> {
     const { reserveBytes } = this;
-    const unarchived = log.filter(({ index }) => index > disk.archive.throughIndex);
-    const keptBytes = reserveBytes + countSnapshotBytes(disk) + countLogBytes(unarchived);
-    const spareBytes = this.countFreeBytes(disk, log) - keptBytes;
+    const spareBytes = this.countFreeBytes(disk, log) - this.countKeptBytes(disk, log);
     const roomBytes = spareBytes < 0 || this.#isFull ? 0 : Math.ceil(spareBytes + reserveBytes / 2);
     return { type: 'diskMeasured', room: { roomBytes, isReserveLow: false }, reserveBytes };
   }

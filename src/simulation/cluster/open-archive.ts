@@ -13,7 +13,10 @@ type ArchiveOwner = {
   readonly env: Environment;
   readonly random: Random;
   readonly diskSpace: SimulatedDiskSpace | undefined;
+  /** Includes the entries that are not synced yet, because they take space already. */
   readonly getLog: () => readonly Entry[];
+  /** Called when a file is about to grow on a disk of limited size. */
+  readonly onGrowing: () => void;
 };
 
 /** The share of file operations that take time, so that crashes and other work fall between them. */
@@ -25,7 +28,8 @@ const getName = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 export function openArchive(lifetime: ProcessLifetime, owner: ArchiveOwner): JournalArchive {
   const { id, disk, env, random, diskSpace } = owner;
   const countFreeBytes = (): number => diskSpace?.countFreeBytes(disk, owner.getLog()) ?? Infinity;
-  const measuredFreeBytes = new Map<string, number>();
+  const getKeptBytes = (): number => diskSpace?.countKeptBytes(disk, owner.getLog()) ?? 0;
+  const measuredSpareBytes = new Map<string, number>();
   const hooks: FileHooks = {
     async run(operation) {
       if (lifetime.hasExited) return neverSettles;
@@ -36,18 +40,18 @@ export function openArchive(lifetime: ProcessLifetime, owner: ArchiveOwner): Jou
     getSpace(path) {
       if (diskSpace === undefined) return offlineHooks.getSpace(path);
       const freeBytes = countFreeBytes();
-      measuredFreeBytes.set(path, freeBytes);
+      measuredSpareBytes.set(path, freeBytes - getKeptBytes());
       return { freeBytes, totalBytes: diskSpace.capacityBytes };
     },
     beforeWrite(path, bytes) {
       if (diskSpace === undefined) return;
       const freeBytes = countFreeBytes();
       // Other files can grow between the index's own measurement and its write.
-      const leftBytes = (measuredFreeBytes.get(path) ?? freeBytes) - bytes;
-      if (isIndexName(getName(path)) && leftBytes < diskSpace.reserveBytes)
-        env.fail(`the index of ${id} takes the reserve of its disk`);
+      const spareBytes = measuredSpareBytes.get(path) ?? freeBytes - getKeptBytes();
+      if (isIndexName(getName(path)) && spareBytes < bytes)
+        env.fail(`the index of ${id} takes the space that its disk must keep`);
       // The other half of the reserve file is for the log.
-      if (bytes <= freeBytes + diskSpace.reserveFileBytes / 2) return;
+      if (bytes <= freeBytes + diskSpace.reserveFileBytes / 2) return owner.onGrowing();
       env.coverage.increment('archive out of space');
       throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
     },
@@ -61,7 +65,7 @@ export function openArchive(lifetime: ProcessLifetime, owner: ArchiveOwner): Jou
   };
   const archive = disk.archive.open(hooks, {
     ...env.options.archive,
-    reserveBytes: diskSpace?.reserveBytes ?? 0,
+    getKeptBytes,
     timers: {
       now: env.now,
       after(delayMs, run) {

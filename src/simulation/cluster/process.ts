@@ -135,7 +135,9 @@ export class SimulatedProcess implements ProcessLifetime {
       ...options,
       random: new Random(mixSeed(env.options.seed, 52, Number(id.slice(1)), startCount)),
       diskSpace: options.owner.diskSpace,
-      getLog: () => this.store.durable.entries,
+      getLog: () => this.store.entries,
+      // A real server measures its disk after such writes too, without waiting for the next poll.
+      onGrowing: () => this.after(0, () => this.#measureDisk()),
     });
     this.snapshots = new SimulatedSnapshots(this, options, this.store, this.archive);
     this.host = this.#createHost(clock);

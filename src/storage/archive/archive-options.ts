@@ -4,13 +4,13 @@ import { type FileTimers, nodeFileTimers } from '../fs/file-timers.ts';
 export type ArchiveOptions = {
   /** A new file is started once the current one exceeds this size. */
   readonly fileMaxBytes: number;
-  /** The index leaves this much of the disk free. */
-  readonly reserveBytes: number;
+  /** Returns the disk space that the index leaves free, for deletions and the next compaction. */
+  readonly getKeptBytes: () => number;
   readonly timers: FileTimers;
 };
 
 export const defaultArchiveOptions: ArchiveOptions = {
   fileMaxBytes: 16 * mebibyte,
-  reserveBytes: 0,
+  getKeptBytes: () => 0,
   timers: nodeFileTimers,
 };

@@ -76,6 +76,11 @@ export class DiskSpace {
     return this.#status.level === 'full';
   }
 
+  /** Returns the space that must stay free now. */
+  getKeptBytes(): number {
+    return this.reserveBytes + this.estimateCompactionBytes();
+  }
+
   /** Sets the listener that receives the status now and after every measurement. */
   onMeasured(listener: (status: DiskStatus) => void): void {
     this.#onMeasured = listener;
@@ -194,7 +199,7 @@ export class DiskSpace {
     this.#unmeasuredBytes = 0;
     const { reserveBytes } = this;
     const { freeBytes, totalBytes } = this.#fileSystem.getSpace(this.#directory);
-    const keptBytes = reserveBytes + this.estimateCompactionBytes();
+    const keptBytes = this.getKeptBytes();
     const spareBytes = freeBytes - keptBytes;
     const level = this.#assess(spareBytes, totalBytes);
     // Writes in flight may overshoot into the reserve. An ordinary write thus finds no room only

@@ -53,6 +53,11 @@ export class MemoryStore implements LogStore {
     return (this.#base.index + this.#entries.length) as LogIndex;
   }
 
+  /** All entries, whether durable or not. */
+  get entries(): readonly Entry[] {
+    return this.#entries;
+  }
+
   /** The content that would survive a power failure now. */
   get durable(): LogContent {
     return { base: this.#durableBase, entries: this.#durableEntries };

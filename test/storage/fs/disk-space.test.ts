@@ -1,11 +1,12 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import { noPosition } from '../../../src/consensus/state/position.ts';
 import { monitorDiskSpace } from '../../../src/server/lifecycle/disk-events.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
+import { isIndexName } from '../../../src/storage/archive/archive-file.ts';
 import { DiskSpace } from '../../../src/storage/fs/disk-space.ts';
 import {
   type FileSystem,
@@ -73,19 +74,9 @@ test('the write-ahead log retries a write that fails on a full disk, but never r
   await log.close();
 });
 
-test('a journal archive write on a full disk fails instead of freeing all the disk space reserved for the Raft log', async t => {
+async function startStorage(t: ExecutionContext, fileSystem: FileSystem) {
   const path = mkdtempSync(join(tmpdir(), 'gossip-raft-reserve-'));
   t.teardown(() => rmSync(path, { recursive: true }));
-  let isFull = false;
-  const fileSystem: FileSystem = {
-    ...nodeFileSystem,
-    async openLogFile(name) {
-      const file = await nodeFileSystem.openLogFile(name);
-      const write = file.write.bind(file);
-      file.write = (...args) => (isFull ? Promise.reject(outOfSpace()) : write(...args));
-      return file;
-    },
-  };
   const storage = await openServerStorage({
     dataDirectory: path,
     clusterName: 'cluster',
@@ -99,6 +90,32 @@ test('a journal archive write on a full disk fails instead of freeing all the di
   });
   t.teardown(() => storage.close());
   await storage.space.start();
+  return { path, storage };
+}
+
+test("the journal's index leaves the space that the next compaction needs", async t => {
+  const countIndexes = async (compactionBytes: number): Promise<number> => {
+    const getSpace = () => ({ freeBytes: 1e7, totalBytes: 1e8 });
+    const { path, storage } = await startStorage(t, { ...nodeFileSystem, getSpace });
+    storage.space.estimateCompactionBytes = () => compactionBytes;
+    await storage.archive.add(toAsync(batches(1, 2)), 4);
+    await storage.archive.indexAhead();
+    return readdirSync(path).filter(isIndexName).length;
+  };
+  t.deepEqual([await countIndexes(9e6), await countIndexes(1e7 - reserveBytes)], [1, 0]);
+});
+
+test('a journal archive write on a full disk fails instead of freeing all the disk space reserved for the Raft log', async t => {
+  let isFull = false;
+  const { path, storage } = await startStorage(t, {
+    ...nodeFileSystem,
+    async openLogFile(name) {
+      const file = await nodeFileSystem.openLogFile(name);
+      const write = file.write.bind(file);
+      file.write = (...args) => (isFull ? Promise.reject(outOfSpace()) : write(...args));
+      return file;
+    },
+  });
   isFull = true;
   await t.throwsAsync(storage.archive.add(toAsync(batches(1, 2)), 4), { message: 'out of space' });
   t.true(existsSync(join(path, 'reserve')));

@@ -87,7 +87,7 @@ export class IndexMaintenance {
     const { freeBytes, totalBytes } = this.#fileSystem.getSpace(path);
     const keptBytes = Math.min(keptFreeMaxBytes, totalBytes / 10);
     return (
-      freeBytes - runFraction * archiveBytes >= Math.max(keptBytes, this.#options.reserveBytes)
+      freeBytes - runFraction * archiveBytes >= Math.max(keptBytes, this.#options.getKeptBytes())
     );
   }
 }

@@ -226,7 +226,8 @@ export class RunStore {
     };
     requireWanted();
     await this.delete(node.path);
-    requireFreeSpace(this.#fileSystem, node.path, { ...this.#options, bytes: bytes.length });
+    const reserveBytes = this.#options.getKeptBytes();
+    requireFreeSpace(this.#fileSystem, node.path, { bytes: bytes.length, reserveBytes });
     await this.#write(node.path, file => file.write(bytes, 0).then(requireWanted));
     return this.#openSaved(node);
   }
