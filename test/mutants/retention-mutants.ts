@@ -108,14 +108,20 @@ export const retentionMutants: readonly Mutant[] = [
   retentionMutant(
     'the last entries of a leader keep the time of a clock that is behind',
     'host/retention/entry-dates.ts',
-    '() => this.#dateInAdvance()',
-    '() => undefined',
+    'if (canAppend)',
+    'if (false)',
   ),
   retentionMutant(
     'an advance date takes the index that a custom machine has read',
     'host/retention/entry-dates.ts',
-    'lastIndex === previous.lastIndex',
-    'false',
+    'if (canAppend)',
+    'if (true)',
+  ),
+  retentionMutant(
+    'a leader that has just started does not know the clocks of its voters',
+    'host/time/skew-monitor.ts',
+    "host.dispatch({ type: 'wallClock', wallMs: host.wallNow() });",
+    '',
   ),
   retentionMutant(
     'an advance date begins after entries that await their date',

@@ -45,11 +45,12 @@ export class PendingRequests {
   readonly #timers: Pick<Timers, 'after'>;
   #lastRequestId = 0;
   #commitWaiterCount = 0;
+  #isIndexReserved = false;
   #gatheredReads: ((result: RequestResult) => void)[] | undefined;
   readonly #requestsById = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
   readonly #entryListeners = new Set<() => void>();
-  readonly #proposingListeners = new Set<() => void>();
+  readonly #proposingListeners = new Set<(canAppend: boolean) => void>();
   readonly #electedListeners = new Set<() => void>();
   readonly #deposedListeners = new Set<(leader: NodeId | undefined) => void>();
   readonly #appliedWaiters = new Set<AppliedWaiter>();
@@ -74,14 +75,25 @@ export class PendingRequests {
     callback: (result: RequestResult) => void,
     stepMs?: number,
   ): void {
-    this.prepareProposal();
+    this.#prepare();
     const proposals = payloads.map(payload => ({ id: this.#register(callback), payload }));
     this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow(), stepMs });
   }
 
-  /** Brings log time up to date. `propose` calls it too. */
-  prepareProposal(): void {
-    for (const run of this.#proposingListeners) run();
+  /** Prepares the log, and then keeps its next index for what `build` proposes. */
+  withNextIndex(build: () => void): void {
+    this.#prepare();
+    const wasReserved = this.#isIndexReserved;
+    this.#isIndexReserved = true;
+    try {
+      build();
+    } finally {
+      this.#isIndexReserved = wasReserved;
+    }
+  }
+
+  #prepare(): void {
+    for (const run of this.#proposingListeners) run(!this.#isIndexReserved);
   }
 
   /** Calls back with true once the entry is applied, or false if it was or may be overwritten. */
@@ -253,8 +265,11 @@ export class PendingRequests {
     return () => this.#entryListeners.delete(run);
   }
 
-  /** Calls `run` before each proposal. Returns an unsubscribe function. */
-  onProposing(run: () => void): () => void {
+  /**
+   * Calls `run` before each proposal, which it may precede with its own if `canAppend` is true.
+   * Returns an unsubscribe function.
+   */
+  onProposing(run: (canAppend: boolean) => void): () => void {
     this.#proposingListeners.add(run);
     return () => this.#proposingListeners.delete(run);
   }

@@ -126,15 +126,16 @@ export class CommandExecutor {
     }
     if (this.#queue.size === 0) this.#waitingSinceMs = host.now();
     // The commands of a machine run in the order of their arrival.
-    const batch = this.#run(this.#queue.size === 0 ? candidates : []);
-    const entries = commands.map((command, offset) =>
-      withoutWaiting(command, payloads[offset] as Uint8Array, batch),
-    );
-    const waiting = entries.flatMap(entry => entry.waiting);
-    this.#proposeBatch(batch, entries, result => {
-      if (result.type === 'appended')
-        for (const call of waiting.splice(0)) this.#queue.add(call, 'new');
-      callback(result);
+    this.#run(this.#queue.size === 0 ? candidates : [], batch => {
+      const entries = commands.map((command, offset) =>
+        withoutWaiting(command, payloads[offset] as Uint8Array, batch),
+      );
+      const waiting = entries.flatMap(entry => entry.waiting);
+      this.#proposeBatch(batch, entries, result => {
+        if (result.type === 'appended')
+          for (const call of waiting.splice(0)) this.#queue.add(call, 'new');
+        callback(result);
+      });
     });
     if (this.#queue.size > 0) this.#schedule(0);
   }
@@ -184,16 +185,17 @@ export class CommandExecutor {
       return;
     }
     const candidates = groupBySender(this.#queue.peekBatch());
-    const batch = this.#run(candidates);
-    const ready = candidates.filter(({ item }) => batch.effects.has(item));
-    const entries = toEntries(ready);
     let delayMs = 0;
-    for (const call of ready) this.#queue.delete(call);
-    this.#proposeBatch(batch, entries, ({ type }) => {
-      if (type === 'appended' || this.#context.host.view().role !== 'leader') return;
-      for (const call of ready) this.#queue.add(call, 'repeated');
-      delayMs = retryDelayMs;
-      this.#schedule(delayMs);
+    this.#run(candidates, batch => {
+      const ready = candidates.filter(({ item }) => batch.effects.has(item));
+      const entries = toEntries(ready);
+      for (const call of ready) this.#queue.delete(call);
+      this.#proposeBatch(batch, entries, ({ type }) => {
+        if (type === 'appended' || this.#context.host.view().role !== 'leader') return;
+        for (const call of ready) this.#queue.add(call, 'repeated');
+        delayMs = retryDelayMs;
+        this.#schedule(delayMs);
+      });
     });
     if (this.#queue.size > 0) this.#schedule(delayMs);
   }
@@ -225,10 +227,14 @@ export class CommandExecutor {
     });
   }
 
+  /** Commands can read the index of their entry, so no other entry may take it before `propose`. */
+  #run(candidates: readonly Candidate[], propose: (batch: Batch) => void): void {
+    this.#context.requests.withNextIndex(() => propose(this.#runBatch(candidates)));
+  }
+
   /** Runs the commands of as many leading transactions as the limits allow. */
-  #run(candidates: readonly Candidate[]): Batch {
-    const { host, requests } = this.#context;
-    requests.prepareProposal();
+  #runBatch(candidates: readonly Candidate[]): Batch {
+    const { host } = this.#context;
     const firstIndex = host.view().lastIndex + 1;
     const { nowMs, wallMs } = logClockNow(this.#context);
     // Until this leader's first command, the log's timestamp is that of an earlier leader.

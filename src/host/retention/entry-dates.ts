@@ -8,7 +8,7 @@ import { type AgeBasis, timeToleranceMs } from './journal-limits.ts';
 import { findMajorityTime } from './majority.ts';
 
 const checkIntervalMs = 250;
-/** Servers gossip their clocks from a second after their start. */
+/** A server that has just started needs a moment to hear from the others. */
 const requireAttemptsMax = 12;
 /** How long one advance date covers the entries that follow it. */
 const advanceDateMs = 10_000;
@@ -28,7 +28,6 @@ export class EntryDates {
   /** The first entry of the proposal in flight. */
   #redatingSeq: number | undefined;
   #advanceDate: { readonly term: number; readonly wallMs: number } | undefined;
-  #prepared = { lastIndex: 0, atMs: 0 };
   #cancelTimer: (() => void) | undefined;
   #unsubscribe: (() => void) | undefined;
 
@@ -38,7 +37,9 @@ export class EntryDates {
   }
 
   start(): void {
-    this.#unsubscribe = this.#context.requests.onProposing(() => this.#dateInAdvance());
+    this.#unsubscribe = this.#context.requests.onProposing(canAppend => {
+      if (canAppend) this.#dateInAdvance();
+    });
   }
 
   stop(): void {
@@ -93,10 +94,7 @@ export class EntryDates {
     const { host, applyLoop } = this.#context;
     const [view, nowMs] = [host.view(), host.now()];
     if (view.role !== 'leader' || applyLoop.state.level < featureLevels.streamTrims) return;
-    const [{ term, lastIndex }, previous] = [view, this.#prepared];
-    this.#prepared = { lastIndex, atMs: nowMs };
-    // Custom machines run between two preparations of their proposal, and may read its index.
-    if (lastIndex === previous.lastIndex && nowMs < previous.atMs + advanceDateMs) return;
+    const { term } = view;
     const majorityMs = Math.round(nowMs + this.#sampleOffsetMs());
     const lagMs = majorityMs - (view.stamp(nowMs) ?? host.wallNow());
     if (lagMs <= timeToleranceMs || !Number.isFinite(lagMs)) return;

@@ -28,7 +28,10 @@ export class SkewMonitor {
   }
 
   start(): void {
-    this.#context.conditions.addSource(() => [...this.#checkSkew(), ...this.#checkTimestamps()]);
+    const { host, conditions } = this.#context;
+    conditions.addSource(() => [...this.#checkSkew(), ...this.#checkTimestamps()]);
+    // Every vote must carry the clock, because a leader checks the dates of its first entries too.
+    host.dispatch({ type: 'wallClock', wallMs: host.wallNow() });
     this.#scheduleSample();
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { firstRetainedSeq, getJournalState } from '../../../src/host/journal/journal-reader.ts';
+import { findMajorityTime } from '../../../src/host/retention/majority.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts';
@@ -127,21 +128,38 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'a leader with a slow clock adds no entry between two preparations of a proposal',
+    title: 'a leader that has just started knows the time of a majority at its election',
+    async run() {
+      const cluster = SimulatedCluster.create({ voters: 3 });
+      for (const server of cluster.servers) {
+        server.setWallClock(1e12 - server.clock.wallAt(0) - (server.id === 'n0' ? dayMs : 0));
+        server.start();
+      }
+      const leader = cluster.get('n0');
+      assert.ok(await cluster.run(900, () => leader.isLeader));
+      const time = findMajorityTime(leader.process?.host.host ?? assert.fail());
+      assert.equal(Math.round((time?.latestMs ?? 0) / 10_000), 1e8);
+    },
+  },
+  {
+    title: 'a leader with a slow clock leaves a reserved index to its proposal',
     async run() {
       const { cluster, leader, advance } = await start();
       const { host, requests } = leader.process?.host ?? assert.fail();
-      const countAdded = async (afterMs: number) => {
-        await cluster.run(afterMs);
-        const { lastIndex } = host.view();
-        requests.prepareProposal();
-        return host.view().lastIndex - lastIndex;
-      };
+      const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
       await advance(-365, [leader]);
-      assert.deepEqual(
-        [await countAdded(20_000), await countAdded(9000), await countAdded(2000)],
-        [1, 0, 0],
-      );
+      await cluster.run(20_000);
+      const ends: number[] = [host.view().lastIndex];
+      requests.withNextIndex(() => {
+        ends.push(host.view().lastIndex);
+        // The advance date runs out while a custom machine works.
+        const { now } = host;
+        host.now = () => (now.call(host) + 11_000) as ReturnType<typeof now>;
+        requests.propose([tick], () => ends.push(host.view().lastIndex));
+        host.now = now;
+      });
+      const [before = 0] = ends;
+      assert.deepEqual(ends, [before, before + 1, before + 2]);
     },
   },
   ...[
