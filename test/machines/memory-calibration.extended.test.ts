@@ -26,6 +26,9 @@ import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-
 import { call } from './custom/machine-log.ts';
 
 setFlagsFromString('--expose-gc');
+// Code is part of the heap. Compiling it in the background, or dropping it, moves a ratio by up to 0.1.
+setFlagsFromString('--no-opt');
+setFlagsFromString('--no-flush-bytecode');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 function heapBytes(): number {
@@ -117,13 +120,19 @@ function createLog(): ServicesHarness {
   return log;
 }
 
+function fill(log: ServicesHarness, grow: Grow, bytes: number): void {
+  for (let step = 0; estimate(log) < bytes; step += 1) grow(log, step);
+}
+
 for (const [kind, grow] of Object.entries(workloads)) {
   test.serial(
     `a state filled with ${kind} uses between 0.2 and 1.25 times its estimated heap memory`,
     t => {
+      // This loads the workload's code before the measurement.
+      fill(createLog(), grow, mebibyte);
       const log = createLog();
       const heapBytesBefore = heapBytes();
-      for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
+      fill(log, grow, 8 * mebibyte);
       // BullMQ's events have a fixed limit instead of an estimate.
       if (kind.includes('BullMQ')) log.run({ type: 'erase' });
       const ratio = (heapBytes() - heapBytesBefore) / estimate(log);
