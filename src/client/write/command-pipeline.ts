@@ -438,12 +438,19 @@ export class CommandPipeline {
   }
 
   async #tryConnect(connection: ServerConnection, timeoutMs: number): Promise<Refused | undefined> {
-    const { clusterId } = this.#directory.cluster;
-    if (this.#sessionId === undefined || this.#sessionClusterId !== clusterId) {
+    const directory = this.#directory;
+    while (
+      this.#sessionId === undefined ||
+      this.#sessionClusterId !== directory.cluster.clusterId
+    ) {
+      const { clusterId } = directory.cluster;
       const reply = await connection.openSession(system.randomUUID(), timeoutMs);
       if (reply.sessionId === undefined) return reply.refused ?? undefined;
       this.#beginSession(reply.sessionId);
       this.#sessionClusterId = clusterId;
+      // The last lookup may have begun before the cluster had an ID. Replace such a session now,
+      // because replacing it at a failover would make the outcomes in flight unknown.
+      await directory.identify();
     }
     const gateway = this.#gateway;
     const streams = await LeaderStreams.open(connection, {

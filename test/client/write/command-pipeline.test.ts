@@ -1,6 +1,8 @@
 import test from 'ava';
 import { type Command, decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
+import { writeConfig } from '../../../src/transport/wire/gossip.ts';
+import { threeServers } from '../../consensus/fixtures.ts';
 import { append, txn } from '../../fixtures/commands.ts';
 import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { until } from '../../fixtures/until.ts';
@@ -46,6 +48,35 @@ test('the client resends a write rejected as overloaded with the same sequence n
     [[1], [2], [1], [3, 4]],
   );
   t.true(receivedCommands.every(({ ackedBelow }) => ackedBelow === 1));
+});
+
+test('a client that connects while the cluster is founded keeps its session when a stream breaks', async t => {
+  const config = writeConfig({ ...threeServers, members: threeServers.members.slice(0, 1) });
+  const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
+  const sessions: number[] = [];
+  let sessionId = 0;
+  let acks: { write(reply: object): void; end(): void } | undefined;
+  const client = await connectToFakeServers(t, [
+    {
+      // The client can learn the cluster's ID only after it has opened a session.
+      DescribeServer: (_, callback) =>
+        callback(null, { description: { server: 'n0', ...(sessionId > 0 && { config }) } }),
+      OpenSession: (_, callback) => callback(null, { sessionId: ++sessionId }),
+      AckEntries: call => {
+        acks = call;
+        call.write({ acks: [] });
+      },
+      PutEntries: call => {
+        call.on('data', ({ commands }: { commands: [Buffer] }) => {
+          sessions.push((decodeCommand(commands[0]) as Transact).session);
+          if (sessions.length === 1) acks?.end();
+          else acks?.write({ acks: [{ sequence: 1, result }] });
+        });
+      },
+    },
+  ]);
+  await client.transact(txn(append('a', 1, '[{}]')), { timeoutMs: 30_000 });
+  t.deepEqual(sessions, [sessionId, sessionId]);
 });
 
 for (const [reason, code] of [
