@@ -79,4 +79,8 @@ export const manualOutputs: Readonly<Partial<Record<Release, Readonly<Record<str
     'docs/guides/read-model.md#1': 'read model',
     'docs/quick-start.md#2': /placed\nconfirmed\n$/,
   },
+  '0.10.0': {
+    'docs/guides/journal.md#3': /^300\nforgotten\n$/,
+    'docs/guides/read-model.md#2': /^0\n$/,
+  },
 };
