@@ -90,7 +90,14 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   ...libraries,
   console: { values: ['api/calls'], types: ['api'] },
   launcher: { values: ['transport'] },
-  cli: { values: [...Object.keys(libraries), 'launcher'] },
+  backup: {
+    values: [
+      ...['formats', 'machines', 'host', 'storage'],
+      ...['server/snapshot', 'server/mirrors'],
+    ],
+    types: ['consensus'],
+  },
+  cli: { values: [...Object.keys(libraries), 'launcher', 'backup'] },
   testing: { values: [...Object.keys(libraries), 'launcher'] },
   'index.ts': { values: Object.keys(libraries) },
 };

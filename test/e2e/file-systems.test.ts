@@ -3,7 +3,7 @@ import fs, { mkdirSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join, resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { FolderStore } from '../../src/cli/backup/continuous/folder-store.ts';
+import { FolderStore } from '../../src/backup/stores/folder-store.ts';
 import { lockDirectory } from '../../src/storage/fs/directory-lock.ts';
 import { startCluster } from '../../src/testing/index.ts';
 import { until } from '../fixtures/until.ts';

@@ -38,56 +38,52 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'continuous backup: pruning deletes the base before the cutoff',
-    inFile('cli/backup/continuous/prune.ts', ' || logMs > cutoffMs', ''),
+    inFile('backup/maintenance/prune.ts', ' || logMs > cutoffMs', ''),
   ),
   mutant(
     'continuous backup: pruning deletes a partly trimmed journal object',
     inFile(
-      'cli/backup/continuous/catalog.ts',
+      'backup/target/catalog.ts',
       'object.last < firstKeptSeq',
       'object.first <= firstKeptSeq',
     ),
   ),
   mutant(
     'continuous backup: a restore skips a missing segment',
-    inFile('cli/backup/continuous/catalog.ts', 'interval.first > next || ', ''),
+    inFile('backup/target/catalog.ts', 'interval.first > next || ', ''),
   ),
   mutant(
     'continuous backup: a forked log is continued',
     inFile(
-      'cli/backup/continuous/log-buffer.ts',
+      'backup/write/log-buffer.ts',
       'previousTerm !== this.end.term',
       'previousTerm === undefined',
     ),
   ),
   mutant(
     'continuous backup: the log before a new base is skipped',
-    inFile(
-      'cli/backup/continuous/target-writer.ts',
-      '(await continueRange(previous)) ?? buffer',
-      'buffer',
-    ),
+    inFile('backup/write/target-writer.ts', '(await continueRange(previous)) ?? buffer', 'buffer'),
   ),
   mutant(
     'continuous backup: the log before a repair is skipped',
-    inFile('cli/backup/continuous/target-writer.ts', '.allowJournalLoss()', ''),
+    inFile('backup/write/target-writer.ts', '.allowJournalLoss()', ''),
   ),
   mutant(
     'continuous backup: its own reports cause uploads',
     inFile(
-      'cli/backup/continuous/log-buffer.ts',
+      'backup/write/log-buffer.ts',
       '!this.#entries.every(isBookkeeping)',
       'this.#entries.length > 0',
     ),
   ),
   mutant(
     'continuous backup: a wrong state hash is accepted',
-    inFile('cli/backup/continuous/replay.ts', 'actual !== expected', 'actual === ""'),
+    inFile('backup/restore/replay.ts', 'actual !== expected', 'actual === ""'),
   ),
   mutant(
     'continuous backup: overlapping segments are applied twice',
     inFile(
-      'cli/backup/continuous/read-entries.ts',
+      'backup/restore/read-entries.ts',
       'entry.index === nextIndex &&',
       'entry.index > base.index &&',
     ),
@@ -95,14 +91,14 @@ export const backupMutants: readonly Mutant[] = [
   mutant(
     'continuous backup: the age is reset while uploads fail',
     inFile(
-      'cli/backup/continuous/follow.ts',
+      'backup/write/follow.ts',
       'performance.now() - this.#storedAtMs > recordMs',
       'this.#storedAtMs < 0',
     ),
   ),
   mutant(
     'continuous backup: it keeps running although it stores nothing',
-    inFile('cli/backup/continuous/retry-limit.ts', 'maxAgeMs > 0', 'maxAgeMs < 0'),
+    inFile('backup/write/retry-limit.ts', 'maxAgeMs > 0', 'maxAgeMs < 0'),
   ),
   mutant(
     'continuous backup: the log reveals invitations',
@@ -110,128 +106,112 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'continuous backup: a time after a wrong clock selects the step',
-    inFile('cli/backup/continuous/find-time.ts', "kind !== 'skipped'", "kind === 'skipped'"),
+    inFile('backup/restore/find-time.ts', "kind !== 'skipped'", "kind === 'skipped'"),
   ),
   mutant(
     'continuous backup: a repeated time selects its first point',
-    inFile(
-      'cli/backup/continuous/find-time.ts',
-      'crossings.length === 1 ? crossings : []',
-      'crossings',
-    ),
+    inFile('backup/restore/find-time.ts', 'crossings.length === 1 ? crossings : []', 'crossings'),
   ),
   mutant(
     'continuous backup: a wrong clock stands in for a time that is not stored',
-    inFile('cli/backup/continuous/find-time.ts', ' && !this.#isDisturbed', ''),
+    inFile('backup/restore/find-time.ts', ' && !this.#isDisturbed', ''),
   ),
   mutant(
     'continuous backup: a step back is hidden within a segment',
-    inFile('cli/backup/continuous/log-buffer.ts', 'entry.wallMs < lastMs', 'entry.wallMs < 0'),
+    inFile('backup/write/log-buffer.ts', 'entry.wallMs < lastMs', 'entry.wallMs < 0'),
   ),
   mutant(
     'continuous backup: pruning measures ages on the wall clock',
-    inFile('cli/backup/continuous/prune.ts', 'clock.nowMs;', 'clock.wallMs;'),
+    inFile('backup/maintenance/prune.ts', 'clock.nowMs;', 'clock.wallMs;'),
   ),
   mutant(
     'continuous backup: pruning relies on a damaged base',
     inFile(
-      'cli/backup/continuous/inspector.ts',
+      'backup/target/inspector.ts',
       'objects.some(({ key }) => this.damagedKeys.has(key))',
       'false',
     ),
   ),
   mutant(
     'continuous backup: every base checks the same journal objects',
-    inFile('cli/backup/continuous/inspector.ts', 'share.at(-1)?.first ?? 0', '0'),
+    inFile('backup/target/inspector.ts', 'share.at(-1)?.first ?? 0', '0'),
   ),
   mutant(
     'continuous backup: a damaged journal object is reused',
-    inFile(
-      'cli/backup/continuous/store-base.ts',
-      'task.catalog.without(task.unusableKeys)',
-      'task.catalog',
-    ),
+    inFile('backup/write/store-base.ts', 'task.catalog.without(task.unusableKeys)', 'task.catalog'),
   ),
   mutant(
     'continuous backup: equal terms prove equal entries',
     inFile(
-      'cli/backup/continuous/history-guard.ts',
+      'backup/write/history-guard.ts',
       'isSameEntry(stored, entry)',
       'stored.term === entry.term',
     ),
   ),
   mutant(
     'continuous backup: the journal of another history is reused',
-    inFile(
-      'cli/backup/continuous/history-guard.ts',
-      '(digests.get(seq) ?? digest) !== digest',
-      'false',
-    ),
+    inFile('backup/write/history-guard.ts', '(digests.get(seq) ?? digest) !== digest', 'false'),
   ),
   mutant(
     'continuous backup: the journal of an interrupted base is trusted',
-    inFile('cli/backup/continuous/history-guard.ts', ' && isCovered', ''),
+    inFile('backup/write/history-guard.ts', ' && isCovered', ''),
   ),
   mutant(
     'continuous backup: a compacted log is continued without a comparison',
-    inFile('cli/backup/continuous/compare-states.ts', 'hash === cluster.hash', 'true'),
+    inFile('backup/write/compare-states.ts', 'hash === cluster.hash', 'true'),
   ),
   mutant(
     'continuous backup: a refusal is forgotten',
-    inFile('cli/backup/continuous/history-guard.ts', 'fork !== undefined && ', 'false && '),
+    inFile('backup/write/history-guard.ts', 'fork !== undefined && ', 'false && '),
   ),
   mutant(
     'continuous backup: the log is not compared after an outage',
-    inFile('cli/backup/continuous/follow.ts', '!wasSilent ||', 'true ||'),
+    inFile('backup/write/follow.ts', '!wasSilent ||', 'true ||'),
   ),
   mutant(
     'continuous backup: overlapping segments may differ',
-    inFile('cli/backup/continuous/read-entries.ts', '!agrees(entry)', 'false'),
+    inFile('backup/restore/read-entries.ts', '!agrees(entry)', 'false'),
   ),
   mutant(
     'continuous backup: journal entries are left out without the flag',
-    inFile('cli/backup/continuous/read-point.ts', ' && allowsJournalLoss', ''),
+    inFile('backup/restore/read-point.ts', ' && allowsJournalLoss', ''),
   ),
   mutant(
     'continuous backup: a listing may end early',
-    inFile('cli/backup/continuous/s3-response.ts', 'XMLValidator.validate(text) === true', 'true'),
+    inFile('backup/stores/s3-response.ts', 'XMLValidator.validate(text) === true', 'true'),
   ),
   mutant(
     'continuous backup: a purge uses the newest base',
     inFile(
-      'cli/backup/continuous/purge.ts',
+      'backup/maintenance/purge.ts',
       'const [base] = catalog.listedBases;',
       'const base = catalog.listedBases.at(-1);',
     ),
   ),
   mutant(
     'continuous backup: a purge uses a base within the kept period',
-    inFile('cli/backup/continuous/prune.ts', ' && logMs <= presentMs - task.keepMs', ''),
+    inFile('backup/maintenance/prune.ts', ' && logMs <= presentMs - task.keepMs', ''),
   ),
   mutant(
     'continuous backup: a base from before a purge is restored',
-    inFile('cli/backup/continuous/catalog.ts', 'index >= purgedIndex', 'index >= 0'),
+    inFile('backup/target/catalog.ts', 'index >= purgedIndex', 'index >= 0'),
   ),
   mutant(
     'continuous backup: a restore outlasts the purge of its point',
-    inFile('cli/backup/continuous/replay.ts', '    await readObject(store, base);', ''),
+    inFile('backup/restore/replay.ts', '    await readObject(store, base);', ''),
   ),
   mutant(
     'continuous backup: a purge trusts a base that a rollback has discarded',
-    inFile(
-      'cli/backup/continuous/purge.ts',
-      '!(await this.#isStillHidden(hidden, batches))',
-      'false',
-    ),
+    inFile('backup/maintenance/purge.ts', '!(await this.#isStillHidden(hidden, batches))', 'false'),
   ),
   mutant(
     'continuous backup: a purge trusts a state that lacks a part',
-    inFile('cli/backup/continuous/hidden-entries.ts', 'parts.length !== state.parts', 'false'),
+    inFile('backup/maintenance/hidden-entries.ts', 'parts.length !== state.parts', 'false'),
   ),
   mutant(
     'continuous backup: a purge trusts an object that has changed',
     inFile(
-      'cli/backup/continuous/purge.ts',
+      'backup/maintenance/purge.ts',
       '[first, last, sizeBytes].join()',
       '[first, last].join()',
     ),
@@ -239,19 +219,19 @@ export const backupMutants: readonly Mutant[] = [
   mutant(
     'continuous backup: a purge misses newly hidden entries without a stream',
     inFile(
-      'cli/backup/continuous/hidden-entries.ts',
+      'backup/maintenance/hidden-entries.ts',
       'compare(undefined, { first: 1, last: lastSeq });',
       '',
     ),
   ),
   mutant(
     'continuous backup: a purge misses newly hidden streams',
-    inFile('cli/backup/continuous/hidden-entries.ts', 'compare(stream.name, stream);', ''),
+    inFile('backup/maintenance/hidden-entries.ts', 'compare(stream.name, stream);', ''),
   ),
   mutant(
     'continuous backup: merged objects are deleted by the purge that merges them',
     inFile(
-      'cli/backup/continuous/purge.ts',
+      'backup/maintenance/purge.ts',
       'recorded.length === objects.length) return;',
       'recorded.length === objects.length) return void (await this.#removeCovered(objects, new Set(recorded)));',
     ),
@@ -259,25 +239,21 @@ export const backupMutants: readonly Mutant[] = [
   mutant(
     'continuous backup: merged objects are deleted although their replacement is damaged',
     inFile(
-      'cli/backup/continuous/purge.ts',
+      'backup/maintenance/purge.ts',
       '(await readContent(this.#task.inspector, cover)) === undefined',
       'false',
     ),
   ),
   mutant(
     'continuous backup: objects are merged across a gap',
-    inFile('cli/backup/continuous/journal-merger.ts', 'left.last + 1 !== right.first || ', ''),
+    inFile('backup/maintenance/journal-merger.ts', 'left.last + 1 !== right.first || ', ''),
   ),
   mutant(
     'continuous backup: a base replaces a merged object by the holes of the cluster',
-    inFile(
-      'cli/backup/continuous/target-writer.ts',
-      'this.#inspector.damagedKeys.size > 0',
-      'false',
-    ),
+    inFile('backup/write/target-writer.ts', 'this.#inspector.damagedKeys.size > 0', 'false'),
   ),
   mutant(
     'continuous backup: a purge leaves temporary files',
-    inFile('cli/backup/continuous/purge.ts', 'await this.#removeTemporaryFiles();', ''),
+    inFile('backup/maintenance/purge.ts', 'await this.#removeTemporaryFiles();', ''),
   ),
 ];

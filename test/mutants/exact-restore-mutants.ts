@@ -8,7 +8,7 @@ export const exactRestoreMutants: readonly Mutant[] = [
   mutant(
     'exact restore: a base names no state',
     inFile(
-      'cli/backup/continuous/store-base.ts',
+      'backup/write/store-base.ts',
       'this.#numbers.stateIndex ||= stateIndex;',
       'this.#numbers.stateIndex = 0;',
     ),
@@ -16,102 +16,94 @@ export const exactRestoreMutants: readonly Mutant[] = [
   mutant(
     'exact restore: a base names a state below its feature level',
     inFile(
-      'cli/backup/continuous/store-base.ts',
+      'backup/write/store-base.ts',
       'stateHeader.level >= featureLevels.journalObjectStates',
       'stateHeader.level > 0',
     ),
   ),
   mutant(
     'exact restore: a point uses the objects of later states',
-    inFile('cli/backup/continuous/catalog.ts', 'stateIndex <= index', 'stateIndex >= 0'),
+    inFile('backup/target/catalog.ts', 'stateIndex <= index', 'stateIndex >= 0'),
   ),
   mutant(
     'exact restore: a base relies on the objects of later states',
-    inFile('cli/backup/continuous/store-base.ts', 'intact.listJournal(index)', 'intact.journal'),
+    inFile('backup/write/store-base.ts', 'intact.listJournal(index)', 'intact.journal'),
   ),
   mutant(
     'exact restore: a restore does not check unnamed holes',
     inFile(
-      'cli/backup/continuous/stored-journal.ts',
+      'backup/restore/stored-journal.ts',
       'object?.stateIndex === 0',
       'object?.stateIndex === -1',
     ),
   ),
   mutant(
     'exact restore: a verification does not check unnamed holes',
-    inFile('cli/backup/continuous/verify.ts', 'intact.withStateIndexes(stateIndexes)', 'intact'),
+    inFile('backup/restore/verify.ts', 'intact.withStateIndexes(stateIndexes)', 'intact'),
   ),
   mutant(
     'exact restore: entries that the point hides count as lost',
     inFile(
-      'cli/backup/continuous/unnamed-holes.ts',
+      'backup/restore/unnamed-holes.ts',
       'findEntryStart(point, name)',
       'findEntryStart(base, name)',
     ),
   ),
   mutant(
     'exact restore: the holes of a later state do not count as lost',
-    inFile('cli/backup/continuous/stored-journal.ts', '!isHole(batch) && ', ''),
+    inFile('backup/restore/stored-journal.ts', '!isHole(batch) && ', ''),
   ),
   mutant(
     'exact restore: a purge names no state',
-    inFile('cli/backup/continuous/purge.ts', 'namesState ? this.#base.index : 0', '0'),
+    inFile('backup/maintenance/purge.ts', 'namesState ? this.#base.index : 0', '0'),
   ),
   mutant(
     'exact restore: a purge names a state below its feature level',
     inFile(
-      'cli/backup/continuous/purge.ts',
+      'backup/maintenance/purge.ts',
       'hidden.level >= featureLevels.journalObjectStates',
       'hidden.level > 0',
     ),
   ),
   mutant(
     'exact restore: a purge names a state for unnamed holes',
-    inFile('cli/backup/continuous/purge.ts', '!hasUnnamedHoles(content)', 'true'),
+    inFile('backup/maintenance/purge.ts', '!hasUnnamedHoles(content)', 'true'),
   ),
   mutant(
     'exact restore: a merge names a state for unnamed holes',
-    inFile(
-      'cli/backup/continuous/journal-merger.ts',
-      '[left, right].some(hasUnnamedHoles)',
-      'false',
-    ),
+    inFile('backup/maintenance/journal-merger.ts', '[left, right].some(hasUnnamedHoles)', 'false'),
   ),
   mutant(
     'exact restore: a purge keeps the old key',
-    inFile('cli/backup/continuous/purge.ts', 'content.stateIndex !== object.stateIndex', 'false'),
+    inFile('backup/maintenance/purge.ts', 'content.stateIndex !== object.stateIndex', 'false'),
   ),
   mutant(
     'exact restore: a purge prefers the object of a later state',
-    inFile('cli/backup/continuous/purge.ts', 'stateIndex <= this.#base.index', 'stateIndex >= 0'),
+    inFile('backup/maintenance/purge.ts', 'stateIndex <= this.#base.index', 'stateIndex >= 0'),
   ),
   mutant(
     'exact restore: a replacement is backdated past a trim',
     inFile(
-      'cli/backup/continuous/backdate.ts',
+      'backup/maintenance/backdate.ts',
       'await newest?.selectUnchanged(earlier, needed)',
       'needed',
     ),
   ),
   mutant(
     'exact restore: one listing proves a loss',
-    inFile('cli/backup/continuous/catalog.ts', 'listingCount === listingsMax', 'true'),
+    inFile('backup/target/catalog.ts', 'listingCount === listingsMax', 'true'),
   ),
   mutant(
     "exact restore: a restore begins where its base's server did",
     inFile(
-      'cli/backup/continuous/stored-journal.ts',
+      'backup/restore/stored-journal.ts',
       'Math.min(base.firstSeq, expiredBefore)',
       'base.firstSeq',
     ),
   ),
   mutant(
     'exact restore: a restore returns expired entries',
-    inFile(
-      'cli/backup/continuous/stored-journal.ts',
-      'Math.min(base.firstSeq, expiredBefore)',
-      '1',
-    ),
+    inFile('backup/restore/stored-journal.ts', 'Math.min(base.firstSeq, expiredBefore)', '1'),
   ),
   rangeMutant(
     'exact restore: a server fills a gap with the holes of a later trim',
@@ -127,22 +119,22 @@ export const exactRestoreMutants: readonly Mutant[] = [
   ),
   mutant(
     'exact restore: a listed archived object is reused',
-    inFile('cli/backup/continuous/target-writer.ts', 'this.#inspector.noteArchived(catalog);', ''),
+    inFile('backup/write/target-writer.ts', 'this.#inspector.noteArchived(catalog);', ''),
   ),
   mutant(
     'exact restore: a base replaces only the archived objects of its share',
     inFile(
-      'cli/backup/continuous/inspector.ts',
+      'backup/target/inspector.ts',
       'await this.findsDamage(reused.slice(share.length));',
       'void 0;',
     ),
   ),
   mutant(
     'exact restore: an archived object counts as damaged',
-    inFile('cli/backup/continuous/inspector.ts', 'error instanceof ArchivedObjectError', 'false'),
+    inFile('backup/target/inspector.ts', 'error instanceof ArchivedObjectError', 'false'),
   ),
   mutant(
     'exact restore: a base reuses the holes of a discarded trim',
-    inFile('cli/backup/continuous/history-guard.ts', "verdict === 'unknown' && ", 'false && '),
+    inFile('backup/write/history-guard.ts', "verdict === 'unknown' && ", 'false && '),
   ),
 ];

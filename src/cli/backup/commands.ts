@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
+import { isTarget } from '../../backup/stores/open-store.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, dataDirOption, integerParser, machineOption } from '../support/options.ts';
-import { isTarget } from './continuous/open-store.ts';
 import type { RestoreOptions } from './restore-backup.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
@@ -34,7 +34,7 @@ function addBackupCommand(program: Command): void {
     .addOption(configOption())
     .action(async (file: string, options) => {
       if (isTarget(file)) {
-        const { backUpToTarget } = await import('./continuous/back-up.ts');
+        const { backUpToTarget } = await import('./backup-target.ts');
         return backUpToTarget(file, options);
       }
       refuseTargetFlags({ follow: options.follow, keep: options.keep });
@@ -111,7 +111,7 @@ async function restore(
   if (command.getOptionValueSource('url') === 'cli')
     throw new StartupError('a backup is restored to local directories; use --config, not --url');
   if (isTarget(file)) {
-    const { restoreTarget } = await import('./continuous/restore-target.ts');
+    const { restoreTarget } = await import('./restore-target.ts');
     return restoreTarget(file, options);
   }
   const { restoreBackup } = await import('./restore-backup.ts');

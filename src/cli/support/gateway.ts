@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { RouteRequest } from '../../api/calls/route-request.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { NotGatewayError } from '../../common/errors/not-gateway-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { Client } from '../../sdk/client/client.ts';
 import { createClientFor } from '../../sdk/client/create-client.ts';
@@ -37,9 +38,6 @@ type ProbeOptions = {
   readonly isSameOriginOnly?: boolean;
   readonly timeoutMs?: number;
 };
-
-/** Another program has responded: the URL is wrong, or a proxy has no route to the gateway yet. */
-export class NotGatewayError extends ClusterError {}
 
 /** The gateway that `--url` names. Deadlines, retries and reconnection are those of the SDK. */
 export class Gateway {

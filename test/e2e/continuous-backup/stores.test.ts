@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import pLimit from 'p-limit';
-import { FolderStore } from '../../../src/cli/backup/continuous/folder-store.ts';
-import { S3Store } from '../../../src/cli/backup/continuous/s3-store.ts';
-import type { ObjectStore } from '../../../src/cli/backup/continuous/store.ts';
-import { MemoryStore } from '../../cli/backup/continuous/harness.ts';
+import { FolderStore } from '../../../src/backup/stores/folder-store.ts';
+import { S3Store } from '../../../src/backup/stores/s3-store.ts';
+import type { ObjectStore } from '../../../src/backup/stores/store.ts';
+import { MemoryStore } from '../../backup/harness.ts';
 import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
 import { Seaweed } from '../../fixtures/seaweed.ts';
 

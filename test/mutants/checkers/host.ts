@@ -1,5 +1,5 @@
-import { continuousBackupCases } from '../../cli/backup/continuous/cases.ts';
-import { runTrial } from '../../cli/backup/continuous/restore-trial.ts';
+import { continuousBackupCases } from '../../backup/cases.ts';
+import { runTrial } from '../../backup/restore/restore-trial.ts';
 import { editGuardCases } from '../../cli/run/edit-guard-cases.ts';
 import { admissionCases } from '../../host/core/admission-cases.ts';
 import { boundedReadCases } from '../../host/core/bounded-read-cases.ts';

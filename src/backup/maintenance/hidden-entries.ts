@@ -1,0 +1,159 @@
+import { setImmediate } from 'node:timers/promises';
+import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
+import { binarySearch } from '../../common/collections/binary-search.ts';
+import { encodeItem } from '../../formats/backup-items.ts';
+import {
+  type ArchivedBatch,
+  isHole,
+  joinHoles,
+  sliceBatch,
+  toHole,
+} from '../../formats/journal-batch.ts';
+import { getJournalState } from '../../host/journal/journal-reader.ts';
+import { withoutTrimmed } from '../../host/journal/trimmed-entries.ts';
+import { journal as journalMachine } from '../../machines/journal/machine.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
+import type { Source } from '../source/source.ts';
+import { requireCluster } from '../source/summary.ts';
+import type { Base, Catalog, Interval } from '../target/catalog.ts';
+import type { Inspector } from '../target/inspector.ts';
+
+export type StoredState = Pick<Base, 'index' | 'id' | 'parts'>;
+
+/** The backup polls the log between two turns of the event loop. */
+const streamsPerTurn = 2000;
+/** `withoutTrimmed` needs only the stream and the numbers of a batch. */
+const probe = { index: 0, term: 0, wallMs: 0, data: Buffer.from('[{}]') };
+
+/** The journal entries that one base hides. Every later point of its history hides them too. */
+export class HiddenEntries {
+  /** The feature level of the base. */
+  readonly level: number;
+  readonly #journal: JournalState;
+
+  private constructor(state: ReplicatedState) {
+    this.level = state.level;
+    this.#journal = getJournalState(state);
+  }
+
+  /**
+   * Returns undefined if a part is unreadable. Throws MalformedBytes for a newer release's state.
+   */
+  static async load(
+    inspector: Inspector,
+    catalog: Catalog,
+    state: StoredState,
+  ): Promise<HiddenEntries | undefined> {
+    const parts = catalog.listStateParts(state);
+    // A state that lacks a part would hide the streams of that part.
+    if (parts.length !== state.parts) return undefined;
+    const builder = new JournalStateBuilder();
+    for (const part of parts) {
+      const records = await inspector.read(part);
+      if (records === undefined) return undefined;
+      for (const record of records) builder.add(record);
+    }
+    return new HiddenEntries(builder.finish());
+  }
+
+  /** Loads the entries that the cluster hides now. Throws MalformedBytes like `load`. */
+  static async download(source: Source, clusterId: string): Promise<HiddenEntries> {
+    const builder = new JournalStateBuilder();
+    await source.readBase(1, async ({ header, items }) => {
+      requireCluster(header, clusterId);
+      for await (const item of items) {
+        if (item.type !== 'record') return;
+        builder.add(item.bytes);
+      }
+    });
+    return new HiddenEntries(builder.finish());
+  }
+
+  /** Returns the number of hidden entries, which are always at the start of a batch. */
+  count(batch: ArchivedBatch): number {
+    if (isHole(batch)) return 0;
+    const { stream, firstSeq, count } = batch;
+    return this.#findStart(stream, { first: firstSeq, last: firstSeq + count - 1 }) - firstSeq;
+  }
+
+  /** Encodes batches with holes in place of their hidden entries. */
+  async encodeVisible(batches: readonly ArchivedBatch[]): Promise<Uint8Array[]> {
+    const items: Uint8Array[] = [];
+    for await (const batch of joinHoles(this.#replaceByHoles(batches)))
+      items.push(encodeItem({ type: 'batch', batch }));
+    return items;
+  }
+
+  async *#replaceByHoles(batches: readonly ArchivedBatch[]): AsyncGenerator<ArchivedBatch> {
+    for (const batch of batches) {
+      const count = this.count(batch);
+      if (count > 0) yield toHole(batch, batch.firstSeq, batch.firstSeq + count);
+      if (count < batch.count) yield sliceBatch(batch, batch.firstSeq + count);
+    }
+  }
+
+  /** Selects the objects in which this base hides nothing that an `earlier` one shows. */
+  async selectUnchanged<Item extends Interval>(
+    earlier: HiddenEntries,
+    objects: readonly Item[],
+  ): Promise<Item[]> {
+    const spans = (await this.#listChanges(earlier)).sort((a, b) => a.first - b.first);
+    const reaches: number[] = [];
+    for (const { last } of spans) reaches.push(Math.max(last, reaches.at(-1) ?? 0));
+    return objects.filter(({ first, last }) => {
+      const count = binarySearch(0, spans.length, at => (spans[at]?.first ?? 0) > last);
+      return (reaches[count - 1] ?? 0) < first;
+    });
+  }
+
+  /** Lists spans that include each entry that may have been hidden since an `earlier` base. */
+  async #listChanges(earlier: HiddenEntries): Promise<Interval[]> {
+    const { streams, lastSeq } = earlier.#journal;
+    const spans = [{ first: lastSeq + 1, last: Number.POSITIVE_INFINITY }];
+    const compare = (stream: string | undefined, span: Interval): void => {
+      const last = this.#findStart(stream, span) - 1;
+      const first = last < span.first ? span.first : earlier.#findStart(stream, span);
+      if (first <= last) spans.push({ first, last });
+    };
+    compare(undefined, { first: 1, last: lastSeq });
+    let count = 0;
+    for (const stream of streams.values()) {
+      compare(stream.name, stream);
+      if (++count % streamsPerTurn === 0) await setImmediate();
+    }
+    return spans;
+  }
+
+  /** Returns the first number of a span from which a stream is visible, or the one after the span. */
+  #findStart(stream: string | undefined, { first, last }: Interval): number {
+    const journal = this.#journal;
+    const firstSeq = Math.max(first, journal.firstSeq);
+    if (firstSeq > last) return last + 1;
+    const batch = { ...probe, stream, firstSeq, count: last - firstSeq + 1 };
+    return withoutTrimmed(journal, batch)?.firstSeq ?? last + 1;
+  }
+}
+
+/** Turns the error for a state of a newer release into undefined. */
+export function ignoreNewerState(error: unknown): undefined {
+  if (!(error instanceof MalformedBytes)) throw error;
+  return undefined;
+}
+
+/** Keeps only the journal's part of a state, because a backup does not have the memory of a server. */
+class JournalStateBuilder {
+  readonly #builder = new StateBuilder();
+  #isFirst = true;
+
+  add(record: Uint8Array): void {
+    if (this.#isFirst || new ByteReader(record).count() === journalMachine.code)
+      this.#builder.add(record);
+    this.#isFirst = false;
+  }
+
+  finish(): ReplicatedState {
+    return this.#builder.finish();
+  }
+}
