@@ -38,8 +38,27 @@ export function listCodecs(): ReadonlyMap<string, Codec<unknown>> {
   return codecs;
 }
 
+/** Whether a line of `encodings.tsv` describes stored bytes. Queries and watches are only sent. */
+export const isStoredEncoding = (line: string): boolean => !/^(query|watch) /.test(line);
+
+/** Lists the lines of `encodings.tsv` whose bytes no longer decode and encode as recorded. */
+export function findEncodingBreaks(lines: readonly string[]): string[] {
+  const codecs = listCodecs();
+  return lines.flatMap(line => {
+    const [name = '', hex = ''] = line.split('\t');
+    const codec = codecs.get(name);
+    if (codec === undefined) return [`${name} was removed`];
+    try {
+      const actual = roundTrip(name, codec, Buffer.from(hex, 'hex')).join('\t');
+      return actual === line ? [] : [`expected ${line}, got ${actual}`];
+    } catch (error) {
+      return [`${name} cannot decode ${hex}: ${error}`];
+    }
+  });
+}
+
 /** Decodes bytes and encodes the value again. The JSON text preserves the order of the fields. */
-export function roundTrip(name: string, codec: Codec<unknown>, bytes: Buffer): EncodingSample {
+function roundTrip(name: string, codec: Codec<unknown>, bytes: Buffer): EncodingSample {
   const value = decode(codec, bytes);
   const json = JSON.stringify(value, (_, field) => {
     if (typeof field !== 'object') return field ?? null;

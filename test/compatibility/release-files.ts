@@ -13,7 +13,10 @@ export const programPath: string = bin['gossip-raft'];
 export const listRecordedReleases = (): ReleaseFiles[] =>
   readdirSync(releasesDirectory).map(version => new ReleaseFiles(version));
 
-/** The files that `record-release.ts` wrote for one release. They never change afterwards. */
+/**
+ * The files that `record-release.ts` wrote for one release. They never change, but the next release
+ * deletes the pins of names: `surface.txt`, `types.jsonl` and `metrics.txt`.
+ */
 export class ReleaseFiles {
   readonly version: string;
 

@@ -18,3 +18,6 @@ export const isPastRelease = (version: string): version is Release =>
 
 /** Oldest first. */
 export const pastReleases: readonly Release[] = Object.keys(releases).filter(isPastRelease);
+
+/** The only release whose programs, clients and servers this version works with. */
+export const previousRelease: Release = pastReleases.reduce((_, next) => next);

@@ -5,6 +5,7 @@ import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { findMismatches } from './patterns.ts';
 import { listRecordedReleases, type ReleaseFiles } from './release-files.ts';
+import { previousRelease } from './release-table.ts';
 import { type Exchange, listMetrics } from './scenario.ts';
 import {
   createCluster,
@@ -100,7 +101,7 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
 
 for (const release of listRecordedReleases()) {
   test.serial(
-    `a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`,
+    `a server started on data from release ${release.version} gives the same HTTP responses and SQLite rows as that release`,
     async t => {
       const cluster = await createCluster(t, release);
       t.deepEqual(
@@ -108,9 +109,11 @@ for (const release of listRecordedReleases()) {
         [corrections, laterTokens].flatMap(table => table[release.version] ?? []),
       );
 
-      const metrics = new Set(await listMetrics(cluster));
-      const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
-      t.deepEqual(missingMetrics, []);
+      if (release.version === previousRelease) {
+        const metrics = new Set(await listMetrics(cluster));
+        const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
+        t.deepEqual(missingMetrics, []);
+      }
 
       const [expected] = release.readJsonLines('database.jsonl');
       const compare = async () => findMismatches(expected, await readDatabase(cluster));

@@ -1,34 +1,70 @@
+import { execFileSync } from 'node:child_process';
 import test from 'ava';
+import { testUnless } from '../fixtures/prerequisites.ts';
+import { missingRelease } from '../fixtures/release-build.ts';
 import { findTypeBreaks } from './compare-types.ts';
-import { listCodecs, roundTrip } from './encodings.ts';
-import { listRecordedReleases } from './release-files.ts';
+import { findEncodingBreaks, isStoredEncoding } from './encodings.ts';
+import { containsName, findNameBreaks } from './name-breaks.ts';
+import { listRecordedReleases, ReleaseFiles } from './release-files.ts';
+import { previousRelease, releases } from './release-table.ts';
+import { removals } from './removed-names.ts';
 import { findSurfaceBreaks, listSurface } from './surface.ts';
 import { extractPackageTypes, extractTypes } from './type-graph.ts';
 
-/* If one of these tests fails, restore the name or add an alias. Never edit the recorded files. */
+/* Never edit the recorded files. Restore the name or encoding, or see `removed-names.ts`. */
 
-const surface = await listSurface();
+const previous = new ReleaseFiles(previousRelease);
+const current = { types: extractPackageTypes(), surface: await listSurface() };
+const removed = removals.flatMap(({ names }) => names);
 
 for (const release of listRecordedReleases()) {
-  test(`the package's exports and their types are compatible with release ${release.version}`, t => {
-    t.deepEqual(findTypeBreaks(release.readTypes(), extractPackageTypes()), []);
-  });
-
-  test(`every HTTP route, error code, CLI command, setting and RPC of release ${release.version} still exists`, t => {
-    t.deepEqual(findSurfaceBreaks(release.readLines('surface.txt'), surface), []);
-  });
-
-  test(`state machine operations, queries and snapshot records have the same binary encoding as in release ${release.version}`, t => {
-    const codecs = listCodecs();
-    for (const line of release.readLines('encodings.tsv')) {
-      const [name = '', hex = '', json] = line.split('\t');
-      const codec = codecs.get(name) ?? t.fail(`${name} was removed`);
-      const bytes = Buffer.from(hex, 'hex');
-      t.notThrows(() => roundTrip(name, codec, bytes), name);
-      t.deepEqual(roundTrip(name, codec, bytes), [name, hex, json]);
-    }
+  test(`operations, conditions and snapshot records have the same binary encoding as in release ${release.version}`, t => {
+    const samples = release.readLines('encodings.tsv').filter(isStoredEncoding);
+    t.true(samples.length > 0);
+    t.deepEqual(findEncodingBreaks(samples), []);
   });
 }
+
+test('the exports, routes, error codes, commands, settings, messages and queries of the previous release remain, unless they are listed as removed', t => {
+  t.deepEqual(findNameBreaks(previous, current, removed), []);
+});
+
+test('each name that is listed as removed has been removed or changed', t => {
+  const countBreaks = (names: string[]) => findNameBreaks(previous, current, names).length;
+  const total = countBreaks([]);
+  t.deepEqual(
+    removed.filter(name => countBreaks([name]) === total),
+    [],
+  );
+});
+
+testUnless(missingRelease(previousRelease))(
+  "the previous release's user manual shows no name that is listed as removed, except as deprecated",
+  t => {
+    const pages = ['README.md', 'docs', ':!docs/internals', ':!docs/images'];
+    const manual = execFileSync(
+      'git',
+      ['grep', '-h', '--no-line-number', '', releases[previousRelease].commit, '--', ...pages],
+      { encoding: 'utf8', maxBuffer: 2 ** 26 },
+    ).replaceAll(/^## Deprecated names\n.*?(?=^#)/gms, '');
+    t.true(containsName(manual, 'createClient'));
+    t.deepEqual(
+      removed.filter(name => containsName(manual, name)),
+      [],
+    );
+  },
+);
+
+test('a listed name excuses only its own removal, and never that of an operation', t => {
+  const gone = ['operation keys.put ', 'proto gossipraft.ConfigId.term '];
+  const surface = current.surface.filter(line => !gone.some(start => line.startsWith(start)));
+  const count = (...names: string[]) =>
+    findNameBreaks(previous, { ...current, surface }, [...removed, ...names]).length;
+  t.deepEqual(
+    [count(), count('ConfigId.ter'), count('keys.put'), count('ConfigId.term')],
+    [2, 2, 2, 1],
+  );
+});
 
 test('findSurfaceBreaks reports removed API items and newly required inputs of existing items, but allows new items', t => {
   const breaks = findSurfaceBreaks(

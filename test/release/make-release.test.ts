@@ -6,7 +6,14 @@ import type { ExecutionContext } from 'ava';
 import { testOnPosix } from '../fixtures/prerequisites.ts';
 import { stages } from '../stages/stages.ts';
 import { makeRelease, type ReleaseSteps } from './make-release.ts';
-import { ReleaseError, readVersion, tablePath, toPinsPath } from './release-edits.ts';
+import {
+  namePins,
+  ReleaseError,
+  readVersion,
+  removalsPath,
+  tablePath,
+  toPinsPath,
+} from './release-edits.ts';
 
 const test = testOnPosix('the release scripts');
 
@@ -42,6 +49,9 @@ function createRepository(t: ExecutionContext) {
   }
   const table = readFileSync(tablePath, 'utf8');
   write(tablePath, table.replace('} as const', "  '7.9.0': { commit: '', featureLevel: 1 },\n$&"));
+  for (const name of [...namePins, 'encodings.tsv']) write(`${toPinsPath('7.9.0')}/${name}`, name);
+  const removal = "{ reason: 'Unused.', names: ['paint'] },";
+  write(removalsPath, readFileSync(removalsPath, 'utf8').replace('= [', `$&\n  ${removal}\n`));
   write('source.txt', 'first');
   commit('CHANGELOG.md', '# Changelog\n\n## Unreleased\n\n### Added\n\n- Paint.\n\n## 7.9.0\n');
 
@@ -57,7 +67,6 @@ function createRepository(t: ExecutionContext) {
       record() {
         calls.push('record');
         // Like the real step, this fails if the directory exists.
-        mkdirSync(join(root, 'test/compatibility/releases'), { recursive: true });
         mkdirSync(join(root, toPinsPath(readVersion(root))));
         write(pinsFile, read('source.txt'));
       },
@@ -117,6 +126,18 @@ test('a release tags the tested commit with its pins, and the next commit starts
   t.true(read('CHANGELOG.md').includes(start));
   const row = `  '7.10.0': { commit: '${commit}', featureLevel: 21 },\n} as const;`;
   t.true(read(tablePath).includes(row));
+});
+
+test("a release is tested against its predecessor's pins of names, and then deletes them", t => {
+  const { git, read, release } = createRepository(t);
+  release();
+  const listPins = (commit: string) =>
+    git('ls-tree', '--name-only', `${commit}:${toPinsPath('7.9.0')}`).split('\n');
+  t.is(listPins(`v${version}`).length, namePins.length + 1);
+  t.regex(git('show', `v${version}:${removalsPath}`), /'paint'/);
+  t.deepEqual(listPins('HEAD'), ['encodings.tsv']);
+  t.is(read(pinsFile), 'first');
+  t.regex(read(removalsPath), /^export type Removal .*\nexport const removals: [^=]+= \[\];\n$/s);
 });
 
 test('a release runs the gate on the commit that it tags, and names the commit of each stage', t => {

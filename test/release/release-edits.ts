@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /* The edits that a release makes to tracked files. Each can be repeated after a failure. */
@@ -7,17 +7,24 @@ import { join } from 'node:path';
 export class ReleaseError extends Error {}
 
 export const tablePath = 'test/compatibility/release-table.ts';
+export const removalsPath = 'test/compatibility/removed-names.ts';
 const manifestPaths = ['package.json', 'package-lock.json'];
 const changelogPath = 'CHANGELOG.md';
 const unreleased = '\n## Unreleased\n';
 
-export const toPinsPath = (version: string): string => `test/compatibility/releases/${version}`;
+const releasesPath = 'test/compatibility/releases';
+/** The pins that only the latest release keeps. The other files describe stored data. */
+export const namePins = ['surface.txt', 'types.jsonl', 'metrics.txt'];
+
+export const toPinsPath = (version: string): string => `${releasesPath}/${version}`;
 
 /** The files and directories that the two commits of a release change. */
 export const listEditedPaths = (version: string): string[] => [
   ...sharedPaths,
   tablePath,
+  removalsPath,
   toPinsPath(version),
+  ...namePins.map(name => `${toPinsPath('*')}/${name}`),
 ];
 
 /** The files in which a release changes only lines that match `editedLinePattern`. */
@@ -74,6 +81,17 @@ export function startNextVersion(root: string, release: PastRelease, next: strin
     const row = `  '${version}': { commit: '${commit}', featureLevel: ${featureLevel} },\n`;
     return text.replace('} as const;', `${row}$&`);
   });
+  dropEarlierNames(root, version);
+}
+
+/** Deletes the earlier releases' pins of names, and empties the list of exceptions to them. */
+function dropEarlierNames(root: string, version: string): void {
+  for (const earlier of readdirSync(join(root, releasesPath)).filter(name => name !== version)) {
+    for (const name of namePins) rmSync(join(root, toPinsPath(earlier), name), { force: true });
+  }
+  edit(root, removalsPath, text =>
+    text.replace(/(?<=^export const removals\b[^=]*= ).*/ms, '[];\n'),
+  );
 }
 
 function setVersion(root: string, version: string): void {
