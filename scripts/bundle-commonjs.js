@@ -5,6 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import { embedConsole } from './bundle-console.js';
+import { useInlined } from './bundle-inlined.js';
 import { keepExternal, programOptions } from './bundle-options.js';
 import { importGrpc, resolvePackages } from './bundle-packages.js';
 
@@ -28,7 +29,14 @@ await build({
   ...programOptions,
   entryPoints: ['src/cli/run-cli.ts'],
   outfile,
-  plugins: [keepImportFileSeparate, requireEsModule, embedConsole, importGrpc, resolvePackages],
+  plugins: [
+    keepImportFileSeparate,
+    requireEsModule,
+    embedConsole,
+    importGrpc,
+    useInlined,
+    resolvePackages,
+  ],
   format: 'cjs',
   // Cached code cannot call `import()`, so packages are loaded with `require()`.
   supported: { 'dynamic-import': false },

@@ -5,6 +5,7 @@
 import { relative } from 'node:path';
 import { build } from 'esbuild';
 import { sharedModules } from '../dist/src/sdk/shared-modules.js';
+import { useInlined } from './bundle-inlined.js';
 import { externalPackageOptions } from './bundle-options.js';
 
 const useSharedModules = {
@@ -29,7 +30,7 @@ await build({
   entryPoints: ['src/sdk/grpc.ts'],
   outfile: 'dist/src/sdk/grpc-commonjs.cjs',
   packages: 'external',
-  plugins: [useSharedModules],
+  plugins: [useInlined, useSharedModules],
   format: 'cjs',
   keepNames: true,
   banner: { js: "'use strict';\nmodule.exports = sharedModules => {\nconst module = {};" },

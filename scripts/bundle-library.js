@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, relative } from 'node:path';
 import { build } from 'esbuild';
 import { embedConsole } from './bundle-console.js';
+import { useInlined } from './bundle-inlined.js';
 import { externalPackageOptions } from './bundle-options.js';
 
 const read = path => readFileSync(path, 'utf8');
@@ -56,7 +57,7 @@ await build({
   ...externalPackageOptions,
   stdin: { contents: loaders.join('\n'), resolveDir: '.' },
   outfile,
-  plugins: [embedConsole, toCommonJs],
+  plugins: [embedConsole, useInlined, toCommonJs],
   format: 'cjs',
   // Jest supports `import()` only with a flag.
   supported: { 'dynamic-import': false },

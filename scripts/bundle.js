@@ -6,6 +6,7 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import { assetsModule } from './bundle-console.js';
 import './bundle-grpc.js';
+import { useInlined } from './bundle-inlined.js';
 import { keepExternal, nodeOptions, programOptions } from './bundle-options.js';
 import { importGrpc, resolvePackages } from './bundle-packages.js';
 import './bundle-commonjs.js';
@@ -31,7 +32,12 @@ const { metafile } = await build({
   entryNames: '[name]',
   outdir: folder,
   splitting: true,
-  plugins: [keepExternal(/\/run-cli\.ts$/, './src/cli/run-cli.js'), importGrpc, resolvePackages],
+  plugins: [
+    keepExternal(/\/run-cli\.ts$/, './src/cli/run-cli.js'),
+    importGrpc,
+    useInlined,
+    resolvePackages,
+  ],
   format: 'esm',
   metafile: true,
 });
@@ -69,7 +75,7 @@ const { outputFiles } = await build({
   minify: true,
   write: false,
   format: 'cjs',
-  plugins: [withoutEventParser],
+  plugins: [withoutEventParser, useInlined],
 });
 writeFileSync(
   `${folder}/src/sdk/jobs/renewal/lease-renewer-source.js`,

@@ -3,12 +3,16 @@ import { createHash, randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { isIP, isIPv6 } from 'node:net';
 import { join, relative, resolve } from 'node:path';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 
 const configurationFile = 'cluster-configuration.json';
 const settingsFile = 'deployment.json';
 /** Below the ephemeral range, where an outgoing connection could take the port in a restart. */
 const defaultPort = 7051;
 const defaultHttpPort = 8081;
+
+/** Reads UTF-8, or UTF-16 with a byte order mark, as the servers do. */
+const readText = path => legacyHookDecode(readFileSync(path));
 
 export const formatAddress = (host, port) => `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 
@@ -65,7 +69,7 @@ export class ClusterDirectory {
         if (!existsSync(path)) {
           throw new Error(`${path} does not exist; create it with "gossip-raft tls issue"`);
         }
-        files[`tls/${file}`] = readFileSync(path, 'utf8');
+        files[`tls/${file}`] = readText(path);
       }
       if (files['tls/ca.pem'].includes('PRIVATE KEY')) {
         throw new Error(`${this.tlsPath}/ca.pem contains a private key; move the key to ca.key`);
@@ -73,7 +77,7 @@ export class ClusterDirectory {
       document.security.tls = './tls';
       for (const [part, path] of Object.entries(this.configuration.security.https ?? {})) {
         document.security.https[part] = `tls/https.${part}`;
-        files[`tls/https.${part}`] = readFileSync(path, 'utf8');
+        files[`tls/https.${part}`] = readText(path);
       }
     }
     // Written last, so that a running server finds the credentials that it refers to.
@@ -140,13 +144,12 @@ export class ClusterDirectory {
   }
 
   #readDocument() {
-    // Trimming also removes a byte order mark.
-    return JSON.parse(this.#read(configurationFile)?.trim() ?? '{}');
+    return JSON.parse(this.#read(configurationFile) ?? '{}');
   }
 
   #read(file) {
     const path = resolve(this.path, file);
-    return existsSync(path) ? readFileSync(path, 'utf8') : undefined;
+    return existsSync(path) ? readText(path) : undefined;
   }
 
   #write(file, value) {

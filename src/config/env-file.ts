@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { decodeText } from '../common/platform/decode-text.ts';
 import { mebibyte } from '../common/types.ts';
 import { positionAt } from './json-document.ts';
 
@@ -21,10 +22,7 @@ const unquotedPattern = '[^\\s#"\'`](?:[^\\n#]*[^\\s#])?';
 const valuePattern = `(?:(?<quoted>${quotedPattern})|(?<plain>${unquotedPattern}))${inlineSpacePattern}`;
 const variablePattern = String.raw`(?:export[ \t]+)?(?<name>[\w.-]+)`;
 const assignmentPattern = `${variablePattern}${inlineSpacePattern}(?<rest>=${inlineSpacePattern}(?:${valuePattern})?)?`;
-/**
- * Matches a line with an optional assignment and an optional comment. A leading byte order mark
- * counts as whitespace.
- */
+/** Matches a line with an optional assignment and an optional comment. */
 const validLinePattern = String.raw`${inlineSpacePattern}(?:${assignmentPattern})?(?:#[^\n]*)?\n`;
 const statementRegex = new RegExp(String.raw`${validLinePattern}|(?<invalid>[^\n]*)\n`, 'gy');
 const leadingNameRegex = new RegExp(`^${inlineSpacePattern}${variablePattern}`);
@@ -64,17 +62,17 @@ export function readEnvFile(
 /** Returns an empty text for an unusable file in which none of `settings` occurs. */
 function readText(file: string, settings: readonly string[]): string {
   const bytes = readBytes(file);
-  const problem = findProblem(bytes);
-  if (problem === undefined) return bytes.toString('utf8');
-  // Without its zero bytes, a name in UTF-16 reads as ASCII.
-  const text = bytes.toString('latin1').replaceAll('\0', '');
-  if (!settings.some(name => new RegExp(String.raw`\b${name}\b`).test(text))) return '';
+  const { text, flaw } = decodeText(bytes);
+  // A value with invalid bytes is an error only when it is used, but zero bytes hide every name.
+  const encodingProblem = text.includes('\0') ? flaw?.problem : undefined;
+  const problem =
+    bytes.length > fileMaxBytes
+      ? `is larger than ${fileMaxBytes} bytes; shorten it`
+      : encodingProblem;
+  if (problem === undefined) return text;
+  const ascii = text.replaceAll('\0', '');
+  if (!settings.some(name => new RegExp(String.raw`\b${name}\b`).test(ascii))) return '';
   throw new StartupError(`${file} ${problem}`);
-}
-
-function findProblem(bytes: Buffer): string | undefined {
-  if (bytes.length > fileMaxBytes) return `is larger than ${fileMaxBytes} bytes; shorten it`;
-  return bytes.includes(0) ? 'is UTF-16 or binary; save it as UTF-8' : undefined;
 }
 
 function readBytes(file: string): Buffer {

@@ -9,16 +9,12 @@ import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { assertArgument, stringSchema } from '../common/errors/arguments.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { requireText } from '../common/platform/decode-text.ts';
 import { mebibyte } from '../common/types.ts';
 import type { BindAddress } from './bind-address.ts';
 import { type ClusterConfiguration, parseConfiguration } from './cluster-configuration.ts';
 import { applyClientEnvFile, findEnvWarnings, withEnvironment } from './environment.ts';
-import {
-  type JsonDocument,
-  positionAt,
-  readJsonDocument,
-  type TextPosition,
-} from './json-document.ts';
+import { type JsonDocument, readJsonDocument, type TextPosition } from './json-document.ts';
 import { resolveSecurityPaths, type SecuritySettings } from './security-settings.ts';
 import {
   completeConfiguration,
@@ -41,7 +37,6 @@ export type LoadedConfiguration = ClusterConfiguration & {
 };
 
 const fileMaxBytes = mebibyte;
-const byteOrderMark = '\ufeff';
 
 /**
  * Reads and validates a JSON or XML configuration file, then applies overrides from `environment`
@@ -69,7 +64,7 @@ export const loadSecuritySettings = (path: string): SecuritySettings | undefined
 
 function loadFile(path: string): LoadedConfiguration {
   const text = readText(path);
-  if (isXml(stripBom(text))) return loadXml(path, stripBom(text));
+  if (isXml(text)) return loadXml(path, text);
   const document = readJson(path, text);
   const parseResult = parseConfiguration(document.value);
   if (parseResult.type === 'invalid') {
@@ -90,7 +85,7 @@ function loadFile(path: string): LoadedConfiguration {
     }),
     path,
     dataRoot: resolve(dirname(path), configuration.dataDirectory),
-    warnings: collectWarnings(path, text, document, configuration),
+    warnings: collectWarnings(path, document, configuration),
   };
 }
 
@@ -111,7 +106,7 @@ function loadXml(path: string, text: string): LoadedConfiguration {
 const formatPosition = ({ line, column }: TextPosition): string => `line ${line}, column ${column}`;
 
 function readJson(path: string, text: string): JsonDocument {
-  const document = readJsonDocument(stripBom(text));
+  const document = readJsonDocument(text);
   if (document.type === 'notJson') {
     const location = `${formatPosition(document.position)}: ${document.problem}`;
     throw new StartupError(`${path} is not JSON (${location}); ${document.advice}`);
@@ -125,8 +120,6 @@ function readJson(path: string, text: string): JsonDocument {
   );
 }
 
-const stripBom = (text: string): string => text.replace(byteOrderMark, '');
-
 function readText(path: string): string {
   const loadError = (reason: string): StartupError =>
     new StartupError(
@@ -137,9 +130,7 @@ function readText(path: string): string {
     const stat = statSync(path);
     if (!stat.isFile()) throw loadError('not a regular file');
     if (stat.size > fileMaxBytes) throw loadError(`larger than ${fileMaxBytes} bytes`);
-    const bytes = readFileSync(path);
-    if (isUtf16(bytes)) throw new StartupError(`${path} is UTF-16; save it as UTF-8`);
-    return bytes.toString('utf8');
+    return requireText(readFileSync(path), path);
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;
@@ -147,29 +138,17 @@ function readText(path: string): string {
   }
 }
 
-/** Detects a UTF-16 byte order mark, which cannot occur in valid UTF-8. */
-const isUtf16 = ([first, second]: Buffer): boolean =>
-  (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
-
 function collectWarnings(
   path: string,
-  text: string,
   document: JsonDocument,
   { num_nodes, nodes }: ClusterConfiguration,
 ): string[] {
   const warnings: string[] = [];
-  const warn = (field: string | undefined, problem: string): void => {
-    const position = formatPosition(document.locate(field === undefined ? [] : [field]));
+  const warn = (field: string, problem: string): void => {
+    const position = formatPosition(document.locate([field]));
     warnings.push(`${path}: ${position}: ${problem}`);
   };
   const serverCount = Object.keys(nodes).length;
-  if (text.startsWith(byteOrderMark)) {
-    warn(undefined, 'the byte order mark is ignored; save the file without it');
-  }
-  if (text.includes('\uFFFD')) {
-    const position = formatPosition(positionAt(text, text.indexOf('\uFFFD')));
-    warnings.push(`${path}: ${position}: invalid UTF-8 is read as U+FFFD; save the file as UTF-8`);
-  }
   if (num_nodes !== undefined && num_nodes !== serverCount) {
     const serverCountText = serverCount === 1 ? '1 server' : `${serverCount} servers`;
     warn('num_nodes', `num_nodes is ${num_nodes}, but nodes lists ${serverCountText}; using nodes`);

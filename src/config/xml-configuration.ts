@@ -60,7 +60,6 @@ type Element = { readonly [name: string]: readonly (string | Element)[] };
 
 /** Parses one XML file. Throws a StartupError that names the file and the invalid element. */
 export function readXmlConfiguration(file: string, text: string): XmlConfiguration {
-  if (text.includes('\0')) throw new StartupError(`${file} is UTF-16; save it as UTF-8`);
   const validity = XMLValidator.validate(text);
   if (validity !== true) {
     const { line, col, msg } = validity.err;

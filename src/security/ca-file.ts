@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { readFileVersion, readUnicodeFile } from '../common/platform/read-file.ts';
+import { readAsciiFile, readFileVersion } from '../common/platform/read-file.ts';
 import { formatCertificates, parseCertificates } from './certificates.ts';
 
 /** Trusted CAs, and the file that updates them. This is plain data, so a thread can receive it. */
@@ -15,7 +15,7 @@ export type Trust = {
 /** Reads a bundle of CAs. Throws a StartupError if the file is unreadable or invalid. */
 export function readCaFile(file: string): Trust {
   const version = readFileVersion(file);
-  const ca = formatCertificates(parseCertificates(readUnicodeFile(file), file));
+  const ca = formatCertificates(parseCertificates(readAsciiFile(file), file));
   // A pipe, as from `--ca <(COMMAND)`, can be read only once.
   const isPipe = statSync(file, { throwIfNoEntry: false })?.isFile() === false;
   return isPipe ? { ca } : { ca, caFile: { path: resolve(file), version } };

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { readTextFile } from '../common/platform/read-file.ts';
 import { writeFiles } from './issuing/write-files.ts';
-import { readPem, revocationFile } from './tls-files.ts';
+import { revocationFile } from './tls-files.ts';
 
 /*
  * A copy of the cluster's revocations in the TLS directory. It outlives the data directories, so a
@@ -32,7 +33,7 @@ const lineSchema = z.object({
 export function readRevocations(directory: string): Revocation[] {
   const path = revocationFile(directory);
   if (!existsSync(path)) return [];
-  return readPem(path)
+  return readTextFile(path)
     .split('\n')
     .flatMap((line, index) => {
       try {

@@ -1,6 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { StartupError } from '../common/errors/startup-error.ts';
+import { readAsciiFile } from '../common/platform/read-file.ts';
 import { type ExpectedIdentity, isSharedIdentity, sharedIdentity } from './identity.ts';
 
 /*
@@ -38,12 +38,4 @@ export function findKeyPairFiles(directory: string, identity: ExpectedIdentity):
 }
 
 /** Reads a PEM file. Throws a StartupError that ends with `advice` if the file is missing. */
-export function readPem(file: string, advice = 'check the path'): string {
-  try {
-    return readFileSync(file, 'utf8').replace(/^\ufeff/, '');
-  } catch (cause) {
-    const { code } = cause as NodeJS.ErrnoException;
-    const reason = code === 'ENOENT' ? `does not exist; ${advice}` : `cannot be read (${code})`;
-    throw new StartupError(`${file} ${reason}`, { cause });
-  }
-}
+export const readPem = readAsciiFile;

@@ -72,6 +72,7 @@ test('the error for an invalid environment variable gives the expected value and
 test('.env settings apply regardless of byte order mark, spacing, comments and line endings', t => {
   for (const content of [
     '\ufeffTIME=1\n',
+    Buffer.from('\ufeffTIME=1\r\n', 'utf16le'),
     'DEBUG=0\n  # measure\nTIME=1\n',
     'DEBUG=0\n  \nTIME=1\n',
     'A=\r\nTIME=1\r\n',
@@ -98,7 +99,7 @@ test('the error for an unparsable .env file names the invalid line or the wrong 
   for (const [content, message] of [
     ['A=1\nTIME: 1', /\.env: line 2: expected NAME=value/],
     ['export TIME="open\nA=1', /\.env: line 1: /],
-    [Buffer.from('\ufeffTIME=1', 'utf16le'), /\.env is UTF-16/],
+    [Buffer.from('TIME=1', 'utf16le'), /\.env is .*UTF-16 without a byte order mark/],
     [Buffer.from('LOG_PATH=grün', 'latin1'), /\.env: LOG_PATH is not valid UTF-8/],
   ] as const) {
     t.throws(() => readServerSettings(writeConfig(t, content), {}), {

@@ -59,9 +59,14 @@ export const flawedFiles: readonly FlawedFile[] = [
     expected: /is not JSON \(line 1, column 1: /,
   },
   {
-    title: 'a UTF-16 file',
-    text: Buffer.from('\ufeff{}', 'utf16le'),
-    expected: /is UTF-16; save it as UTF-8/,
+    title: 'UTF-16 without a byte order mark',
+    text: Buffer.from('{}', 'utf16le'),
+    expected: /line 1 of .*c\.json is .*UTF-16 without a byte order mark; save it as UTF-8/,
+  },
+  {
+    title: 'Latin-1',
+    text: Buffer.from(`{"nodes": {${n0}},\n"dataDirectory": "données"}`, 'latin1'),
+    expected: /line 2 of .*c\.json is not valid UTF-8; save it as UTF-8/,
   },
   {
     title: 'a misspelled field',
@@ -72,12 +77,6 @@ export const flawedFiles: readonly FlawedFile[] = [
     title: 'an out-of-range port',
     text: `{"nodes": {\n${n0.replace('17051', '0')}}}`,
     expected: /line 2, column 29: the field nodes\.n0\.port: expected a port/,
-  },
-  {
-    title: 'a byte order mark',
-    text: `\ufeff{\n  "nodes": {${n0}}}`,
-    expected: /line 1, column 1: the byte order mark is ignored/,
-    isAccepted: true,
   },
   {
     title: 'a two-server cluster',

@@ -123,7 +123,7 @@ test('a failed "token create" leaves no output file, and CLI errors redact a tok
   t.false(existsSync(file('bob.token')));
   t.regex(await refuse('token create ann -o', file('ann.token'), ...as('admin')), /already exists/);
   t.regex(await refuse('token revoke', readToken('ann')), /_\[redacted\]/);
-  t.regex(await refuse('whoami --token-file', readToken('ann')), /_\[redacted\] cannot be read/);
+  t.regex(await refuse('whoami --token-file', readToken('ann')), /_\[redacted\] does not exist/);
 });
 
 test("a compose file sent to the deployment port over TLS is deployed with the permissions of the sender's token", async t => {

@@ -96,3 +96,20 @@ test.serial('deploy refuses a file that is not UTF-8', async t => {
   writeFileSync(path('legacy.yaml'), 'services: {a: {command: [echo, grün]}}', 'latin1');
   await t.throwsAsync(cli('deploy', path('legacy.yaml')), { message: /not valid UTF-8/ });
 });
+
+test.serial('kv reads UTF-16 from a pipe, refuses a Latin-1 line, and exits on "exit"', async t => {
+  const runKv = (input: Buffer) => {
+    const args = ['dist/main.js', 'kv', '--config', path('client.json')];
+    const result = promisify(execFile)(process.execPath, args);
+    // The pipe stays open.
+    result.child.stdin?.write(input);
+    return result;
+  };
+  const script = 'SET colour grün\r\nGET colour\r\nexit\r\n';
+  t.is((await runKv(Buffer.from(`\ufeff${script}`, 'utf16le'))).stdout, 'OK\ngrün\n');
+  t.like(await t.throwsAsync(runKv(Buffer.from(script.replace('ü', 'ö'), 'latin1'))), {
+    code: 1,
+    stdout: 'grün\n',
+    stderr: 'a line of stdin is not valid UTF-8; save it as UTF-8\n',
+  });
+});

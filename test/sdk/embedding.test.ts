@@ -34,7 +34,7 @@ test("connect() ignores unrelated or unparsable lines in the host application's 
   t.is(connectToPort(t, `A=${'b'.repeat(2 ** 20)}`), port);
 });
 
-test('connect() throws StartupError when RPC_PORT in the .env file has an unclosed quote, is not a number or is encoded as UTF-16', t => {
+test('connect() throws StartupError when RPC_PORT in the .env file has an unclosed quote, is not a number or is encoded as UTF-16 without a byte order mark', t => {
   const utf16 = Buffer.from(`RPC_PORT=${envPort}`, 'utf16le');
   for (const envFile of [`export RPC_PORT="${envPort}`, 'RPC_PORT=auto', utf16]) {
     t.throws(() => connectToPort(t, envFile), { instanceOf: StartupError });

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { requireText } from '../../common/platform/decode-text.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { hasCalls } from '../../machines/runtime/apply/machine-calls.ts';
 import {
@@ -14,7 +15,6 @@ import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printResult } from '../support/print.ts';
-import { decodeUtf8 } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
 
@@ -89,7 +89,7 @@ function parseCommands(text: string, path: string): Transaction[] {
 
 function readLogText(path: string): string {
   try {
-    return decodeUtf8(readFileSync(path), path);
+    return requireText(readFileSync(path), path);
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;

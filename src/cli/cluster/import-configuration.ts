@@ -1,20 +1,20 @@
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { readTextFile } from '../../common/platform/read-file.ts';
 import {
   completeConfiguration,
   joinXmlConfigurations,
   readXmlConfiguration,
 } from '../../config/xml-configuration.ts';
 import { print } from '../support/print.ts';
-import { readText } from '../support/read-text.ts';
 
 /** `gossip-raft config import FILE…`: merges per-server XML files into one JSON configuration. */
 export function importConfiguration(
   files: readonly string[],
   { config }: { readonly config: string },
 ): void {
-  const xmlConfigs = files.map(file => readXmlConfiguration(file, readText(file)));
+  const xmlConfigs = files.map(file => readXmlConfiguration(file, readTextFile(file)));
   for (const warning of xmlConfigs.flatMap(({ warnings }) => warnings)) {
     process.stderr.write(`${warning}\n`);
   }

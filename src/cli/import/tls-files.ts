@@ -1,6 +1,6 @@
 import { createSecureContext } from 'node:tls';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { readBytes } from '../../common/platform/read-file.ts';
+import { readAsciiFile } from '../../common/platform/read-file.ts';
 
 export type TlsFiles = { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
 
@@ -13,9 +13,9 @@ export function readTlsFiles(
     throw new StartupError(`pass both --${system}-cert and --${system}-key, or neither`);
   if (ca === undefined && cert === undefined) return undefined;
   const files = {
-    ...(ca !== undefined && { ca: readBytes(ca) }),
-    ...(cert !== undefined && { cert: readBytes(cert) }),
-    ...(key !== undefined && { key: readBytes(key) }),
+    ...(ca !== undefined && { ca: readPemBytes(ca) }),
+    ...(cert !== undefined && { cert: readPemBytes(cert) }),
+    ...(key !== undefined && { key: readPemBytes(key) }),
   };
   try {
     createSecureContext(files);
@@ -25,3 +25,5 @@ export function readTlsFiles(
   }
   return files;
 }
+
+const readPemBytes = (file: string): Buffer => Buffer.from(readAsciiFile(file));

@@ -5,6 +5,7 @@ import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { stepNameSchema } from '../../api/jobs/steps.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { requireText } from '../../common/platform/decode-text.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { isTerminal, type JobState, jobStates } from '../../machines/jobs/job.ts';
@@ -25,7 +26,6 @@ import {
   printResult,
   toJsonLine,
 } from '../support/print.ts';
-import { decodeUtf8 } from '../support/read-text.ts';
 import { withServers } from '../support/with-client.ts';
 import { getCluster, loadJobRoutes, pageLimit, withJobs } from './with-jobs.ts';
 
@@ -51,7 +51,7 @@ export const addJob = (
   withJobs(options, async api => {
     const payloadText =
       payloadArg === undefined || payloadArg === '-'
-        ? decodeUtf8(await buffer(process.stdin), 'the payload')
+        ? requireText(await buffer(process.stdin), 'the payload')
         : payloadArg;
     const payload = parseJsonArgument(payloadText, 'the payload');
     const fields = { ...toJobOptions(options), queue, type };
@@ -132,7 +132,7 @@ export const sendMessage = (
 ): Promise<void> =>
   withJobs(options, async api => {
     assertJobId('job send', id);
-    const data = dataArg === '-' ? decodeUtf8(await buffer(process.stdin), 'the data') : dataArg;
+    const data = dataArg === '-' ? requireText(await buffer(process.stdin), 'the data') : dataArg;
     parseJsonArgument(data, 'the data');
     // Use the original JSON text so that large numbers keep their precision.
     const text = `{"name":${JSON.stringify(name)},"data":${data}}`;

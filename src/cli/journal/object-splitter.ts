@@ -15,6 +15,7 @@ export class InputError extends Error {
 const [tab, lineFeed, carriageReturn, space] = [0x09, 0x0a, 0x0d, 0x20];
 const [quote, comma, colon, backslash] = [0x22, 0x2c, 0x3a, 0x5c];
 const [openBracket, closeBracket, openBrace, closeBrace] = [0x5b, 0x5d, 0x7b, 0x7d];
+const gzipMagic = '1f8b';
 
 const isSpace = (byte: number): boolean =>
   byte === space || byte === lineFeed || byte === carriageReturn || byte === tab;
@@ -43,11 +44,6 @@ export class ObjectSplitter {
 
   constructor(objectMaxBytes: number) {
     this.#objectMaxBytes = objectMaxBytes;
-  }
-
-  /** The line that the next byte belongs to. */
-  get line(): number {
-    return this.#line;
   }
 
   /** Yields the objects that end in this chunk. Throws an InputError for text between objects. */
@@ -91,6 +87,8 @@ export class ObjectSplitter {
     } else if (byte === openBracket && position === 'top') this.#position = 'beforeElement';
     else if (byte === comma && position === 'afterElement') this.#position = 'beforeElement';
     else if (byte === closeBracket && position !== 'top') this.#position = 'top';
+    else if (chunk.toString('hex', offset, offset + 2) === gzipMagic)
+      throw new InputError(this.#line, 'the input is gzip; pipe it through gunzip');
     else {
       const expected = position === 'afterElement' ? '"," or "]"' : 'a JSON object';
       const [excerpt] = chunk.toString('utf8', offset, offset + 20).split(/[\r\n]/);

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { parseJsonBodyInSteps } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { streamAsUtf8 } from '../../common/platform/decode-text.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { readJsonDocument } from '../../config/json-document.ts';
@@ -15,7 +16,8 @@ const objectMaxBytes = 16 * mebibyte;
  */
 export async function* readObjects(input: AsyncIterable<Buffer>): AsyncGenerator<ObjectText[]> {
   const splitter = new ObjectSplitter(objectMaxBytes);
-  for await (const chunk of toUtf8(input, splitter)) yield* validateAll(splitter.push(chunk));
+  for await (const chunk of streamAsUtf8(input, 'the input'))
+    yield* validateAll(splitter.push(chunk));
   yield* validateAll(splitter.end());
 }
 
@@ -51,44 +53,4 @@ function validate(object: ObjectText): ObjectText {
     const message = `invalid JSON${start} (${problem}${excerpt}); ${advice}`;
     throw new InputError(line + position.line - 1, message);
   }
-}
-
-const markMaxBytes = 3;
-
-/** Removes a byte order mark, and converts the UTF-16 that Windows PowerShell writes. */
-async function* toUtf8(
-  input: AsyncIterable<Buffer>,
-  position: { readonly line: number },
-): AsyncGenerator<Buffer> {
-  let head = Buffer.of();
-  let convert: Converter | undefined;
-  for await (const chunk of input) {
-    if (convert !== undefined) {
-      yield convert(chunk);
-      continue;
-    }
-    head = Buffer.concat([head, chunk]);
-    if (head.length < markMaxBytes) continue;
-    convert = selectConverter(head, position);
-    yield convert(head.toString('hex', 0, 3) === 'efbbbf' ? head.subarray(3) : head);
-  }
-  yield convert === undefined ? head : convert(undefined);
-}
-
-/** Converts a chunk. Undefined marks the end of the input. */
-type Converter = (chunk: Buffer | undefined) => Buffer;
-
-function selectConverter(head: Buffer, position: { readonly line: number }): Converter {
-  const mark = head.toString('hex', 0, 2);
-  if (mark === '1f8b') throw new InputError(1, 'the input is gzip; pipe it through gunzip');
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[mark];
-  if (encoding === undefined) return chunk => chunk ?? Buffer.of();
-  const decoder = new TextDecoder(encoding, { fatal: true });
-  return chunk => {
-    try {
-      return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
-    } catch {
-      throw new InputError(position.line, 'invalid UTF-16 here or further on; save it as UTF-8');
-    }
-  };
 }

@@ -3,9 +3,11 @@ import { TextKeys } from '../../client/kv/text-keys.ts';
 import { InvalidArgumentError } from '../../common/errors/arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
+import { decodeText } from '../../common/platform/decode-text.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
+import { readInputLines } from '../support/input-lines.ts';
 import { printJson, printNotice, printRaw } from '../support/print.ts';
 import { type Backends, withBackend } from '../support/with-backend.ts';
 import { GatewayKeys } from './gateway-keys.ts';
@@ -34,23 +36,34 @@ async function runSingleCommand(
 
 async function runStdinCommands(keys: Keys, options: ClientOptions): Promise<void> {
   const isInteractive = process.stdin.isTTY === true;
-  const lineReader = createInterface({
+  for await (const line of isInteractive ? promptForLines() : readInputLines()) {
+    const { text, flaw } = decodeText(line);
+    if (['exit', 'quit'].includes(text.trim().toLowerCase())) break;
+    if (text.trim() === '') continue;
+    const problem = await printOutcome(options, () => {
+      if (flaw !== undefined) throw new UsageError(`a line of stdin ${flaw.problem}`);
+      return runKvCommand(keys, tokenize(text));
+    });
+    if (problem !== undefined && !isInteractive) process.exitCode = 1;
+  }
+}
+
+async function* promptForLines(): AsyncGenerator<Buffer> {
+  const terminal = createInterface({
     input: process.stdin,
     output: process.stdout,
-    terminal: isInteractive,
+    terminal: true,
   });
-  lineReader.setPrompt(isInteractive ? '> ' : '');
-  lineReader.on('SIGINT', () => lineReader.close());
-  lineReader.prompt();
-  for await (const line of lineReader) {
-    if (['exit', 'quit'].includes(line.trim().toLowerCase())) break;
-    if (line.trim() !== '') {
-      const problem = await printOutcome(options, () => runKvCommand(keys, tokenize(line)));
-      if (problem !== undefined && !isInteractive) process.exitCode = 1;
+  terminal.on('SIGINT', () => terminal.close());
+  try {
+    terminal.prompt();
+    for await (const line of terminal) {
+      yield Buffer.from(line);
+      terminal.prompt();
     }
-    lineReader.prompt();
+  } finally {
+    terminal.close();
   }
-  lineReader.close();
 }
 
 /** Prints the command's output. On an expected error, prints the message and returns the error. */

@@ -2,9 +2,9 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { applyEdits, modify } from 'jsonc-parser';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { readTextFile } from '../../common/platform/read-file.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { SecuritySettings } from '../../config/security-settings.ts';
-import { readText } from '../support/read-text.ts';
 
 export type SecuredConfiguration = LoadedConfiguration & { readonly security: SecuritySettings };
 
@@ -22,7 +22,7 @@ export function loadSecuredConfiguration(path: string): SecuredConfiguration {
 
 /** Returns the JSON text of a configuration file, without defaults or environment overrides. */
 export function readConfigurationText({ path, ownServer }: LoadedConfiguration): string {
-  if (ownServer === undefined) return readText(path).replace(/^\ufeff/, '');
+  if (ownServer === undefined) return readTextFile(path);
   throw new StartupError(
     `${path} is XML, which has no security settings; convert it with "gossip-raft config import"`,
   );

@@ -5,6 +5,7 @@ import { ClusterClient } from '../../client/cluster-client.ts';
 import { planVoting } from '../../client/write/change-members.ts';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { readAsciiFile } from '../../common/platform/read-file.ts';
 import { mebibyte, type NodeId } from '../../common/types.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import {
@@ -17,8 +18,8 @@ import {
 import { assertAbsent, toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { caFile } from '../../security/tls-files.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
+import { readInputLines } from '../support/input-lines.ts';
 import { print } from '../support/print.ts';
-import { readText } from '../support/read-text.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { withClient } from '../support/with-client.ts';
 import { configurationFileName } from './configuration-file.ts';
@@ -37,7 +38,7 @@ export async function joinCluster({ dir }: { readonly dir: string }): Promise<vo
     { path: caFile(tlsDirectory), content: invitation.ca },
     ...toKeyPairFiles(tlsDirectory, identity, pair),
     { path: configPath, content: configuration },
-  ].filter(({ path, content }) => !existsSync(path) || readText(path) !== content);
+  ].filter(({ path, content }) => !existsSync(path) || readAsciiFile(path) !== content);
   assertAbsent(files);
   writeFiles(files);
   const id = name as NodeId;
@@ -57,14 +58,18 @@ export async function joinCluster({ dir }: { readonly dir: string }): Promise<vo
 
 /** Reads the first non-empty line of stdin. A terminal does not echo it. */
 async function readSecretLine(): Promise<string> {
-  const isTerminal = process.stdin.isTTY === true;
-  const lines = createInterface({ input: process.stdin, terminal: isTerminal });
-  if (isTerminal) process.stderr.write('Paste the invitation and press Enter (it is not shown).\n');
+  const terminal = process.stdin.isTTY
+    ? createInterface({ input: process.stdin, terminal: true })
+    : undefined;
+  if (terminal) process.stderr.write('Paste the invitation and press Enter (it is not shown).\n');
   try {
-    for await (const line of lines) if (line.trim() !== '') return line.trim();
+    for await (const line of terminal ?? readInputLines()) {
+      const text = line.toString().trim();
+      if (text !== '') return text;
+    }
     return '';
   } finally {
-    lines.close();
+    terminal?.close();
   }
 }
 

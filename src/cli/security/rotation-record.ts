@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { readPem } from '../../security/tls-files.ts';
+import { readTextFile } from '../../common/platform/read-file.ts';
 
 /** Holders are named as `server n0`. */
 const recordSchema = z.object({
@@ -21,7 +21,7 @@ export const rotationRecordFile = (directory: string): string => join(directory,
 export function readRotationRecord(directory: string): RotationRecord {
   const path = rotationRecordFile(directory);
   if (!existsSync(path)) return { skipped: [], reissued: {} };
-  const text = readPem(path);
+  const text = readTextFile(path);
   try {
     return recordSchema.parse(JSON.parse(text));
   } catch (cause) {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { startPolling } from '../../common/platform/polling.ts';
-import { readUnicodeFile } from '../../common/platform/read-file.ts';
+import { readTextFile } from '../../common/platform/read-file.ts';
 import { followCaFile, readCaFile, type Trust } from '../../security/ca-file.ts';
 import { parseToken } from '../../security/token.ts';
 import { takeEnvironmentToken, tokenEnvVariable } from './environment-token.ts';
@@ -18,7 +18,7 @@ export type ClientOptions = AccessOptions & {
 
 /** Reads a command's token and CA bundle (PEM). Throws a StartupError if either is invalid. */
 export function readAccessOptions({ tokenFile, ca }: AccessOptions): Trust & { token?: string } {
-  const text = tokenFile === undefined ? takeEnvironmentToken() : readUnicodeFile(tokenFile);
+  const text = tokenFile === undefined ? takeEnvironmentToken() : readTextFile(tokenFile);
   return {
     ...(text !== undefined && { token: requireToken(text, tokenFile ?? tokenEnvVariable) }),
     ...(ca !== undefined && readTrust(ca)),

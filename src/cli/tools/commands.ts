@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { readAsciiFile } from '../../common/platform/read-file.ts';
 import { jsonOption } from '../support/cluster-options.ts';
 import { addAccessOptions, integerParser } from '../support/options.ts';
-import { readText } from '../support/read-text.ts';
 import { addEvaluateCommands } from './evaluation/commands.ts';
 
 /** Registers `loganalyze`, `simulate`, `bench` and `evaluate`. */
@@ -13,7 +13,7 @@ export function addToolCommands(program: Command): void {
     .argument('<files...>', 'server log files, such as data/logs/n0.log')
     .action(async (files: readonly string[]) => {
       const { buildLogReport } = await import('../../logging/log-report.ts');
-      const report = buildLogReport(files.map(readText).join('\n'));
+      const report = buildLogReport(files.map(file => readAsciiFile(file)).join('\n'));
       if (report === undefined) {
         throw new StartupError(`no server log lines found in ${files.join(', ')}`);
       }

@@ -1,25 +1,25 @@
 import { readFileSync, statSync } from 'node:fs';
 import { StartupError } from '../errors/startup-error.ts';
+import { decodeText, requireText } from './decode-text.ts';
 
-/** Reads a file given on the command line. Throws a StartupError if it cannot be read. */
-export function readBytes(file: string): Buffer {
-  try {
-    return readFileSync(file);
-  } catch (error) {
-    throw new StartupError(`${file} cannot be read (${(error as NodeJS.ErrnoException).code})`);
-  }
-}
+/** Reads a text file. Throws a StartupError if it cannot be read or has an unknown encoding. */
+export const readTextFile = (file: string): string => requireText(readBytes(file), file);
 
 /**
- * Reads a text file as UTF-8, or as UTF-16 if it has that byte order mark. Windows PowerShell
- * writes UTF-16 when output is redirected with `>`.
+ * Reads a file whose ASCII content may be surrounded by text in any encoding, such as a PEM file or
+ * a log. Throws a StartupError if it cannot be read, which ends with `advice` if it is missing.
  */
-export function readUnicodeFile(file: string): string {
-  const bytes = readBytes(file);
-  const byteOrderMark = bytes.subarray(0, 2).toString('hex');
-  return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[byteOrderMark] ?? 'utf-8').decode(
-    bytes,
-  );
+export const readAsciiFile = (file: string, advice?: string): string =>
+  decodeText(readBytes(file, advice)).text;
+
+function readBytes(file: string, advice = 'check the path'): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    const reason = code === 'ENOENT' ? `does not exist; ${advice}` : `cannot be read (${code})`;
+    throw new StartupError(`${file} ${reason}`, { cause });
+  }
 }
 
 /** Returns text that changes whenever the file does. */

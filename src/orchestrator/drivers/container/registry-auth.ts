@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { requireText } from '../../../common/platform/decode-text.ts';
 import { dockerHub, normalizeRegistry, parseImageName } from '../../spec/image-name.ts';
 import { runCommand } from './run-command.ts';
 
@@ -66,8 +67,8 @@ function listAuthFiles(environment: NodeJS.ProcessEnv): string[] {
 
 function readAuthFile(path: string): AuthFile {
   try {
-    // `trim` also removes a byte order mark.
-    return authFileSchema.parse(JSON.parse(readFileSync(path, 'utf8').trim() || '{}'));
+    const text = requireText(readFileSync(path), path);
+    return authFileSchema.parse(JSON.parse(text.trim() || '{}'));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES') return {};
