@@ -140,7 +140,7 @@ export class ServerProcess {
   #spawn(): ChildProcess {
     const { output } = this.#options;
     if (!('logPath' in output)) return this.#spawnWithOutput(output);
-    const log = openSync(output.logPath, 'a');
+    const log = openSync(output.logPath, 'a', 0o600);
     try {
       return this.#spawnWithOutput([log, log]);
     } finally {

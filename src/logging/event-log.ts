@@ -8,8 +8,8 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import type { ClusterEvent } from '../common/events/cluster-event.ts';
 import { escapeControls, escapeMultiline } from '../common/events/control-characters.ts';
 import { type EventLevel, toEventMessage } from '../common/events/messages.ts';
-import { makeDirectories } from '../common/platform/make-directory.ts';
 import { isOutOfSpaceCode } from '../common/platform/out-of-space.ts';
+import { createPrivateFolder } from '../common/platform/private-files.ts';
 import { LogFile } from './log-file.ts';
 
 export type LogFormat = 'text' | 'json';
@@ -215,7 +215,7 @@ function openLogFile(options: EventLogOptions): LogFile | undefined {
 
 function createFolder(path: string): void {
   try {
-    makeDirectories(path);
+    createPrivateFolder(path, { isShared: true });
   } catch (error) {
     // The server must start on a full disk, or it could not help to free space.
     if (isOutOfSpaceCode(error)) return;

@@ -120,20 +120,6 @@ test.serial(
   },
 );
 
-test.serial(
-  'git sees no data that server, restore and a continuous backup create in a project',
-  async t => {
-    const project = new DevProject(t, 'shop', firstPort);
-    project.write(file, plainConfiguration);
-    await project.start('server', 'n0').waitFor(/election won/);
-    await project.cli('backup', 'shop.backup');
-    await project.cli('restore', 'shop.backup', '--data-dir', 'restored');
-    await project.cli('backup', 'backups/');
-    await project.cli('restore', 'backups/', '--data-dir', 'restored-again');
-    t.deepEqual(project.listUntrackedFiles(), [file, 'shop.backup']);
-  },
-);
-
 test.serial('dev names the settings from .env, and the flags for a secured cluster', async t => {
   const project = new DevProject(t, 'shop', firstPort);
   project.write(file, plainConfiguration);
@@ -143,7 +129,6 @@ test.serial('dev names the settings from .env, and the flags for a secured clust
   await dev.waitFor(/CLI +--config \S+secure\.json --token-file secure.admin\.token/);
   await project.start('status').waitFor(/serves the cluster of \S+secure\.json/);
   const flags = ['--config', secureFile, '--token-file', 'secure/admin.token'];
-  await project.start('backup', 'shop.backup', ...flags).waitFor(/keep it out of git/);
   await t.throwsAsync(project.cli('backup', 'missing/shop.backup', ...flags), {
     message: /create its folder first/,
   });

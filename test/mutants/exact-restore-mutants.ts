@@ -115,7 +115,7 @@ export const exactRestoreMutants: readonly Mutant[] = [
   ),
   mutant(
     'exact restore: two runs share a temporary file',
-    inFile('storage/snapshot/backup-file.ts', 'randomInt(2 ** 47)', '0'),
+    inFile('common/platform/private-files.ts', 'randomInt(2 ** 47)', '0'),
   ),
   mutant(
     'exact restore: a listed archived object is reused',

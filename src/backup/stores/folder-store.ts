@@ -1,8 +1,8 @@
-import { randomInt } from 'node:crypto';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve, toNamespacedPath } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { rename, rm } from '../../common/platform/held-files.ts';
+import { createPartialPath, createPrivateFolder } from '../../common/platform/private-files.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { type ListedObject, type ObjectStore, StoreError } from './store.ts';
 
@@ -19,7 +19,7 @@ export class FolderStore implements ObjectStore {
     const folder = prefix.slice(0, prefix.indexOf('/') + 1);
     for (const name of (await this.#read(folder, path => readdir(path))) ?? []) {
       const key = folder + name;
-      if (!key.startsWith(prefix)) continue;
+      if (!key.startsWith(prefix) || name === '.gitignore') continue;
       const status = await this.#read(key, path => stat(path));
       if (status?.isFile()) objects.push({ key, sizeBytes: status.size });
       // Keys have one folder at most. Only root can read a volume's lost+found.
@@ -37,9 +37,11 @@ export class FolderStore implements ObjectStore {
     const { syncDirectory } = nodeFileSystem.inBackground;
     // On Windows, `mkdir` may return a namespaced path, which the loop compares with this one.
     const path = toNamespacedPath(join(this.name, key));
-    const partialPath = `${path}.${randomInt(2 ** 32)}.part`;
+    const partialPath = createPartialPath(path);
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      // The target may hold other files too, but each key lies in the folder of its cluster.
+      createPrivateFolder(dirname(path));
       await writeFile(partialPath, bytes, { mode: 0o600, flush: true });
       await rename(partialPath, path);
       for (

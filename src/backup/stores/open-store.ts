@@ -8,8 +8,6 @@ const schemePattern = /^([a-z][a-z\d+.-]*):\/\//i;
 export const isTarget = (argument: string): boolean =>
   argument.endsWith('/') || argument.endsWith(sep) || schemePattern.test(argument);
 
-export const isFolderTarget = (target: string): boolean => !schemePattern.test(target);
-
 /** With `onRetry`, a request to S3 is retried for minutes instead of a second. */
 export async function openStore(
   target: string,

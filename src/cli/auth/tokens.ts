@@ -4,6 +4,7 @@ import { ClusterClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
+import { createPrivateFile } from '../../common/platform/private-files.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { createToken } from '../../security/token.ts';
@@ -139,7 +140,7 @@ async function issueToken(
 /** Writes an empty line, which the token overwrites, so that a full disk is noticed now. */
 function reserveTokenFile(file: string): void {
   try {
-    writeFileSync(file, '\n', { flag: 'wx', mode: 0o600, flush: true });
+    createPrivateFile(file, '\n');
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     const reason = code === 'EEXIST' ? 'already exists' : `cannot be written (${code})`;

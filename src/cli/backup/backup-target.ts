@@ -1,6 +1,5 @@
-import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { isFolderTarget, openStore } from '../../backup/stores/open-store.ts';
+import { openStore } from '../../backup/stores/open-store.ts';
 import { followCluster, stoppedEarlyError } from '../../backup/write/follow.ts';
 import { defaultMaxAgeMs } from '../../backup/write/retry-limit.ts';
 import { updateTarget } from '../../backup/write/target-writer.ts';
@@ -8,7 +7,6 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import { printJson, printNotice, printResult } from '../support/print.ts';
-import { ignoreInProject } from '../support/project-folders.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { type BackupOptions, recordCompletion } from './backup.ts';
 import { openSource } from './open-source.ts';
@@ -28,7 +26,6 @@ export async function backUpToTarget(target: string, options: TargetOptions): Pr
     );
   const store = await openStore(target);
   const source = await openSource(options);
-  if (isFolderTarget(target)) ignoreInProject(resolve(target));
   const stopper = new AbortController();
   const task = { source, store, keepMs, signal: stopper.signal };
   try {

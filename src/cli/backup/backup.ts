@@ -5,13 +5,13 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
+import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
 import { mebibyte } from '../../common/types.ts';
 import { hourMs } from '../../common/units.ts';
 import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import {
-  createPartialPath,
   type DecodedBackup,
   encodeBackup,
   isPartialPath,
@@ -20,7 +20,6 @@ import {
 import type { ClientOptions } from '../support/access.ts';
 import { isExpectedError } from '../support/fail.ts';
 import { print, printNotice } from '../support/print.ts';
-import { isInWorkingTree } from '../support/project-folders.ts';
 import { type BackupSource, withBackupSource } from './backup-source.ts';
 
 export type BackupOptions = ClientOptions & {
@@ -66,6 +65,7 @@ export async function saveBackup(
     const items = withProgress(source, item => {
       entries += countEntries(item);
     });
+    if (!isPiped) createPrivateFile(path, '', partialPath);
     const sizeBytes = await (isPiped
       ? encodeBackup({ write: writeToStdout }, header, items)
       : writeBackup(nodeFileSystem, path, header, items, partialPath));
@@ -90,8 +90,6 @@ export async function saveBackup(
   await read(save).catch(error => {
     throw asStartupError(error, path);
   });
-  if (!isPiped && isInWorkingTree(dirname(path)))
-    printNotice(`note: ${path} contains every secret of the cluster; keep it out of git`);
 }
 
 function removeAbandonedParts(path: string): void {

@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { rmdirSync } from '../../common/platform/held-files.ts';
+import { rmSync } from '../../common/platform/held-files.ts';
+import { createPrivateFolder } from '../../common/platform/private-files.ts';
 import type { LogIndex, Position } from '../../common/types.ts';
 import { counterMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
@@ -62,7 +63,8 @@ export async function restoreDirectory(
     await replaceState(path, owner, content);
   } finally {
     lock.release();
-    if (isNew && readdirSync(path).length === 0) rmdirSync(path);
+    if (isNew && readdirSync(path).every(name => name === '.gitignore'))
+      rmSync(path, { recursive: true });
   }
 }
 
@@ -102,6 +104,7 @@ export async function replaceState(
     );
   }
   try {
+    createPrivateFolder(path);
     return await installState(inheritingFileSystem, path, async staging => {
       await writeState(staging, owner, content, position);
       for (const name of readdirSync(staging)) inheritOwner(join(staging, name));

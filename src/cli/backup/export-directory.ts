@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { createWriteStream, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
@@ -8,6 +7,7 @@ import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { renameSync, rmSync } from '../../common/platform/held-files.ts';
+import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
 import { isHole } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
 import { scanJournal } from '../../host/journal/scan-journal.ts';
@@ -51,11 +51,12 @@ async function writeExport(
 ): Promise<void> {
   const inspection = await inspectDirectory(path, machines);
   const problems = [...inspection.problems];
-  const tempPath = `${outputPath}.${randomUUID()}.part`;
+  const tempPath = createPartialPath(outputPath);
   const counts = { keys: 0, objects: 0 };
   try {
+    createPrivateFile(outputPath, '', tempPath);
     const lines = Readable.from(generateLines(inspection, problems, counts));
-    await pipeline(lines, createWriteStream(tempPath, { mode: 0o600 }));
+    await pipeline(lines, createWriteStream(tempPath, { flags: 'r+' }));
     renameSync(tempPath, outputPath);
   } catch (error) {
     rmSync(tempPath, { force: true });

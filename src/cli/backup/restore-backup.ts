@@ -13,7 +13,6 @@ import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import { type BackupHeader, decodeBackup } from '../../storage/snapshot/backup-file.ts';
 import { printResult } from '../support/print.ts';
-import { ignoreInProject } from '../support/project-folders.ts';
 import { type BackupInput, openBackupInput } from './backup-input.ts';
 import {
   assertNoServerState,
@@ -59,7 +58,6 @@ export async function restoreBackup(
     const { states } = content.state;
     const warnings = checkRestoredSecurity(states, configuration);
     progressBar.increment(backupSizeBytes);
-    ignoreInProject(dataRoot);
     for (const [index, directory] of directories.entries()) {
       const owner = { clusterName: configuration.clusterName, nodeId: names[index] ?? '' };
       await restoreDirectory(directory, owner, content);

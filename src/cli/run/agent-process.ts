@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { closeSync, mkdirSync, openSync, statSync } from 'node:fs';
+import { closeSync, openSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { createPrivateFolder } from '../../common/platform/private-files.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { withAllowListOf } from '../../config/restart-settings.ts';
 import { defaultWorkloads } from '../../config/workloads-settings.ts';
@@ -155,7 +156,7 @@ export class AgentProcess {
   /** The agent outlives this server, and must not keep its output open or lose its own. */
   #openLog(): number | 'inherit' {
     try {
-      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+      createPrivateFolder(this.#directory);
       return openSync(join(this.#directory, agentLogName), 'a', 0o600);
     } catch {
       return 'inherit';

@@ -1,7 +1,8 @@
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { createPrivateFolder } from '../../common/platform/private-files.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
 import { listenInFolder } from '../../common/platform/unix-socket.ts';
 import {
@@ -41,7 +42,7 @@ export async function runAgent(name: string): Promise<void> {
   if (message?.type !== 'start') return;
   const { settings, fingerprint } = message;
   const directory = getAgentDirectory(name, settings);
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  createPrivateFolder(directory);
   const { launcherPid } = settings;
   const lifecyclePromise = startAgent(name, settings, directory).then(
     running => new AgentLifecycle(running, { directory, fingerprint, launcherPid }),

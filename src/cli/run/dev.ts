@@ -23,8 +23,8 @@ import { loadMachines } from '../machines/load-machines.ts';
 import { prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { exitWithError } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
+import { createIgnoredFolder } from '../support/project-folders.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
-import { createDataFolders } from './data-folders.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
 import { formatAccessFlags, formatFirstWrite } from './first-write.ts';
 import { LocalFaults } from './local-faults.ts';
@@ -67,7 +67,7 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   if (envSettings.length > 0) log.log('info', `using ${envSettings.join(', ')} from .env`);
   const local = { ...configuration, dataRoot: resolve(options.dataDir ?? configuration.dataRoot) };
   if (options.isPortGiven) await requireFreePort(options.port);
-  createDataFolders(local);
+  createDataRoot(local.dataRoot);
   let isStopping = false;
   let gateway: RunningGateway | undefined;
   const stop = async (): Promise<void> => {
@@ -99,7 +99,6 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   const stopWatchingConfig = watchConfiguration(configuration.path, {
     changed: ({ nodes }) => {
       hasFileChanged ||= !isDeepStrictEqual(nodes, configuration.nodes);
-      createDataFolders({ ...local, nodes });
       servers.setDesired(Object.keys(nodes));
     },
     invalid: () => undefined,
@@ -137,6 +136,14 @@ async function prepareConfiguration(
   const path = resolve(config);
   if (!isConfigGiven) await ensureConfiguration(path, dataDir, log);
   return loadConfiguration(secure ? await prepareSecureConfiguration(path, log) : path);
+}
+
+function createDataRoot(path: string): void {
+  try {
+    createIgnoredFolder(path);
+  } catch {
+    // The servers fail in the same way, and report the cause and a remedy.
+  }
 }
 
 /** Fails before any server starts, because the gateway opens its port last. */

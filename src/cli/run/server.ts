@@ -21,7 +21,6 @@ import { type RunningServer, runServerWithSource } from '../../server/run-server
 import { openMachineFiles } from '../machines/machine-files.ts';
 import { disablePretenuring } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
-import { ignoreInProject } from '../support/project-folders.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
 import { ConfigReloader, type ReloadableServer } from './config-reloader.ts';
@@ -84,7 +83,6 @@ async function loadServerConfiguration({ config, name, dataDir }: ServeOptions) 
   const conflict = findCaseConflict(nodeId, Object.keys(file.nodes));
   if (conflict !== undefined && process.platform !== 'linux')
     throw new StartupError(`${file.path}: ${conflict}`);
-  ignoreInProject(dataRoot);
   const pod =
     file.statefulSet &&
     (await (await import('./pod.ts')).preparePod(file.statefulSet, { nodeId, dataRoot }));

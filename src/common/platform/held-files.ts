@@ -22,8 +22,6 @@ export const renameSync = (from: string, to: string): void =>
 export const rmSync = (path: fs.PathLike, options?: fs.RmOptions): void =>
   retryWhileHeldSync(() => fs.rmSync(path, options));
 
-export const rmdirSync = (path: string): void => retryWhileHeldSync(() => fs.rmdirSync(path));
-
 export const rename = (from: string, to: string): Promise<void> =>
   retryWhileHeld(() => fsPromises.rename(from, to));
 

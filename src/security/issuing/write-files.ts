@@ -1,9 +1,9 @@
-import { randomUUID } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
+import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
 import type { KeyPair } from '../certificates.ts';
 import type { Identity } from '../identity.ts';
 import { identityFiles } from '../tls-files.ts';
@@ -11,7 +11,7 @@ import { identityFiles } from '../tls-files.ts';
 export type OutputFile = {
   readonly path: string;
   readonly content: string;
-  /** A secret file has mode 0600. */
+  /** A secret file has mode 0600, and git ignores it. */
   readonly isSecret?: boolean;
 };
 
@@ -43,10 +43,11 @@ export function writeFiles(files: readonly OutputFile[]): void {
       makeDirectories(dirname(path));
       const existingStats = statSync(path, { throwIfNoEntry: false });
       const target = existingStats === undefined ? path : realpathSync(path);
-      const tempPath = `${target}.${randomUUID()}.tmp`;
+      const tempPath = createPartialPath(target);
       targetByTempPath.set(tempPath, target);
-      const mode = isSecret || existingStats !== undefined ? 0o600 : 0o644;
-      writeFileSync(tempPath, content, { flag: 'wx', mode, flush: true });
+      const mode = existingStats === undefined ? 0o644 : 0o600;
+      if (isSecret) createPrivateFile(target, content, tempPath);
+      else writeFileSync(tempPath, content, { flag: 'wx', mode, flush: true });
       if (existingStats === undefined) continue;
       // The server's account must still be able to read a file that root replaces.
       if (process.getuid?.() === 0) chownSync(tempPath, existingStats.uid, existingStats.gid);

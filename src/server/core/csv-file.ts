@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { makeDirectories } from '../../common/platform/make-directory.ts';
+import { createPrivateFolder } from '../../common/platform/private-files.ts';
 import { rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 
@@ -20,7 +20,7 @@ export class CsvFile {
   constructor(path: string, header: readonly string[]) {
     this.#path = path;
     this.#header = `${header.join()}\n`;
-    makeDirectories(dirname(path));
+    createPrivateFolder(dirname(path), { isShared: true });
     this.#timer = setInterval(() => this.#flush(), flushIntervalMs);
   }
 

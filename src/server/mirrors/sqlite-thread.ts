@@ -1,8 +1,10 @@
+import { chmodSync, existsSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import Database from 'libsql';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
+import { createPrivateFile, privateFileMode } from '../../common/platform/private-files.ts';
 import { jobStates } from '../../machines/jobs/job.ts';
 import { formatEntry } from './format-entry.ts';
 import {
@@ -37,6 +39,7 @@ const schema = `
   PRAGMA user_version = ${schemaVersion};`;
 
 const path: string = workerData;
+const files = [path, `${path}-wal`, `${path}-shm`];
 /** How long to wait for a lock held by another process. */
 const busyTimeoutMs = 5000;
 const sendReply = (problem?: string): void =>
@@ -45,18 +48,25 @@ const sendReply = (problem?: string): void =>
 /** Opens the database. Recreates it if it is corrupt or has a different schema version. */
 function openDatabase(): Database.Database {
   try {
-    const database = new Database(path, { timeout: busyTimeoutMs });
-    database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
+    const database = connect();
     const [version] = database.prepare('PRAGMA user_version').raw().get() as unknown as [number];
     if (version === schemaVersion) return database;
     database.close();
   } catch (error) {
     if (!isCorruptionError(error)) throw error;
   }
-  for (const suffix of ['', '-wal', '-shm']) rmSync(`${path}${suffix}`, { force: true });
+  for (const file of files) rmSync(file, { force: true });
+  const database = connect();
+  database.exec(schema);
+  return database;
+}
+
+function connect(): Database.Database {
+  // SQLite would create a file that every account can read. It gives the others the mode of this one.
+  if (!existsSync(path)) createPrivateFile(path, '');
+  for (const file of files.filter(existsSync)) chmodSync(file, privateFileMode);
   const database = new Database(path, { timeout: busyTimeoutMs });
   database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
-  database.exec(schema);
   return database;
 }
 

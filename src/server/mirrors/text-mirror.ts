@@ -12,8 +12,8 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import { DumpFormatter, getNodeNumber } from '../../common/events/dump-messages.ts';
 import { renameSync, rmSync } from '../../common/platform/held-files.ts';
-import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
+import { createPrivateFolder, privateFileMode } from '../../common/platform/private-files.ts';
 import { fileSize, rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, NodeId, Term } from '../../consensus/state/types.ts';
@@ -28,8 +28,6 @@ import { measureLogPrefix } from './text-log-prefix.ts';
 const flushIntervalMs = 50;
 /** Flush early beyond this many bytes of entries: their text takes several times as much heap. */
 const pendingMaxBytes = mebibyte;
-/** Readable only by the owner, because the files contain client data. */
-const fileMode = 0o600;
 /** Size at which dump.txt is rotated. One previous file is kept. */
 const dumpMaxBytes = 10 * mebibyte;
 
@@ -172,10 +170,10 @@ export class TextMirror {
   /** Prepares the files. Returns the new path of the previous logs.txt if it was preserved. */
   #prepareFiles(lineCount: number, isNew: boolean): string | undefined {
     try {
-      makeDirectories(this.#directory);
+      createPrivateFolder(this.#directory);
       // Existing files may have looser permissions, and they contain client data too.
       for (const name of readdirSync(this.#directory)) {
-        if (name.endsWith('.txt')) chmodSync(this.#resolvePath(name), fileMode);
+        if (name.endsWith('.txt')) chmodSync(this.#resolvePath(name), privateFileMode);
       }
       if (this.#rotateIfFull('logs', logMaxBytes)) {
         this.#startNewLog({ index: lineCount, term: this.#readMetadata().term });
@@ -258,11 +256,11 @@ export class TextMirror {
 
   #append(name: string, lines: readonly string[]): void {
     const text = lines.map(line => `${escapeControls(line)}\n`).join('');
-    appendFileSync(this.#resolvePath(name), text, { mode: fileMode });
+    appendFileSync(this.#resolvePath(name), text, { mode: privateFileMode });
   }
 
   #write(name: string, text: string): void {
-    writeFileSync(this.#resolvePath(name), text, { mode: fileMode });
+    writeFileSync(this.#resolvePath(name), text, { mode: privateFileMode });
   }
 
   #writeMetadata(): void {

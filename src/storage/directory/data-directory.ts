@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { accessSync, constants } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { makeDirectories } from '../../common/platform/make-directory.ts';
+import { createPrivateFolder } from '../../common/platform/private-files.ts';
 import {
   type DirectoryLock,
   lockDirectory,
@@ -46,7 +46,7 @@ export async function openDataDirectory(
 /** Creates the directory if it is missing. Throws a StartupError unless it is writable. */
 export function createDataDirectory(path: string, fileSystem: FileSystem): void {
   try {
-    if (makeDirectories(path)) fileSystem.syncDirectory(dirname(path));
+    if (createPrivateFolder(path)) fileSystem.syncDirectory(dirname(path));
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     if (error instanceof StartupError) throw error;

@@ -1,5 +1,5 @@
-import { randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
+import { createPartialPath } from '../../common/platform/private-files.ts';
 import { mebibyte, type Position } from '../../common/types.ts';
 import {
   assertBackupComplete,
@@ -48,9 +48,6 @@ export type BackupHeader = {
   /** Creation time in ISO 8601, for display only. */
   readonly madeAt: string;
 };
-
-/** Returns a new temporary path for a backup. Two runs that shared one could publish each other's part. */
-export const createPartialPath = (path: string): string => `${path}.${randomInt(2 ** 47)}.part`;
 
 /** Whether a run, also one of an earlier release, has used `candidate` as its temporary path for `path`. */
 export const isPartialPath = (candidate: string, path: string): boolean =>
