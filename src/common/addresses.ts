@@ -10,8 +10,8 @@ const addressMaxLength = 256;
 export const invalidHostMessage = 'expected a host name or an IP address, without a scheme or port';
 
 /**
- * Encodes an address for storage and for peers. IPv6 hosts have no brackets here, because releases
- * up to 0.3 cannot parse them. Use `formatAddress` for output and URLs.
+ * Encodes an address for storage and for peers. IPv6 hosts have no brackets here. Use
+ * `formatAddress` for output and URLs.
  */
 export const encodeAddress = ({ host, port }: Endpoint): string => `${host}:${port}`;
 

@@ -3,8 +3,7 @@
  * a write in a slot only after the previous one has ended, so the cluster keeps one record per slot
  * (as in NFSv4.1, RFC 8881 §2.10.6).
  *
- * The identity travels as an idempotency key. Older gateways therefore pass it on, and clusters below
- * feature level 9 deduplicate it like any other key. The formats here are replicated behaviour.
+ * The identity travels as an idempotency key. The formats here are replicated behaviour.
  */
 export type CallKey = {
   /** A random UUID. */
@@ -35,7 +34,7 @@ export type CallExpiry = {
   readonly windowMs: number;
 };
 
-/** Formats an abort reason, because older gateways pass on unknown reasons but no unknown results. */
+/** Formats the expiry as an abort reason. */
 export const formatCallExpiry = ({ stampMs, windowMs }: CallExpiry): string =>
   `callExpired ${stampMs} ${windowMs}`;
 

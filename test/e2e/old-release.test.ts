@@ -8,7 +8,6 @@ import { until } from '../fixtures/until.ts';
 
 const testWith010 = testUnless(missingRelease('0.1.0'));
 const testWith030 = testUnless(missingRelease('0.3.0'));
-const mismatch = /version mismatch: the client runs gossip-raft 0\.1 and the server runs \d/;
 
 function run(cluster: TestCluster, program: string, ...args: string[]) {
   const config = ['--config', join(cluster.folder, 'n0.json')];
@@ -27,32 +26,6 @@ async function startServer(cluster: TestCluster, program: string, message = 'lis
   const baseline = count();
   await until(`the server logs "${message}"`, () => count() > baseline);
 }
-
-testWith010(
-  'the gateway and CLI of release 0.1.0 report a version mismatch when they call a current server',
-  async t => {
-    const { main } = buildRelease('0.1.0');
-    const cluster = await TestCluster.create(t, { count: 1 });
-    await startServer(cluster, 'dist/main.js');
-    cluster.startGateway(main);
-    await until('the gateway listens', () => cluster.send('GET', '/livez').catch(() => undefined));
-    const paths = ['/v1/kv/a', '/v1/entries', '/v1/batches/b', '/v1/watch?from=1'];
-    const responses = await Promise.all([
-      ...paths.map(path => cluster.send('GET', path)),
-      cluster.send('PUT', '/v1/kv/a', '1'),
-    ]);
-    for (const { body } of responses) t.regex(body, mismatch);
-    for (const args of [
-      ['kv', 'GET', 'a'],
-      ['backup', join(cluster.folder, 'backup')],
-    ]) {
-      const { status, output } = run(cluster, main, ...args);
-      t.is(status, 1);
-      t.regex(output, mismatch);
-    }
-    t.regex(cluster.output('n0'), mismatch);
-  },
-);
 
 testWith010(
   'a server of release 0.1.0 refuses to start on a data directory upgraded by this release, and leaves it unchanged',

@@ -69,11 +69,5 @@ export const handOverMutants: readonly Mutant[] = [
     '0',
   ),
   handOverMutant('the ranking ignores slowness', ranking, 'compareFlags(a.isSlow, b.isSlow)', '0'),
-  handOverMutant(
-    'the ranking differs from that of older voters',
-    ranking,
-    ' || hasUnrankedVoter(replica)',
-    '',
-  ),
-  handOverMutant('a priority outranks a newer log', ranking, ' || logOrder', ''),
+  handOverMutant('a priority outranks a newer log', ranking, 'logOrder ||', ''),
 ];

@@ -116,7 +116,7 @@ export const slownessMutants: readonly Mutant[] = [
   slownessMutant(
     'a replaying server keeps its rank in elections',
     'consensus/election/leader-ranking.ts',
-    'compareFlags(a.isReplaying, b.isReplaying) || ',
+    'compareFlags(a.isReplaying, b.isReplaying) ||',
     '',
   ),
   slownessMutant(

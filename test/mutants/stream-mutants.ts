@@ -193,10 +193,6 @@ export const streamMutants: readonly Mutant[] = [
     inFile('storage/archive/index/tree.ts', ' || basename(parent.path) !== name', ''),
   ),
   mutant(
-    'streams: an index of the old format is used without its checksum',
-    inFile('storage/archive/index/old-index.ts', ' && crc32(content) === crc', ''),
-  ),
-  mutant(
     'streams: a page of the index is used without its checksum',
     inFile('storage/archive/index/run.ts', 'at < count; at += 1', 'at < 0; at += 1'),
   ),

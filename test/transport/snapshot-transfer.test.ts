@@ -322,7 +322,7 @@ const position = { term: 1, index: 2 };
 
 test('a snapshot transfer rejects replies with an unrequested offset or invalid numeric fields', t => {
   const header = (offset: number, sizeBytes = 100) =>
-    readTransferHeader({ position, offset, sizeBytes, journalFloor: 0 }, 40);
+    readTransferHeader({ position, offset, sizeBytes, journalBytes: 0, journalFloor: 0 }, 40);
   t.is(header(0).offset, 0);
   t.is(header(40).offset, 40);
   for (const offset of [1, 41, 2 ** 53, Number.NaN, -1]) t.throws(() => header(offset));
@@ -388,5 +388,4 @@ test('DownloadProgress estimates the time left from the bytes of this attempt, o
   t.is(progress.describe(), '120.0 of 200.0 MiB, about 8.0 s left');
   progress.add(90 * mebibyte, 9000);
   t.is(progress.describe(), '210.0 MiB');
-  t.is(new DownloadProgress(mebibyte, undefined, 0).describe(), '1.0 MiB');
 });

@@ -1,7 +1,7 @@
 import type { ConditionDefinitions } from './definition.ts';
 
 const keysRemedy =
-  'Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. From feature level 9, the current SDK needs no key of its own.';
+  'Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. The SDK needs no key of its own.';
 const sessionsRemedy =
   'Have the caller reuse one gRPC client instead of connecting for each write, or use the HTTP API.';
 

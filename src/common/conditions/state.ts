@@ -8,7 +8,7 @@ export const stateConditions = {
     alert: 'GossipRaftStateDiverged',
     summary: "A server's replicated state differs from that of a majority of the voters",
     remedy:
-      'The server repairs itself from the majority. Find the cause: check its memory and disk, and below feature level 10 that custom state machines are deterministic.',
+      'The server repairs itself from the majority. Find the cause: check its memory and disk.',
   },
   stateDisputed: {
     check: 'state',

@@ -103,7 +103,7 @@ export function rankTransferees(replica: Replica, now: MonotonicMs): Fact[] {
     .filter(({ divergedAt }) => divergedAt === undefined);
   return voters.sort(
     (a, b) =>
-      compareLeaders(replica, a, b) ||
+      compareLeaders(a, b) ||
       comparePositions(b.durable, a.durable) ||
       getRoundTripMs(a.owner) - getRoundTripMs(b.owner),
   );

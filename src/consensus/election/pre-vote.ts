@@ -98,7 +98,7 @@ function ranksBefore(replica: Replica, a: Candidate, b: Candidate): boolean {
   const aFailedAt = election.preVoteFailedAt.get(a.owner) ?? distantPast;
   const bFailedAt = election.preVoteFailedAt.get(b.owner) ?? distantPast;
   if (aFailedAt !== bFailedAt) return aFailedAt < bFailedAt;
-  const order = compareLeaders(replica, a, b, comparePositions(b.last, a.last));
+  const order = compareLeaders(a, b, comparePositions(b.last, a.last));
   return order === 0 ? a.owner < b.owner : order < 0;
 }
 

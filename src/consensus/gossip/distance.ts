@@ -38,7 +38,7 @@ export const getDistanceMs = (replica: Replica, peer: NodeId): number =>
 export function getUpstreamMs(replica: Replica, { owner, pathMs }: Fact): number {
   const { leader } = replica;
   if (leader === undefined || owner === leader) return 0;
-  // A server of release 0.9.0 or earlier is assumed to be as far from the leader as we are.
+  // A server without a sync source is assumed to be as far from the leader as we are.
   return pathMs ?? getDistanceMs(replica, leader);
 }
 

@@ -35,7 +35,7 @@ export function isFullyConnected(replica: Replica, now: MonotonicMs): boolean {
   return true;
 }
 
-/** Whether no member needs relays. Servers of release 0.9.0 and earlier always do. */
+/** Whether no member needs relays. */
 function isEveryoneConnected({ facts, peers, identity }: Replica): boolean {
   for (const id of peers.keys()) if (facts.get(id)?.fact.isFullyConnected !== true) return false;
   return facts.get(identity.id)?.fact.isFullyConnected === true;

@@ -130,7 +130,7 @@ export type Fact = {
   readonly depth: number;
   /**
    * The sum of the round-trip times between zones along that chain. At least 1; undefined without a
-   * sync source, and up to release 0.9.0.
+   * sync source.
    */
   readonly pathMs?: number | undefined;
   /** The server's `zone` setting. */
@@ -149,7 +149,7 @@ export type Fact = {
   /** Whether the server's applied state is too far behind to serve requests. */
   readonly isReplaying?: boolean;
   readonly isSavingSnapshot?: boolean;
-  /** The time of a sync plus the lateness of timers. At least 1; undefined up to release 0.7.0. */
+  /** The time of a sync plus the lateness of timers. At least 1; undefined in a placeholder. */
   readonly delayMs?: number | undefined;
   /** Whether that delay is clearly longer than another voter's. */
   readonly isSlow?: boolean;

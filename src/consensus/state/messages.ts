@@ -111,7 +111,7 @@ export type PullRefused = {
 };
 export type UpdatePosition = {
   readonly type: 'updatePosition';
-  /** Whether the receiver should skip the reply. Slow servers and releases up to 0.9.0 ask for one. */
+  /** Whether the receiver should skip the reply. Slow servers ask for one. */
   readonly isOneWay: boolean;
 };
 export type UpdatePositionReply = { readonly type: 'updatePositionReply' };

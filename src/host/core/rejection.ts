@@ -55,7 +55,7 @@ export const minIndexRejection = (minIndex: number, appliedIndex: number): ReadR
 
 /**
  * Rejects a use of this server's state while it differs from the majority's (safety rule 13). The
- * reason is `tooStale`, on which clients of every release try another server.
+ * reason is `tooStale`, on which clients try another server.
  */
 export function rejectIfDiverged({ host }: { readonly host: Host }): ReadRejection | undefined {
   const { divergence, identity } = host.view();

@@ -17,7 +17,7 @@ export type ClaimListener = {
 export type ClaimHints = {
   /**
    * The worker is about to report results in another message, so its claim can share their entry.
-   * Clients up to 0.4.0 send this instead of attaching the claim to the results.
+   * A client sends this if it cannot attach the claim to the results.
    */
   readonly settleFollows?: boolean;
 };

@@ -49,10 +49,7 @@ export function getSpecLevel(units: readonly Unit[]): number {
   return isNew ? featureLevels.volumes : 0;
 }
 
-/**
- * Succeeds on a server that checks the level of specifications. A leader that runs 0.3.0 stores any
- * specification unchecked, and is recognized by not knowing this query.
- */
+/** Always succeeds. Clients of release 0.10.0 require that before they deploy. */
 export const specLevelQuery = query({
   input: {},
   output: {},

@@ -85,9 +85,4 @@ export const rpcPermissions: RpcPermissions = {
   ...clientPermissions,
   ServeClient: authorizePerItem,
   ServerReflectionInfo: () => authenticatedRule,
-  // These RPCs of release 0.1 only report the version mismatch.
-  ReadEntries: () => authenticatedRule,
-  ReadKeys: () => authenticatedRule,
-  ReadBatch: () => authenticatedRule,
-  WatchKeys: () => authenticatedRule,
 };

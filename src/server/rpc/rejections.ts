@@ -94,7 +94,7 @@ export function refuseIfUpgrading(context: ServerContext): Refused | undefined {
 
 /**
  * Rejects writers while the leader replays its log. Their writes would time out behind the replay, and
- * lengthen it. Clients of every release retry this reason.
+ * lengthen it. Clients retry this reason.
  */
 export function refuseIfReplaying({ host }: ServerContext): Refused | undefined {
   const { role, isReplaying, identity, appliedIndex, lastIndex } = host.view();

@@ -10,12 +10,12 @@ const updateIntervalMs = 1000;
 export class DownloadProgress {
   readonly #startedAtMs: number;
   readonly #resumedBytes: number;
-  readonly #totalBytes: number | undefined;
+  readonly #totalBytes: number;
   #receivedBytes: number;
   #shown: { readonly bytes: number; readonly atMs: number };
 
-  /** `totalBytes` is an estimate, or undefined if the source is too old to send one. */
-  constructor(resumedBytes: number, totalBytes: number | undefined, nowMs: number) {
+  /** `totalBytes` is an estimate. */
+  constructor(resumedBytes: number, totalBytes: number, nowMs: number) {
     this.#startedAtMs = nowMs;
     this.#resumedBytes = resumedBytes;
     this.#totalBytes = totalBytes;
@@ -31,7 +31,7 @@ export class DownloadProgress {
 
   describe(): string {
     const { bytes, atMs } = this.#shown;
-    const totalBytes = this.#totalBytes ?? 0;
+    const totalBytes = this.#totalBytes;
     if (bytes >= totalBytes) return `${toMebibytes(bytes)} MiB`;
     const amount = `${toMebibytes(bytes)} of ${toMebibytes(totalBytes)} MiB`;
     if (bytes === this.#resumedBytes) return amount;

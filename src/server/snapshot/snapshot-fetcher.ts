@@ -285,7 +285,7 @@ export class SnapshotFetcher {
     const wireHeader = requirePresent((await nextReply(replies)).header, 'header');
     const header = readTransferHeader(wireHeader, this.#partialSnapshot?.sizeBytes ?? 0);
     const { position, journalBytes, journalFloor } = header;
-    const totalBytes = journalBytes === undefined ? undefined : header.sizeBytes + journalBytes;
+    const totalBytes = header.sizeBytes + journalBytes;
     this.#progress = new DownloadProgress(header.offset, totalBytes, performance.now());
     if (header.offset === 0) nodeFileSystem.remove(path);
     else this.#options.log(`resuming the snapshot download at byte ${header.offset}`);

@@ -17,7 +17,7 @@ import {
   clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
-import { accepts, sendHeaders } from './encodings.ts';
+import { sendHeaders } from './encodings.ts';
 import {
   authenticateSender,
   findConnectionError,
@@ -151,7 +151,7 @@ export class InboundStreams {
     let senderId: NodeId | undefined;
     sendHeaders(call, kind === 'pull' ? () => this.#isDistant(senderId) : undefined);
     const reader = new EnvelopeReader();
-    const stream = { call, envelopes: new EnvelopeWriter(accepts(call.metadata, 'progress')) };
+    const stream = { call, envelopes: new EnvelopeWriter() };
     call.on('data', (request: Request) => {
       const message = this.#admit(
         call.getPeer(),

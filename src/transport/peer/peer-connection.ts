@@ -1,4 +1,4 @@
-import type { ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js';
+import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import type { PeerRequest } from '../../consensus/state/messages.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
@@ -9,7 +9,7 @@ import { EnvelopeReader, EnvelopeWriter } from '../wire/envelope-stream.ts';
 import { writeEnvelope } from '../wire/gossip.ts';
 import { readHeartbeatReply, readPullReply, writePullEntries } from '../wire/messages.ts';
 import { type AdmissionContext, admitEnvelope } from './cluster-id-check.ts';
-import { accepts, offerEncodings } from './encodings.ts';
+import { offerEncodings } from './encodings.ts';
 
 /** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
 const backlogMaxMessages = 64;
@@ -117,10 +117,7 @@ export class PeerConnection {
     call: ClientDuplexStream<object, Reply>,
     readBody: (reply: Reply) => Message['body'],
   ): Stream {
-    const [reader, envelopes] = [new EnvelopeReader(), new EnvelopeWriter(false)];
-    call.once('metadata', (metadata: Metadata) => {
-      envelopes.mayAbbreviate = accepts(metadata, 'progress');
-    });
+    const [reader, envelopes] = [new EnvelopeReader(), new EnvelopeWriter()];
     call.on('data', (reply: Reply) => {
       if (this.#isClosed) return;
       this.#listener.received(() => ({

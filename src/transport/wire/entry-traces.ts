@@ -1,8 +1,7 @@
 import type { EntryTrace__Output as EntryTrace } from '../generated/gossipraft/EntryTrace.ts';
 
 /*
- * The encodings of journal entries are fixed, so a reply carries their trace contexts beside them,
- * where older clients ignore them.
+ * The encodings of journal entries are fixed, so a reply carries their trace contexts beside them.
  */
 
 type Traced = { trace?: string | undefined };

@@ -31,19 +31,13 @@ const hasSameHeader = (a: Envelope, b: Envelope): boolean =>
   a.clusterName === b.clusterName;
 
 export class EnvelopeWriter {
-  /** Whether the reader is known to understand envelopes with only the progress. */
-  mayAbbreviate: boolean;
   #previous: Envelope | undefined;
-
-  constructor(mayAbbreviate: boolean) {
-    this.mayAbbreviate = mayAbbreviate;
-  }
 
   /** Encodes the next envelope. The caller must not drop the result. */
   write(envelope: Envelope): WireEnvelope {
     const previous = this.#previous;
     this.#previous = envelope;
-    if (!this.mayAbbreviate || previous === undefined || !hasSameHeader(previous, envelope))
+    if (previous === undefined || !hasSameHeader(previous, envelope))
       return writeEnvelope(envelope);
     const [before, after] = [getOwnFact(previous), getOwnFact(envelope)];
     if (before === undefined || after === undefined || !differOnlyInProgress(before, after))

@@ -56,9 +56,9 @@ type TransferHeader = {
   readonly sizeBytes: number;
   /** The byte offset at which the transfer starts. The receiver already has the earlier bytes. */
   readonly offset: number;
-  /** The estimated size of the journal entries that follow. Older sources omit it. */
-  readonly journalBytes?: number;
-  /** A committed state hides the journal entries before this one. Older sources send 0. */
+  /** The estimated size of the journal entries that follow. */
+  readonly journalBytes: number;
+  /** A committed state hides the journal entries before this one. */
   readonly journalFloor: number;
 };
 
@@ -73,9 +73,8 @@ export function readTransferHeader(header: WireHeader, resumeOffset: number): Tr
     );
   }
   const journalFloor = requireCount<number>(header.journalFloor, 'journal_floor');
-  const known = { position, sizeBytes, offset, journalFloor };
-  if (header.journalBytes === undefined) return known;
-  return { ...known, journalBytes: requireCount(header.journalBytes, 'journal_bytes') };
+  const journalBytes = requireCount<number>(header.journalBytes, 'journal_bytes');
+  return { position, sizeBytes, offset, journalBytes, journalFloor };
 }
 
 /**

@@ -13,7 +13,6 @@ import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { encodeFilter, encodeQuery } from '../../../src/machines/runtime/query.ts';
 import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
 import { createToken } from '../../../src/security/token.ts';
-import { removedRpcService } from '../../../src/server/rpc/legacy-clients.ts';
 import { toGrpcAddress } from '../../../src/transport/grpc/channel-options.ts';
 import { prepareChannel } from '../../../src/transport/grpc/dialer.ts';
 import {
@@ -96,9 +95,6 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['ServeClient', readers, { Request: 'GET table' }],
   ['ServeClient', writers, { Request: 'SET table v' }],
   ['ServerReflectionInfo', authenticatedCallers, { listServices: '' }],
-  ...['ReadEntries', 'ReadKeys', 'ReadBatch', 'WatchKeys'].map(
-    (name): Row => [name, authenticatedCallers, {}],
-  ),
   ...Object.keys(ServerToServer.service).map((name): Row => [name, [], {}]),
   ['Check', [...everyone, ...badTokens], {}],
 ];
@@ -114,7 +110,7 @@ function listMethods(): readonly (readonly [string, Method])[] {
   new ReflectionService(reflectionDefinition).addToServer({
     addService: definition => services.push(definition),
   });
-  services.push(removedRpcService(() => ({})).definition, { Check: health['Check'] as Method });
+  services.push({ Check: health['Check'] as Method });
   return services.flatMap(service => Object.entries(service));
 }
 

@@ -171,7 +171,7 @@ test('the Watch RPC stops sending while the client does not read, and delivers e
 
 test('PullReplyQueue limits the log entries buffered for a slow follower, and drops those queued for its previous replication request', t => {
   const call = new SlowStream();
-  const answers = new PullReplyQueue(call as never, new EnvelopeWriter(false));
+  const answers = new PullReplyQueue(call as never, new EnvelopeWriter());
   const { envelope } = makeMessage({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
   const send = (pullId: number, index: number): void => {
     const entries = makeEntries([1], index).map(entry => ({

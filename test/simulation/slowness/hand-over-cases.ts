@@ -59,20 +59,6 @@ const runSlowWhileLeading = (
     return false;
   });
 
-/** Delivers the server's facts without the fields that release 0.7.0 lacks. */
-function imitateOldRelease(cluster: SimulatedCluster, { id }: SimulatedServer): void {
-  for (const server of cluster.servers) {
-    const receive = server.receive.bind(server);
-    server.receive = ({ envelope, body }) => {
-      const facts = envelope.facts.map(({ fact, ageMs }) => ({
-        fact: fact.owner === id ? { ...fact, delayMs: undefined, priority: 0 } : fact,
-        ageMs,
-      }));
-      receive({ envelope: { ...envelope, facts }, body });
-    };
-  }
-}
-
 export const handOverCases: readonly Case[] = [
   ...[3, 7].map(voters =>
     sceneCase(
@@ -235,18 +221,6 @@ export const handOverCases: readonly Case[] = [
       await assertLeads(cluster, cluster.get('n3'), 2000);
     },
     { voters: 4 },
-  ),
-  sceneCase(
-    'priorities have no effect while a voter runs release 0.7.0',
-    async ({ cluster, n0, n1, n2 }) => {
-      imitateOldRelease(cluster, n1);
-      setFitness(n2, { priority: 2 });
-      await assertNoMove(cluster);
-      setFitness(n1, { priority: 3 });
-      n0.crash(true);
-      await assertLeads(cluster, n1, 1000);
-    },
-    { isIdle: true },
   ),
   sceneCase(
     'a replaying leader hands over to a voter that is ready sooner',

@@ -160,29 +160,6 @@ export const indexCases: readonly Case[] = [
     },
   },
   {
-    title: 'a read after an upgrade takes only its blocks, and builds only a damaged index',
-    async run() {
-      const subject = await fill(4, 2500, at => (at % 1250 === 7 ? 'refunds/1' : `orders/${at}`));
-      await subject.restartAfterUpgrade();
-      for (const [selection, limit, blockCount] of [
-        [{ stream: 'refunds/1' }, 100, 8],
-        [{ stream: 'refunds/1', isDescending: true }, 1, 1],
-        [{ prefix: 'refunds/' }, 100, 8],
-        [{ prefix: 'orders/', firstSeq: 3000 }, 100, 3],
-      ] as const) {
-        const { bytes } = await measure(subject, selection, limit);
-        assert.ok(bytes < (blockCount + 2) * 16_384, `${JSON.stringify(selection)}: ${bytes}`);
-      }
-      assert.deepEqual(subject.findText('GRAFTIX2'), []);
-      const [path = ''] = subject.findText('GRAFTIX1');
-      const content = subject.disk.content(path);
-      content.write('refunds/2', content.lastIndexOf('refunds/1'));
-      subject.disk.overwrite(path, content);
-      await subject.check({ stream: 'refunds/1' }, 100);
-      assert.deepEqual(subject.findText('GRAFTIX2'), [path]);
-    },
-  },
-  {
     title: 'a damaged run is reported once, and a missing or old index is not',
     async run() {
       const subject = await fill(20, 2, () => 'a');

@@ -8,7 +8,6 @@ import { toIndexPath } from '../../../src/storage/archive/archive-file.ts';
 import type { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { openArchive, toAsync } from './archive-corruption.ts';
 import { floorAt } from './floors.ts';
-import { encodeOldIndex } from './old-index-writer.ts';
 
 export type NewBatch = Pick<ArchivedBatch, 'stream'> & {
   readonly count?: number;
@@ -90,13 +89,13 @@ export class IndexedArchive {
     this.archive = await openArchive(disk);
   }
 
-  /** Restarts with the indexes that release 0.8.0 would have left. */
+  /** Restarts with indexes of an earlier format. */
   async restartAfterUpgrade(): Promise<void> {
     await this.archive.close();
     for (const path of this.runPaths) this.disk.remove(path);
     for (const file of this.archive.files) {
       const index = await this.disk.openLogFile(toIndexPath(file.path));
-      await index.write(await encodeOldIndex(this.archive, file), 0);
+      await index.write(Buffer.from('GRAFTIX1'.padEnd(100)), 0);
       await index.close();
     }
     await this.restart();

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { Metadata, type ServerWritableStream, status } from '@grpc/grpc-js';
+import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
 import { messageMaxBytes } from '../../../src/transport/grpc/channel-options.ts';
-import { offerEncodings, sendHeaders } from '../../../src/transport/peer/encodings.ts';
+import { sendHeaders } from '../../../src/transport/peer/encodings.ts';
 import { startProxiedServer } from './proxied-server.ts';
 
 const createText = (sizeBytes: number, seed: number): Buffer =>
@@ -12,7 +12,7 @@ const createText = (sizeBytes: number, seed: number): Buffer =>
 async function download(
   t: ExecutionContext,
   chunks: readonly Buffer[],
-  { isDistant = true, metadata = offerEncodings() } = {},
+  { isDistant = true } = {},
 ): Promise<number> {
   const FetchSnapshot = (call: ServerWritableStream<object, object>): void => {
     sendHeaders(call, () => isDistant);
@@ -21,7 +21,7 @@ async function download(
   };
   const { proxy, connectPeer } = await startProxiedServer(t, { FetchSnapshot });
   const received: Buffer[] = [];
-  for await (const { data } of connectPeer().fetchSnapshot({}, metadata)) received.push(data);
+  for await (const { data } of connectPeer().fetchSnapshot({})) received.push(data);
   t.true(Buffer.concat(received).equals(Buffer.concat(chunks)));
   return proxy.downloadedBytes / Buffer.concat(chunks).length;
 }
@@ -32,9 +32,8 @@ test('large replies to another zone are compressed, and stay in order with small
   t.true((await download(t, mixed)) < 0.1);
 });
 
-test('replies are not compressed within a zone, or for a peer that does not accept it', async t => {
+test('replies are not compressed within a zone', async t => {
   t.true((await download(t, mixed, { isDistant: false })) > 1);
-  t.true((await download(t, mixed, { metadata: new Metadata() })) > 1);
 });
 
 test('compression resumes after incompressible replies', async t => {

@@ -66,7 +66,7 @@ function pullOnce(random: Random): string | undefined {
   const entries = randomEntries(random);
   const puller = new Puller(entries);
   const wire = new FakeStream();
-  const replies = new PullReplyQueue(wire, new EnvelopeWriter(false));
+  const replies = new PullReplyQueue(wire, new EnvelopeWriter());
   const loss = random.pick([0, 0.1, 0.4] as const);
   /** How often to deliver a message: 0 if it is lost, 2 if it is duplicated, otherwise 1. */
   const copies = (): number => (random.chance(loss) ? 2 * random.below(2) : 1);

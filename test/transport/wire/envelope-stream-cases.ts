@@ -13,8 +13,8 @@ const accept = (): void => undefined;
 const decode = (envelope: object) => requestDeserialize(requestSerialize({ envelope })).envelope;
 
 /** Returns a function that sends the next envelope of a stream. */
-function openStream(mayAbbreviate = true) {
-  const [writer, reader] = [new EnvelopeWriter(mayAbbreviate), new EnvelopeReader()];
+function openStream() {
+  const [writer, reader] = [new EnvelopeWriter(), new EnvelopeReader()];
   return (envelope: Envelope) => {
     const wire = writer.write(envelope);
     const sizeBytes = requestSerialize({ envelope: wire }).length;
@@ -70,14 +70,12 @@ export const envelopeStreamCases: readonly Case[] = [
     },
   },
   {
-    title: 'a new position takes under 30 bytes, unless the reader has not accepted progress',
+    title: 'a new position takes under 30 bytes',
     run() {
-      const sizes = [true, false].map(mayAbbreviate => {
-        const send = openStream(mayAbbreviate);
-        send(withFact(fact('n1')));
-        return send(withFact(fact('n1', { sequence: 2, durable: at(1, 70_000) }))).sizeBytes;
-      });
-      assert.ok((sizes[0] ?? 0) < 30 && (sizes[1] ?? 0) > 100, String(sizes));
+      const send = openStream();
+      send(withFact(fact('n1')));
+      const { sizeBytes } = send(withFact(fact('n1', { sequence: 2, durable: at(1, 70_000) })));
+      assert.ok(sizeBytes < 30, String(sizeBytes));
     },
   },
   {
@@ -100,7 +98,7 @@ export const envelopeStreamCases: readonly Case[] = [
       const progress = decode({ progress: writeProgress(fact('n1'), undefined) }) as never;
       const reader = new EnvelopeReader();
       assert.throws(() => reader.read(progress, accept), /no fact precedes it/);
-      const whole = decode(new EnvelopeWriter(false).write(withFact(fact('n1')))) as never;
+      const whole = decode(new EnvelopeWriter().write(withFact(fact('n1')))) as never;
       const reject = (): never => assert.fail('another cluster');
       for (const wire of [whole, progress])
         assert.throws(() => reader.read(wire, reject), /another cluster/);

@@ -17,7 +17,7 @@ const listedErrorMaxBytes = 256;
 
 /**
  * Adds notes to the results of the job queries. Their encodings are fixed, so the reply carries the
- * notes beside them, where older clients ignore them.
+ * notes beside them.
  */
 export const jobResultHandlers: ResultHandlers = {
   'jobs.get': (context, { found }) => collectNotes(context, [found], selectAll),

@@ -19,7 +19,7 @@ import {
 export type WriteMessage = {
   readonly requestId: number;
   readonly refusalsOnly: boolean;
-  /** How long its expensive writes may wait. Clients of 0.5.0 and earlier do not say. */
+  /** How long its expensive writes may wait. Default: `defaultTurnWaitMs`. */
   readonly turnWaitMs: number | undefined;
   readonly receivedAtMs: number;
   /** The payloads of its log entries. */

@@ -8,7 +8,7 @@ import type { TransactCommand } from '../../../machines/runtime/command.ts';
 import { isFutureSession } from '../../../machines/runtime/retries/session-ids.ts';
 import type { PutEntriesRequest } from '../../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
-import { isDenial, readTokens } from '../../../transport/wire/access.ts';
+import { readTokens } from '../../../transport/wire/access.ts';
 import type { AccessRule } from '../../access/access-control.ts';
 import type { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
@@ -82,8 +82,6 @@ export class WriteBatch {
     const transactions = [...refusals.keys()].filter(
       index => refusals[index]?.reason === firstRefusal.reason,
     );
-    // Clients up to release 0.8.0 report the violations of any other refusal as invalid operations.
-    if (!isDenial(firstRefusal)) return { ...firstRefusal, transactions };
     return {
       ...firstRefusal,
       transactions,
