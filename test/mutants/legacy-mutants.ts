@@ -147,4 +147,48 @@ export const legacyMutants: readonly Mutant[] = [
       'const isFailureBranch = this.#failureBranchIndexes.has(-index);',
     ),
   ),
+  legacyMutant(
+    'old levels: the checksum of the journal takes words',
+    inFile(
+      'machines/journal/appends.ts',
+      'draft.level < featureLevels.wordChecksum ? extendChecksum :',
+      'false ? extendChecksum :',
+    ),
+  ),
+  legacyMutant(
+    'old levels: retention rules have versions',
+    inFile(
+      'machines/journal/retention.ts',
+      'Number(draft.level >= featureLevels.retentionGroups)',
+      '1',
+    ),
+  ),
+  legacyMutant(
+    'old levels: a repeated group takes a place in the order',
+    inFile(
+      'machines/runtime/apply/apply-transactions.ts',
+      'draft.level < featureLevels.repeatedGroups || ',
+      '',
+    ),
+  ),
+  legacyMutant(
+    'old levels: races of steps follow the log',
+    inFile('machines/jobs/steps/step-order.ts', 'level >= featureLevels.stepControl', 'true'),
+  ),
+  legacyMutant(
+    'old levels: claims stop at the memory quota',
+    inFile(
+      'machines/jobs/quota-rules.ts',
+      '  draft.level < featureLevels.outcomeRoom\n    ? unlimitedClaims',
+      '  false\n    ? unlimitedClaims',
+    ),
+  ),
+  legacyMutant(
+    'old levels: a removed deployment keeps its volumes',
+    inFile(
+      'machines/services/scheduling/scheduling-rules.ts',
+      'level >= featureLevels.keptVolumes',
+      'true',
+    ),
+  ),
 ];

@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { replayCases } from '../../compatibility/old-logs/replay-cases.ts';
 import { administrationCases } from '../../machines/auth/administration-cases.ts';
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
 import { passwordCases } from '../../machines/auth/password-cases.ts';
@@ -76,6 +77,7 @@ const seededCases = (count: number, check: () => string | undefined) =>
 /** Checkers for the state machines and their runtime. */
 export const checkers: readonly Checker[] = [
   { name: 'legacy logs and snapshots', focus: 'legacy', cases: () => legacyCases },
+  { name: 'logs of old levels', focus: 'legacy', cases: () => replayCases },
   { name: 'auth permission', focus: 'machines', cases: () => permissionCases },
   { name: 'auth enforcement', focus: 'machines', cases: () => enforcementCases },
   {

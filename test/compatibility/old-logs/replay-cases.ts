@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import type { Case } from '../../fixtures/cases.ts';
+import { describeReplay, readLog, toRecordedPath } from './replay.ts';
+
+/*
+ * The simulator runs no feature level below 18, so these logs hold the older apply rules in place.
+ * Each runs at one level, and is then raised to 18. Never edit the recorded files.
+ *
+ * `record.ts` drew their operations from the simulator's generators, and checked the results against
+ * its reference models.
+ */
+
+export const replayCases: readonly Case[] = Array.from({ length: 17 }, (_, offset) => {
+  const level = offset + 1;
+  return {
+    title: `the log of feature level ${level} gives its recorded results and states`,
+    run() {
+      const expected = readFileSync(toRecordedPath(level, 'txt'), 'utf8').trimEnd().split('\n');
+      const actual = describeReplay(readLog(level));
+      for (const [index, line] of expected.entries()) assert.equal(actual[index], line);
+      assert.equal(actual.length, expected.length);
+    },
+  };
+});
