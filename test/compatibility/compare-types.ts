@@ -9,8 +9,9 @@ const oppositeDirection = { input: 'output', output: 'input', either: 'either' }
 
 /**
  * Lists the changes that can break a program written against `released`. New exports, members,
- * optional inputs and union variants are allowed. Unlike TypeScript's assignability, this also
- * reports an optional property that was removed or renamed.
+ * optional inputs and union variants are allowed, and an optional output may become required.
+ * Unlike TypeScript's assignability, this also reports an optional property that was removed or
+ * renamed.
  */
 export function findTypeBreaks(released: TypeGraph, current: TypeGraph): string[] {
   const comparison = new Comparison(released, current);
@@ -74,6 +75,8 @@ class Comparison {
   }
 
   #findVariant(old: TypeReference, all: readonly TypeReference[], direction: Direction): string[] {
+    // Code that handles a missing output also handles one that is always present.
+    if (old === 'undefined' && direction !== 'input') return [];
     if (typeof old === 'string') {
       const isWidened = direction === 'input' && all.includes(widen(old));
       return all.includes(old) || isWidened ? [] : [`: no longer includes ${old}`];

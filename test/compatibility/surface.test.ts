@@ -77,7 +77,7 @@ test('findSurfaceBreaks reports removed API items and newly required inputs of e
 test('findTypeBreaks reports changes to exported TypeScript types that break callers, and accepts backward-compatible ones', t => {
   const original = `
     type Options = { retry?: { delayMs?: number }; mode: 'a' | 'b'; data?: unknown };
-    type Result = { kind: 'ok'; next: Result[] } | { kind: 'no'; cause: string };
+    type Result = { kind: 'ok'; next: Result[] } | { kind: 'no'; cause: string; hint?: string };
     export declare class Client { run(options: Options): Promise<Result>; }`;
   const edits = [
     ['Options', 'Settings', true],
@@ -87,6 +87,7 @@ test('findTypeBreaks reports changes to exported TypeScript types that break cal
     ['cause:', 'extra: 1; cause:', true],
     ['Options)', 'Options, extra?: 1)', true],
     ['unknown', 'any', true],
+    ['hint?', 'hint', true],
     ['unknown', 'string', false],
     ['Client', 'Caller', false],
     ['run', 'start', false],
