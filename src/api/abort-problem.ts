@@ -92,11 +92,6 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'Add the flow again. Its upload must finish within five minutes.',
   ],
   flowTooLarge: ['tooLarge', 'the flow has over 100,000 jobs', 'Split it into smaller flows.'],
-  'invalidGrant a grant on journal takes no prefix': [
-    'aborted',
-    'a grant on a prefix of streams needs feature level 15',
-    'Finish upgrading the servers.',
-  ],
   consumerFilter: [
     'consumerConflict',
     'a consumer of this name exists with another stream or prefix',
@@ -328,11 +323,6 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     'portTaken',
     `port ${port} is already published`,
     'Choose another port, or remove the deployment that uses it (see GET /v1/deployments).',
-  ],
-  lowPort: port => [
-    'portTaken',
-    `port ${port} is privileged and cannot be published`,
-    'Choose a port of 1024 or higher, or finish upgrading the servers.',
   ],
   jobNotFound: id => [
     'jobNotFound',

@@ -68,11 +68,10 @@ export const serializeJobEvent: EventSerializer<WatchChange<'jobs'>> = job => {
 };
 
 /** Serializes a journal entry as an `entry` event, without parsing it, so numbers stay exact. */
-export const serializeJournalEvent: EventSerializer<WatchChange<'journal'>, string> = entry => [
-  'entry',
-  serializeEntryLine(entry),
-  entry.seq,
-];
+export const serializeJournalEvent: EventSerializer<
+  WatchChange<'journal.select'>,
+  string
+> = entry => ['entry', serializeEntryLine(entry), entry.seq];
 
 /** Encodes a batch of changes as server-sent events. */
 export function encodeChanges<Change>(

@@ -9,7 +9,7 @@ function parse(body: string | Buffer, type = 'application/x-ndjson'): string {
 
 test('NDJSON keeps the bytes of each line, whatever surrounds them', t => {
   const [a, b] = ['{"n": 12345678901234567890}', '{"ü":"\\n"}'];
-  for (const body of [`${a}\n${b}`, `\uFEFF${a}\r\n\r\n ${b}\r\n`, `${a}\r${b}\r`, `[${a},${b}]`])
+  for (const body of [`${a}\n${b}`, `\uFEFF${a}\r\n\r\n ${b}\r\n`, `${a}\r${b}\r`])
     t.is(parse(body), `2 [${a},${b}]`);
 });
 

@@ -13,26 +13,25 @@ async function serve(t: ExecutionContext, listener: RequestListener): Promise<st
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-for (const path of ['/v1/endpoints', '/v1/cluster']) {
-  test(`discovery follows a redirect of ${path} only within the gateway's origin`, async t => {
-    let otherRequests = 0;
-    const other = await serve(t, (_, response) => {
-      otherRequests += 1;
-      response.end('other');
-    });
-    const locations = new Map([
-      [path, '/moved'],
-      ['/moved', other],
-    ]);
-    const url = await serve(t, (request, response) => {
-      const location = locations.get(request.url ?? '');
-      if (location !== undefined) response.writeHead(307, { location }).end();
-      else response.writeHead(404).end(JSON.stringify({ code: 'notFound', message: 'no route' }));
-    });
-    const gateway = new Gateway(url, {});
-    const error = await t.throwsAsync(discoverCluster(gateway), { code: 'refused' });
-    t.true(error.message.includes(`redirects to ${other}`));
-    t.is(otherRequests, 0);
-    t.is(await gateway.request({ ...routeRequest('GET /livez', {}), path }), 'other');
+test("discovery follows a redirect only within the gateway's origin", async t => {
+  const path = '/v1/endpoints';
+  let otherRequests = 0;
+  const other = await serve(t, (_, response) => {
+    otherRequests += 1;
+    response.end('other');
   });
-}
+  const locations = new Map([
+    [path, '/moved'],
+    ['/moved', other],
+  ]);
+  const url = await serve(t, (request, response) => {
+    const location = locations.get(request.url ?? '');
+    if (location !== undefined) response.writeHead(307, { location }).end();
+    else response.writeHead(404).end(JSON.stringify({ code: 'notFound', message: 'no route' }));
+  });
+  const gateway = new Gateway(url, {});
+  const error = await t.throwsAsync(discoverCluster(gateway), { code: 'refused' });
+  t.true(error.message.includes(`redirects to ${other}`));
+  t.is(otherRequests, 0);
+  t.is(await gateway.request({ ...routeRequest('GET /livez', {}), path }), 'other');
+});

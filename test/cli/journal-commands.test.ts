@@ -23,6 +23,5 @@ test('trim warns first, and only if a dry run finds a consumer that needs the en
   const preview = (api: Api) => previewLoss(api, { before: 3 });
   t.regex((await preview(withConsumers('billing'))) ?? '', /would trim 2 entries.*"billing"/s);
   t.is(await preview(withConsumers()), undefined);
-  t.is(await preview(failWith(new ClusterError('level', ''))), undefined);
   await t.throwsAsync(preview(failWith(new ClusterError('noLeader', ''))), { code: 'noLeader' });
 });

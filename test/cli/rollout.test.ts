@@ -107,8 +107,3 @@ test('a failed restart does not suggest a rollback, which would restore an older
   t.regex(deploy ?? '', /roll back/);
   t.is(restart, 'restart failed and is paused: remove the cause, and restart again');
 });
-
-test('below feature level 11, a rollout fails when a replacement fails', t => {
-  const fields = { outdated: true, message: 'migration failed: exit code 3' };
-  t.is(createJudge()([service('web', 'healthy', fields)]), 'failed');
-});

@@ -15,7 +15,7 @@ function describe(...facts: object[]): string | undefined {
 }
 
 test('status shows priorities that differ, and the manual transfer that overrides them', t => {
-  t.is(describe({}, {}, { delayMs: undefined, priority: 0 }), undefined);
+  t.is(describe({}, {}), undefined);
   t.is(describe({}, { priority: 0, relievedLeader: 'n0' }), 'n0=1, n1=0');
   t.regex(
     describe({ relievedLeader: 'n1' }, { priority: 3 }) ?? '',

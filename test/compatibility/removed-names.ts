@@ -13,4 +13,23 @@ export type Removal = {
  * release must not show them, and its clients and servers must work without them. `npm run release`
  * empties this list.
  */
-export const removals: readonly Removal[] = [];
+export const removals: readonly Removal[] = [
+  {
+    reason: 'They were deprecated spellings of other names.',
+    names: [
+      'utf8BytesOf',
+      'byteStringOf',
+      'bytesOf',
+      'UnfitKey',
+      'ReadDemand',
+      'KeyRangeChoice',
+      'TransactAnswer',
+      'ClusterClient.list',
+      'openedDoor',
+      'stillHolds',
+      'patienceMs',
+      'JobNews',
+      'NewJobOfQueue',
+    ],
+  },
+];

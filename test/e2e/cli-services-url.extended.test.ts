@@ -4,8 +4,6 @@ import test, { type ExecutionContext } from 'ava';
 import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { connect } from '../../src/sdk/client.ts';
 import { allowOnly, runCli } from '../fixtures/cli-runner.ts';
-import { testUnless } from '../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -106,19 +104,3 @@ test.serial('service move, list, show and logs act over HTTP as over gRPC', asyn
   await waitForStates('stopping');
   t.regex((await compare(t, cluster, 'service', 'list')).stdout, stopping);
 });
-
-for (const release of ['0.3.0', '0.4.0'] as const) {
-  testUnless(missingRelease(release))(
-    `node commands use gRPC with a gateway of release ${release}`,
-    async t => {
-      const cluster = await startWithoutServices(t);
-      await cluster.kill('client');
-      cluster.startGateway(buildRelease(release).main);
-      await cluster.leader();
-      const run = (...args: readonly string[]) => runCli([...args, '--url', cluster.url]);
-      t.like(await run('node', 'cordon', 'n0'), { code: 0 });
-      t.regex((await run('node', 'list')).stdout, /^n0\tcordoned\t/);
-      t.regex((await runOverHttp(cluster, 'node', 'list')).stderr, /the gateway is too old/);
-    },
-  );
-}

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import test from 'ava';
-import { type ClusterError, connect, type TransactAnswer } from '../../src/sdk/client.ts';
+import { type ClusterError, connect, type TransactResponse } from '../../src/sdk/client.ts';
 import { append, txn } from '../fixtures/commands.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -69,7 +69,7 @@ test.serial(
     });
     const client = connect({ config: join(cluster.folder, 'client.json') });
     t.teardown(async () => client.close());
-    const post = (name: string, timeoutMs = 30_000): Promise<TransactAnswer> => {
+    const post = (name: string, timeoutMs = 30_000): Promise<TransactResponse> => {
       const idempotency = { key: name, fingerprint: 'empty' };
       return client.transact(txn(append(randomUUID(), 1, '[{}]')), { timeoutMs, idempotency });
     };

@@ -2,11 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import test from 'ava';
-import { connect } from '../../src/sdk/client.ts';
-import { testUnless } from '../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { ServiceCluster } from '../fixtures/service-cluster.ts';
-import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { writeProject } from '../orchestrator/compose/projects.ts';
 
@@ -96,43 +92,5 @@ services:
       ...textFiles.map(path => readFileSync(join(cluster.folder, path), 'utf8')),
     ])
       t.false(text.includes(secret));
-  },
-);
-
-testUnless(missingRelease('0.3.0'))(
-  'while a server runs 0.3.0, deploy starts a file with ServiceType and refuses a standard file',
-  async t => {
-    const workloads = { drivers: ['mock'], allow: { images: ['web'] } };
-    const cluster = await TestCluster.create(t, { count: 2, workloads, timing: 'default' });
-    cluster.startServer('n0', [], buildRelease('0.3.0').main);
-    cluster.startServer('n1', [], 'dist/main.js');
-    const services = 'services: {web: {image: web, hostname: www}}';
-    const folder = writeProject(t, {
-      'old.yaml': `ServiceType: Mock\n${services}`,
-      'new.yaml': `x-service-type: Mock\n${services}`,
-    });
-    const cli = (...args: string[]) =>
-      run(folder, [...args, '--config', join(cluster.folder, 'client.json')]);
-    const client = connect({ config: join(cluster.folder, 'client.json') });
-    t.teardown(() => client.close());
-    t.teardown(() => {
-      if (!t.passed) for (const id of cluster.ids) t.log(cluster.output(id));
-    });
-    const makeLeader = async (id: string): Promise<boolean> => {
-      const { view } = await client.query('services.nodes', {}, { consistency: 'lease' }, 5000);
-      if (view.server !== id) await client.transferLeadership(id, 5000);
-      return view.server === id;
-    };
-    for (const leader of ['n0', 'n1']) {
-      await until(`${leader} to lead`, () => makeLeader(leader).catch(() => false), 60_000);
-      const accepted = cli('deploy', 'old.yaml', '--name', leader);
-      t.is(accepted.status, 0, accepted.stderr);
-      t.regex(accepted.stderr, /deploy again after the upgrade/);
-      const refused = cli('deploy', 'new.yaml');
-      t.is(refused.status, 1);
-      t.regex(refused.stderr, /too old|feature level/);
-    }
-    const countHealthy = (): number => cli('service', 'list').stdout.split('\thealthy').length - 1;
-    await until('both instances to be healthy', () => countHealthy() === 2, 60_000);
   },
 );

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import ava, { type ExecutionContext } from 'ava';
 import { type DiagnosticsBody, diagnosticsSchema } from '../../src/api/cluster/diagnostics-body.ts';
 import { mebibyte } from '../../src/common/types.ts';
+import { previousRelease } from '../compatibility/release-table.ts';
 import { runCli } from '../fixtures/cli-runner.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
@@ -20,9 +21,9 @@ import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* The tests share one cluster, which starts on release 0.3.0 and ends without a quorum. */
+/* The tests share one cluster, which starts with the previous release and ends without a quorum. */
 
-const test = testUnless(missingRelease('0.3.0') ?? missingNamespaces());
+const test = testUnless(missingRelease(previousRelease) ?? missingNamespaces());
 const scope = new TeardownScope();
 let cluster: TestCluster;
 ava.after.always(() => scope.end());
@@ -75,8 +76,8 @@ function editConfiguration(id: string, changes: object): void {
   writeFileSync(configPath(id), JSON.stringify({ ...configuration, ...changes }));
 }
 
-test('doctor names a server of release 0.3.0, also through a gateway of that release', async t => {
-  const { main } = buildRelease('0.3.0');
+test('doctor names a server of the previous release, also through a gateway of that release', async t => {
+  const { main } = buildRelease(previousRelease);
   cluster = await TestCluster.create(scope, { timing: 'default', hasProxies: true });
   for (const id of ['n0', 'n1'])
     editConfiguration(id, { limits: { memoryQuotaBytes: 16 * mebibyte } });
@@ -86,7 +87,7 @@ test('doctor names a server of release 0.3.0, also through a gateway of that rel
   cluster.startGateway(main);
   await cluster.waitForHealth('GREEN');
   const report = await expectFindings(t, byUrl(), ['versionMismatch n2']);
-  t.like(report.servers[2], { id: 'n2', version: '0.3.0', disk_sync_ms: null });
+  t.like(report.servers[2], { id: 'n2', version: previousRelease });
   t.like(await runCli(['kv', 'SET', 'a', 'b', ...byUrl()]), { code: 0, stdout: 'OK\n' });
 });
 

@@ -15,7 +15,7 @@ import { testUnless } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';
 
 const program = `
-import { connect, TextKeys, UnfitKey } from 'gossip-raft/client';
+import { connect, TextKeys, KeyValueError } from 'gossip-raft/client';
 import { loadConfiguration, version } from 'gossip-raft';
 
 const client = connect();
@@ -25,7 +25,7 @@ const value = await keys.get('greeting');
 const problem = await keys.get('').catch(error => error);
 const { nodes } = loadConfiguration('cluster-configuration.json');
 client.close();
-console.log(value, problem instanceof UnfitKey, Object.keys(nodes).join(), version);
+console.log(value, problem instanceof KeyValueError, Object.keys(nodes).join(), version);
 `;
 /** The program in TypeScript, with one deliberate type error that the compiler must report. */
 const typedProgram = `${program

@@ -87,11 +87,9 @@ testUnless(missingRelease('0.1.0'))(
     cluster.startGateway(main);
     await cluster.leader();
     await until('a write', async () => (await cluster.send('PUT', '/v1/kv/a', '1')).status < 300);
-    await cluster.kill('client');
+    await cluster.kill('client', ...cluster.ids);
     cluster.startGateway();
     const url = `${cluster.url}/readyz`;
-    t.is((await waitForBody(url, /n0, n1, n2, still running version 0\.1/)).status, 503);
-    await cluster.kill(...cluster.ids);
     for (const id of ['n0', 'n1']) cluster.startServer(id);
     await cluster.leader();
     t.is((await waitForBody(url, /being upgraded: waiting for n2/)).status, 503);

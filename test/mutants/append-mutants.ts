@@ -34,26 +34,6 @@ export const appendMutants: readonly Mutant[] = [
     inFile('sdk/client/journal/appends/append-group.ts', 'call.guard === first.guard', 'true'),
   ),
   mutant(
-    'appends: an old server gets a group before its predecessor',
-    inFile(
-      'sdk/client/journal/appends/group-sender.ts',
-      'if (follows === undefined) {',
-      'if (body) {',
-    ),
-  ),
-  mutant(
-    'appends: traces split a group for a cluster that misreads several batches',
-    inFile('sdk/client/journal/appends/group-sender.ts', 'group.calls.length > 1', 'false'),
-  ),
-  mutant(
-    'appends: a refused retry hides a lost attempt',
-    inFile(
-      'sdk/client/journal/appends/group-sender.ts',
-      "predecessor?.failure === 'rejected'",
-      'predecessor',
-    ),
-  ),
-  mutant(
     'appends: a stored write is rejected because its retry is unsupported',
     inFile('client/write/command-pipeline.ts', ' && isEmptyResult(result)', ''),
   ),

@@ -73,6 +73,6 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'client transactions: a list is shortened beside a write',
-    inFile('sdk/client/transactions/transaction-fallback.ts', ' || !isReadOnly', ''),
+    inFile('sdk/client/transactions/short-lists.ts', "op === 'get' || op === 'list'", 'op'),
   ),
 ];

@@ -74,7 +74,11 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'rebuild: a stream needs no confirmation that it continues',
-    inFile('sdk/client/consumers/rebuild-check.ts', '.code)) return false', '.code)) return true'),
+    inFile(
+      'sdk/client/consumers/rebuild-check.ts',
+      "'forgotten') return false",
+      "'forgotten') return true",
+    ),
   ),
   mutant(
     'rebuild: the batches that were read ahead hide a loss',

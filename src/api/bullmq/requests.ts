@@ -63,13 +63,13 @@ export type FetchWait = Pick<EventPoll, 'after' | 'waitMs'>;
 
 /**
  * Carries a `FetchWait` as `AFTER,WAIT_MS`. It is a header so that all attempts of a fetch have the
- * same body, and because gateways up to 0.5.0 ignore it and fetch at once.
+ * same body.
  */
 export const fetchWaitHeader = 'X-Fetch-Wait';
 
 export type WaitedFetch = {
   /** The result of the fetch, if it was made. */
   readonly outcomes: readonly object[];
-  /** The events that ended the wait. Missing if the gateway does not know how to wait. */
+  /** The events that ended the wait. Missing if a proxy has dropped the header. */
   readonly page?: EventPage;
 };

@@ -40,7 +40,7 @@ export const diagnosticsSchema = z.object({
         disk_total_bytes: measurement,
       }),
     )
-    .describe('A value is null if the server is unreachable or too old to report it.'),
+    .describe('A value is null if the server is unreachable or could not measure it.'),
 });
 
 export type DiagnosticsBody = Json<z.infer<typeof diagnosticsSchema>>;
@@ -56,7 +56,7 @@ export function toDiagnosticsBody(view: ClusterView, evidence: Evidence): Diagno
     checks,
     servers: evidence.servers.map(({ id, description, clock, diagnostics }) => ({
       id,
-      version: description?.version || null,
+      version: description?.version ?? null,
       clock_offset_ms: clock ? Math.round(clock.offsetMs) : null,
       disk_sync_ms: diagnostics?.disk ? Number(diagnostics.disk.syncMs.toFixed(2)) : null,
       disk_free_bytes: diagnostics?.disk?.freeBytes ?? null,

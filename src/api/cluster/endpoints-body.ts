@@ -1,8 +1,5 @@
 import { z } from 'zod';
 
-/** Level 1 has `GET /v1/instances`, the `by` parameter, node availability and log failure reasons. */
-export const apiLevel = 1;
-
 /** The response of `GET /v1/endpoints`: what a client needs to connect to the servers. */
 export const endpointsSchema = z.object({
   cluster: z.string().describe('The cluster name.'),
@@ -15,10 +12,8 @@ export const endpointsSchema = z.object({
     }),
   ),
   election_timeout_ms: z.number().optional(),
-  api_level: z
-    .number()
-    .optional()
-    .describe('Rises with additions that the CLI relies on. Releases up to 0.4.0 omit it.'),
+  // Without this field, the CLI of 0.10.0 refuses to send its service commands over HTTP.
+  api_level: z.number().describe('Always 1.'),
   ca: z.string().nullable().describe("The cluster's CAs in PEM format. Null if security is off."),
   workloads: z
     .looseObject({})

@@ -71,7 +71,7 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
     id,
     address,
     zone: fact?.zone ?? nodes[id]?.zone ?? null,
-    priority: getPriority(member),
+    priority: fact ? (fact.priority ?? 0) : null,
     reachable,
     voter: standing === 'voter',
     standing,
@@ -98,10 +98,6 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
     ...toLevelFields(member),
   };
 }
-
-/** Releases up to 0.7.0 gossip neither a delay nor a priority. */
-const getPriority = ({ fact }: MemberView): number | null =>
-  fact?.delayMs === undefined ? null : (fact.priority ?? 0);
 
 const toTimeoutFields = ({ electionTimeoutMs, fact }: MemberView) => ({
   election_timeout_ms: electionTimeoutMs === undefined ? null : Math.round(electionTimeoutMs),

@@ -10,7 +10,7 @@ export type GatewayRole = {
 export const formatGatewayRole = ({ isLeader, clusterId }: GatewayRole): string =>
   `${isLeader ? 'leader' : 'forwarding'}; cluster=${clusterId}`;
 
-/** Returns undefined for the response of a gateway up to 0.5.0, or of another program. */
+/** Returns undefined for a response without the header, such as that of a proxy. */
 export function readGatewayRole(
   headers: Readonly<Record<string, unknown>>,
 ): GatewayRole | undefined {

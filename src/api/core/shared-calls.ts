@@ -9,7 +9,7 @@ export const shareableRoutes: readonly string[] = [
   'POST /v1/machines/{machine}/queries/{query}',
 ];
 
-/** Their responses have this header, so that the SDK sends no shared request to an older gateway. */
+/** Their responses have this header, and the SDK shares requests only at an endpoint that has sent it. */
 export const sharedCallsHeader = 'X-Shared-Calls';
 export const sharedCallsMax = 64;
 /** A quarter of nginx's default limit for a body. */

@@ -9,7 +9,7 @@ export type JobToAdd = NewJob & {
 };
 export type AddResult = ResultFor<'jobs.add' | 'jobs.addDeduplicated' | 'jobs.addTraced'>;
 
-/** Uses a newer operation only if a job needs it, so other jobs work at any feature level. */
+/** Returns the operation with the smallest encoding that holds all fields of the jobs. */
 export function toAddOperation(jobs: readonly JobToAdd[]) {
   if (jobs.some(({ trace }) => trace !== undefined)) return { op: 'jobs.addTraced', jobs } as const;
   return jobs.some(({ deduplication }) => deduplication !== undefined)

@@ -55,10 +55,7 @@ const operationFieldsBySetting = {
   defaults: ['priority', 'rules'],
 } as const satisfies Readonly<Record<PlainSetting, ConfigureOperation['unset']>>;
 
-/**
- * Builds the transaction. Null settings are reset, and omitted settings are unchanged. Only the group
- * rules need feature level 13.
- */
+/** Builds the transaction. Null settings are reset, and omitted settings are unchanged. */
 export function toConfigureTransaction(queue: string, body: Settings): Transaction {
   const { groupOrdered, groupRate } = body;
   const success: Operation[] = [toConfigureOperation(queue, body)];
@@ -108,10 +105,7 @@ type QueueInfo = QueryResult<'jobs.queues'>['queues'][number];
 const toRateBody = (rate: GroupRules['rate']) =>
   rate === undefined ? null : { count: rate.count, per_ms: rate.perMs };
 
-/** A gateway up to 0.4.0 sends neither field. */
-export const toGroupRulesBody = (
-  rules: GroupRules | undefined,
-): { group_ordered?: boolean; group_rate?: ReturnType<typeof toRateBody> } => ({
+export const toGroupRulesBody = (rules: GroupRules | undefined) => ({
   group_ordered: rules?.isOrdered ?? false,
   group_rate: toRateBody(rules?.rate),
 });

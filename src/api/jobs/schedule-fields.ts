@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { cronCalendar, expandSteps, isTimezone } from '../../common/platform/calendar.ts';
+import { cronCalendar, isTimezone } from '../../common/platform/calendar.ts';
 import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import { scheduleIntervalMinMs } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
@@ -59,8 +59,7 @@ export const toPutSchedule = (
   overlap: body.overlap,
 });
 
-/** Stores steps in the standard form, because a leader of 0.6.0 or earlier knows no other. */
 const toRecurrence = ({ cron, everyMs, timezone = defaultTimezone }: ScheduleBody): Recurrence =>
   everyMs === undefined
-    ? { type: 'cron', pattern: expandSteps(cron ?? ''), timezone }
+    ? { type: 'cron', pattern: cron ?? '', timezone }
     : { type: 'every', everyMs };

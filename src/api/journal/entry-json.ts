@@ -45,7 +45,7 @@ function writeEntry(writer: ByteWriter, entry: PageEntry): void {
   writer.latin1(String(seq));
   writer.latin1(',"term":');
   writer.latin1(String(term));
-  if (wallMs !== undefined) writeTime(writer, wallMs);
+  writeTime(writer, wallMs);
   if (stream !== undefined) writer.raw(formatStream(stream));
   if (trace !== undefined) writer.raw(formatTrace(trace));
   if (groupSize !== undefined) writer.latin1(`,"count":${groupSize}`);

@@ -25,10 +25,7 @@ export const entriesBody: RequestBody<EntryBatch> = {
   ...objectArrayBody,
   mediaTypes: jsonTypes(objectArrayBody.example, ndjsonTypePattern),
   parse: (bytes, mediaType) =>
-    // Releases up to 0.6.0 accepted an array under any content type.
-    ndjsonTypePattern.test(mediaType) && trimJson(bytes)[0] !== openBracket
-      ? parseLines(bytes)
-      : parseArray(bytes, mediaType),
+    ndjsonTypePattern.test(mediaType) ? parseLines(bytes) : parseArray(bytes, mediaType),
 };
 
 function* parseArray(bytes: Buffer, mediaType: string): Steps<ReceivedBody<EntryBatch>> {

@@ -38,8 +38,7 @@ export const jobInputs = {
   deduplication: 'Jobs of one queue with the same deduplication ID are duplicates.',
   throttleMs: 'Drop duplicates for this long, even after the job has finished.',
   debounceMs: 'Delay the job. A duplicate replaces it and restarts the delay.',
-  trace:
-    'Trace context headers, such as `traceparent`, of up to 1 KiB. Dropped below feature level 13.',
+  trace: 'Trace context headers, such as `traceparent`, of up to 1 KiB.',
   olderThanMs: 'Select only jobs that have been in the state for this long.',
 };
 

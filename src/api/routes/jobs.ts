@@ -134,7 +134,7 @@ export const jobsGroup = {
       query: queueQuery.extend({ from: stepNameSchema.optional() }),
       inputs: {
         queue: queueInput,
-        from: 'Run this step again. If it had not failed, also the steps that started after it. Requires feature level 15.',
+        from: 'Run this step again. If it had not failed, also the steps that started after it.',
       },
       responses: ({ jobState, keptFailures }) => ({
         200: z.object({ id: text, state: jobState, kept_failures: keptFailures, leader }),
@@ -145,7 +145,7 @@ export const jobsGroup = {
       query: queueQuery.extend({ step: stepNameSchema.optional() }),
       inputs: {
         queue: queueInput,
-        step: 'End this sleep or backoff, or time out this `receive`. Requires feature level 15.',
+        step: 'End this sleep or backoff, or time out this `receive`.',
       },
     },
     'POST /v1/jobs/{id}/remove': {
@@ -176,7 +176,6 @@ export const jobsGroup = {
     'GET /v1/jobs/{id}/steps': {
       id: 'listJobSteps',
       summary: "List a job's steps by key, with their results",
-      description: 'Requires feature level 14.',
       permission: 'queues:read',
       params: jobParamsSchema,
       query: readQuery({ start: stepKeySchema.optional(), limit: pageLimitParam() }),
@@ -199,7 +198,7 @@ export const jobsGroup = {
     'POST /v1/jobs/{id}/messages': {
       id: 'sendJobMessage',
       summary: 'Send a message to an unfinished job',
-      description: 'It is kept until the handler receives it. Requires feature level 14.',
+      description: 'It is kept until the handler receives it.',
       permission: 'queues:submit',
       params: jobParamsSchema,
       body: jsonBody(messageSchema, '{"name":"approval","data":{"by":"ada"}}', { isLarge: true }),

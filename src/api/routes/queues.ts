@@ -77,7 +77,10 @@ export const queuesGroup = {
         defaults: 'Options for jobs that do not set their own.',
       },
       responses: ({ settingsFields }) => ({
-        200: z.object({ queue: text, ...settingsFields, leader }),
+        // The group rules are absent if they are unchanged and could not be read after the write.
+        200: z
+          .object({ queue: text, ...settingsFields, leader })
+          .partial({ group_ordered: true, group_rate: true }),
       }),
     },
     'POST /v1/queues/{queue}/clean': {

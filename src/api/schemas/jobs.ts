@@ -86,7 +86,7 @@ const stepSummary = named(
   z.object({
     ...stepFields,
     error: text.nullable().describe('Its first 256 bytes.'),
-    started_at: time.optional().describe('Absent if it started below feature level 15.'),
+    started_at: time.optional().describe('Absent if a release before 0.7.0 stored the step.'),
     result_preview: text
       .optional()
       .describe('The first 256 bytes of the JSON of its result or message.'),

@@ -6,9 +6,7 @@ export const entry = named(
   z.object({
     seq: integer.describe('The sequence number, counted from 1.'),
     term: integer,
-    time: time
-      .optional()
-      .describe('When the leader appended it. Absent from a server up to 0.6.0.'),
+    time: time.describe('When the leader appended it.'),
     stream: text.optional(),
     trace: z.record(z.string(), text).optional().describe('The trace context of the append.'),
     data: z.looseObject({}).describe('The object as it was sent.'),
@@ -44,7 +42,7 @@ export const entryPage = z.object({
     ),
   history: text
     .optional()
-    .describe('Pass it beside a later `from`. Absent below feature level 15.'),
+    .describe('Pass it beside a later `from`. Absent while a server is starting.'),
   view: z
     .object({ server: text, applied: integer, known_commit: integer, behind: integer })
     .optional()
@@ -92,7 +90,7 @@ export const consumerList = z.object({
 });
 
 const groupContent = {
-  size_bytes: integer.optional().describe('The stored size of the retained entries.'),
+  size_bytes: integer.describe('The stored size of the retained entries.'),
   oldest: z.object({ seq: integer, time }).optional().describe('The oldest retained entry.'),
 };
 
@@ -102,12 +100,10 @@ export const retentionList = z.object({
   ),
   rest: z
     .object({ max_age_ms: integer.optional(), ...groupContent })
-    .optional()
-    .describe('The entries without a rule. A leader up to 0.8.0 reports neither them nor sizes.'),
+    .describe('The entries without a rule.'),
   max_bytes: integer.optional().describe('The size limit of the whole journal.'),
   largest: z
     .array(z.object({ prefix: text, size_bytes: integer }))
-    .optional()
     .describe('Up to five of the largest names of streams, each cut after its first slash.'),
   measuring: flag.optional().describe('True while the sizes are incomplete, and so too low.'),
 });

@@ -50,7 +50,7 @@ export const deploymentSummary = named(
   z.object({
     ...deploymentFields,
     services: texts,
-    state: z.enum(serviceStates).nullable().describe('The worst state of its services.'),
+    state: z.enum(serviceStates).describe('The worst state of its services.'),
   }),
 );
 

@@ -131,8 +131,7 @@ export const toDecisionBody = ({ number, atMs, term, ...decision }: Decision) =>
 /** An item of `GET /v1/deployments`. */
 export type DeploymentSummaryBody = Omit<ReturnType<typeof toDeploymentBody>, 'services'> & {
   readonly services: readonly string[];
-  /** Null while the leader runs a release before 0.6.0. */
-  readonly state: ServiceState | null;
+  readonly state: ServiceState;
 };
 
 /** The response of `GET /v1/deployments/{name}`. */

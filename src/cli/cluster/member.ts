@@ -212,8 +212,7 @@ async function showProgress(
   let lastProgressAtMs = performance.now();
   for (;;) {
     const membership = await pollMembership(api, 1000 * timeoutSeconds);
-    // Gateways up to 0.4.0 send no conditions.
-    const { changes, members, leader, conditions = [] } = membership;
+    const { changes, members, leader, conditions } = membership;
     const refusal = conditions.find(
       ({ code, servers }) => code === 'joinerTooSmall' && servers.some(id => id === addedId),
     );

@@ -23,7 +23,7 @@ export async function fetchLeaderConfig(calls: ServerCalls, timeoutMs: number): 
   throw new ClusterError('noLeader', 'the leader has changed');
 }
 
-/** Releases up to 0.4.0 report no file, but they propose its edits themselves. */
+/** Returns the servers in a member's configuration file, or undefined if it reports none. */
 export async function fetchListedServers(
   calls: ServerCalls,
   server: string,

@@ -116,9 +116,8 @@ export class Rollout {
   }
 
   #describeProblem(instance: Instance, isOtherStarting: boolean): string | undefined {
-    const { state, outdated, message } = instance;
-    // Below feature level 11, only this frozen text shows that a replacement has failed.
-    if (outdated) return message.startsWith('migration failed') ? 'was not replaced' : undefined;
+    const { state, outdated } = instance;
+    if (outdated) return undefined;
     if (state === 'overdue') return 'did not become healthy in time';
     if (state === 'stopped' && !hasCompleted(instance)) return 'has stopped';
     const isCrashing = state === 'failed' && this.#countRestarts(instance) + 1 >= exitsMax;

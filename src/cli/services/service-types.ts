@@ -3,7 +3,6 @@ import type { DeploymentRequest } from '../../api/services/parse-deployment.ts';
 import type { ProjectInput } from '../../orchestrator/compose/project/read-project.ts';
 
 export type ListedInstance = ResponseBody<'GET /v1/instances'>['instances'][number];
-/** `update` is undefined from a gateway before 0.5.0, and a service's `image` before 0.6.0. */
 export type DeploymentDetails = ResponseBody<'GET /v1/deployments/{name}'>;
 export type DecisionBody = DeploymentDetails['decisions'][number];
 export type CopyBody = ResponseBody<'GET /v1/volumes'>['volumes'][number];

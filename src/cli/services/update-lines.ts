@@ -27,8 +27,8 @@ export const describeUpdate = ({ kind, state, failure }: UpdateBody): string =>
     ? failedRestart
     : ((failure === null ? undefined : headingsAfterFailure[state]) ?? headings[state]);
 
-/** Says which services an automatic rollback has left on the new release. A gateway before 0.6.0 names none. */
-export function describeKept(deployment: string, { kept = [] }: Partial<UpdateBody>): string[] {
+/** Says which services an automatic rollback has left on the new release. */
+export function describeKept(deployment: string, { kept }: UpdateBody): string[] {
   if (kept.length === 0) return [];
   const subject = `${kept.join(', ')} ${kept.length === 1 ? 'keeps' : 'keep'}`;
   return [
@@ -37,11 +37,8 @@ export function describeKept(deployment: string, { kept = [] }: Partial<UpdateBo
 }
 
 /** Describes an update: its state, the progress of each service, and why it failed. */
-export function formatUpdate(
-  deployment: string,
-  update: UpdateBody | null | undefined,
-): readonly string[] {
-  if (update === null || update === undefined) return [];
+export function formatUpdate(deployment: string, update: UpdateBody | null): readonly string[] {
+  if (update === null) return [];
   const { services, failure } = update;
   const [cause = '', ...output] = failure?.message.split(/\r?\n/) ?? [];
   const details = [

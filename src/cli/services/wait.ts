@@ -119,7 +119,7 @@ async function toFailureError(
   { summary, culprit }: { readonly summary: string; readonly culprit: Culprit | undefined },
   state: RolloutState | string,
 ): Promise<StartupError> {
-  const notes = typeof state === 'string' ? [] : describeKept(name, state.update ?? {});
+  const notes = typeof state === 'string' || !state.update ? [] : describeKept(name, state.update);
   const details = culprit === undefined ? [] : await describeCulprit(api, name, culprit);
   return new StartupError([`${name}: ${summary}`, ...details, ...notes].join('\n'));
 }

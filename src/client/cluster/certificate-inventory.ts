@@ -22,12 +22,7 @@ export const listHeldCertificates = ({
   }),
 ];
 
-/** Sets each `kind`, which servers before 0.5.0 do not send. */
 export function listServerCertificates({ security }: MemberView): CertificateInUse[] {
   if (!security?.certificate) return [];
-  return [
-    { ...security.certificate, kind: 'server' },
-    ...security.intermediates,
-    ...security.authorities.map(authority => ({ ...authority, kind: 'ca' })),
-  ];
+  return [security.certificate, ...security.intermediates, ...security.authorities];
 }

@@ -50,6 +50,8 @@ const describePeer = (entry: GossipEntry, facts: readonly GossipEntry[]): Server
   version: '',
   commandLevel: 0,
   figures: [],
+  machineCode: [],
+  conditions: [],
   callers: [],
   queues: [],
   staleJobTokens: 0,

@@ -65,8 +65,8 @@ export type MemberView = {
   readonly counters: ServerDescription['counters'];
   /** Time left on the leader lease; 0 if the server is not the leader. */
   readonly leaseRemainingMs: number;
-  readonly electionTimeoutMs?: ServerDescription['electionTimeoutMs'];
-  /** Software version; undefined if the server is unreachable or older than 0.2. */
+  readonly electionTimeoutMs?: number | undefined;
+  /** Software version; undefined if the server is unreachable. */
   readonly version: string | undefined;
   /** The cluster's feature level according to this server; undefined if it is unreachable. */
   readonly commandLevel: number | undefined;
@@ -94,7 +94,7 @@ export function buildMemberView(
   const entry = description?.facts[0] ?? findNewestGossip(id, descriptions);
   const member = config?.members.find(candidate => candidate.id === id);
   const isReported = (wanted: ConditionCode): boolean =>
-    descriptions.some(({ conditions = [] }) =>
+    descriptions.some(({ conditions }) =>
       conditions.some(({ code, servers }) => code === wanted && servers.includes(id)),
     );
   return {
@@ -107,7 +107,7 @@ export function buildMemberView(
     isRecovering: description?.isRecovering ?? false,
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
-    isDiskTooSmall: description?.conditions?.some(({ code }) => code === 'diskTooSmall') ?? false,
+    isDiskTooSmall: description?.conditions.some(({ code }) => code === 'diskTooSmall') ?? false,
     diskSpace: description?.diskSpace,
     security: description?.security,
     hasRevokedCertificate: isReported('certificateRevoked'),

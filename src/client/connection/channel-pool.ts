@@ -26,8 +26,8 @@ export type Channel = {
 };
 
 /**
- * Maximum number of long-lived streams per gRPC channel. A server of 0.4.0 or earlier allows only
- * 1,000 HTTP/2 streams on a connection, and the other half is reserved for reads and writes.
+ * Maximum number of long-lived streams per gRPC channel. A server at first allows only 1,000
+ * HTTP/2 streams on a connection, and the other half is reserved for reads and writes.
  */
 const longLivedStreamsMax = 500;
 /** How long a channel to a DNS name may fail to connect before it is replaced. */

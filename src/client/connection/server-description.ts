@@ -25,8 +25,8 @@ export type ServerDescription = {
   readonly startedAtWallMs: number;
   readonly counters: Counters | undefined;
   readonly leaseRemainingMs: number;
-  /** The election timeout in effect. Undefined up to release 0.8.0. */
-  readonly electionTimeoutMs?: number | undefined;
+  /** The election timeout in effect. Undefined if the server is known only from gossip. */
+  readonly electionTimeoutMs?: number;
   /** Servers of other clusters that this server has recently been in contact with. */
   readonly foreigners: readonly Foreigner[];
   /** Pending membership changes from the server's configuration file, with reasons. */
@@ -39,9 +39,9 @@ export type ServerDescription = {
   readonly isDiskFull: boolean;
   /** The space on the data directory's disk; undefined if the server does not report it. */
   readonly diskSpace?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
-  /** The security mode and certificates; undefined if the server does not support TLS. */
+  /** The security mode and certificates. */
   readonly security?: SecurityStatus | undefined;
-  /** The server's software version; empty before 0.2. */
+  /** The server's software version. */
   readonly version: string;
   /** The cluster's feature level in this server's applied state. */
   readonly commandLevel: number;
@@ -58,10 +58,10 @@ export type ServerDescription = {
   readonly omittedQueues?: number;
   /** Divergence and failed migrations of the server's custom state machines. */
   readonly machineProblems?: readonly string[];
-  /** Identifies the code of the server's custom state machines; empty before version 0.6. */
-  readonly machineCode?: readonly MachineCode[];
-  /** The problems that the server sees; empty before version 0.5. */
-  readonly conditions?: readonly ActiveCondition[];
+  /** Identifies the code of the server's custom state machines. */
+  readonly machineCode: readonly MachineCode[];
+  /** The problems that the server sees. */
+  readonly conditions: readonly ActiveCondition[];
   /** Latencies, links and recent leaders; undefined if the server does not measure them. */
   readonly telemetry?: Telemetry | undefined;
   /** Why the server rejects reads and writes until an upgrade completes. */
@@ -81,7 +81,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   startedAtWallMs: description.startedAtWallMs,
   counters: description.counters ?? undefined,
   leaseRemainingMs: description.leaseRemainingMs,
-  electionTimeoutMs: description.electionTimeoutMs || undefined,
+  electionTimeoutMs: description.electionTimeoutMs,
   foreigners: description.foreigners,
   openChanges: description.openChanges,
   isRecovering: description.isRecovering,

@@ -308,7 +308,7 @@ export class ServerDirectory {
   }
 }
 
-/** A server up to 0.9.0 reports no readiness, but its membership shows whether it has joined. */
+/** A server is ready only once it has joined, which its membership shows. */
 function readReadiness(
   serverId: string,
   description: Description | null | undefined,

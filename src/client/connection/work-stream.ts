@@ -104,12 +104,12 @@ export class WorkStream {
   }
 
   /**
-   * Sends messages inside the client's next write, which the caller submits at once. If the leader
-   * does not support that, they announce the write. Call `sendDeferred` when the write has ended.
+   * Sends messages inside the client's next write, which the caller submits at once. If that is
+   * not possible, they announce the write. Call `sendDeferred` when the write has ended.
    */
   sendWithNextWrite(messages: readonly WorkMessage[]): void {
-    const isSupported = this.#streamKey !== '' && this.#pipeline.leader !== undefined;
-    if (!isSupported || this.#deferredBytes >= deferredMaxBytes) {
+    const isConnected = this.#streamKey !== '' && this.#pipeline.leader !== undefined;
+    if (!isConnected || this.#deferredBytes >= deferredMaxBytes) {
       for (const message of messages) this.send({ ...message, settleFollows: true });
       return;
     }

@@ -10,7 +10,7 @@ export type StepSummary = Pick<
   readonly resultPreview?: string | undefined;
 };
 
-/** Diagnostic data that a reply carries beside a job. Releases up to 0.4.0 send none. */
+/** Diagnostic data that a reply carries beside a job. */
 export type NotedJob = {
   readonly notes?: {
     /** The trace context of the call that added the job. */

@@ -6,8 +6,8 @@ export type JournalPage = {
     readonly seq: number;
     readonly term: number;
     readonly data: Uint8Array;
-    /** The time of the append. Undefined from a server up to 0.6.0. */
-    readonly wallMs?: number | undefined;
+    /** The time of the append. */
+    readonly wallMs: number;
     readonly stream?: string | undefined;
     /** The trace context of the append, as JSON. */
     readonly trace?: string | undefined;
@@ -20,7 +20,7 @@ export type JournalPage = {
   readonly firstKept: number;
   /** The `from` of the next page, if more entries may match. */
   readonly next?: number | undefined;
-  /** Pass it beside a later `from` to detect a restore. Undefined below feature level 15. */
+  /** Pass it beside a later `from` to detect a restore. Undefined while the server is starting. */
   readonly history?: string | undefined;
   /** Whether the requested stream, or with a prefix any stream on the page, has lost its start. */
   readonly isTruncated?: boolean | undefined;
@@ -32,7 +32,13 @@ export type JournalPage = {
  * which can also happen while the page is being read.
  */
 export function findGap(
-  { entries, firstKept, lastSeq }: Pick<JournalPage, 'entries' | 'firstKept' | 'lastSeq'>,
+  {
+    entries,
+    firstKept,
+    lastSeq,
+  }: Pick<JournalPage, 'firstKept' | 'lastSeq'> & {
+    readonly entries: readonly Pick<JournalPage['entries'][number], 'seq' | 'groupSize'>[];
+  },
   from: number,
 ): number | undefined {
   const [firstEntry] = entries;

@@ -15,6 +15,7 @@ import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { refusalError } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
+import { explainUnknownRequest } from '../connection/unknown-request.ts';
 
 export type WatchSpec<Name extends WatchName> = {
   /** The state machine to watch: `keys`, `journal`, `jobs` or `services`. */
@@ -186,7 +187,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     if (ended) {
       if (!this.#isPermanentRefusal(ended)) return;
       this.close();
-      this.#options.onEnd(refusalError(ended));
+      this.#options.onEnd(refusalError(explainUnknownRequest(ended)));
       return;
     }
     this.#wrongClusterCount = 0;

@@ -253,9 +253,8 @@ export class CommandPipeline {
     return Math.min(sequence, oldestQueuedSequence, this.#inFlight.oldestSequence());
   }
 
-  /** Handles refusals. Older servers also confirm accepted messages, which needs no action. */
-  #onReply({ requestId, accepted, refused }: PutReply): void {
-    if (accepted !== undefined && accepted !== null) return;
+  /** The leader replies only to the messages that it refuses. */
+  #onReply({ requestId, refused }: PutReply): void {
     const commands = this.#inFlight.findByRequest(requestId);
     if (commands.length > 0) this.#onRefused(commands, refused);
     this.#flush();

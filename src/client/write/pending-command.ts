@@ -6,6 +6,7 @@ import type { Refused__Output as Refused } from '../../transport/generated/gossi
 import { type ForwardedToken, isDenial } from '../../transport/wire/access.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 import { refusalError } from '../connection/server-calls.ts';
+import { explainUnknownRequest } from '../connection/unknown-request.ts';
 import type { SendAttempt } from './in-flight.ts';
 
 /** The last known reason why a command has not been accepted. */
@@ -57,7 +58,7 @@ export function getRequestToSend({ request, rejection }: PendingCommand): Uint8A
 }
 
 /**
- * A caller can send an unsupported write in an older form, but only if no earlier attempt has taken
+ * A write that the leader does not support counts as rejected only if no earlier attempt has taken
  * effect. An empty transaction with the same sequence number finds that out: it either gets the result
  * of such an attempt, or uses up the number.
  */
@@ -83,8 +84,10 @@ export function rejectionError(refused: Refused | null | undefined, index: numbe
     return new ClusterError('invalidOperation', violation);
   if (refused && (isDenial(refused) || violation !== undefined))
     return refusalError({ ...refused, detail: violation ?? refused.detail });
-  const message = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
-  return new ClusterError(refused ? refusalError(refused).code : 'notUnderstood', message);
+  if (!refused)
+    return new ClusterError('notUnderstood', 'the leader refused the request: it gave no reason');
+  const { code, message } = refusalError(explainUnknownRequest(refused));
+  return new ClusterError(code, `the leader refused the request: ${message}`);
 }
 
 /**

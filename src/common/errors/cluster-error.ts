@@ -201,11 +201,3 @@ shareIdentity(ClusterError, 'ClusterError');
 export const isAccessError = (error: unknown): boolean =>
   error instanceof ClusterError &&
   (error.code === 'unauthenticated' || error.code === 'permissionDenied');
-
-export const isIdempotencyFull = (error: unknown): boolean =>
-  error instanceof ClusterError && error.code === 'idempotencyFull';
-
-/** Whether the cluster is below a request's feature level, or its server cannot decode it. */
-export const isUnsupported = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  ['level', 'notUnderstood', 'invalidOperation'].includes(error.code);

@@ -32,7 +32,7 @@ export const cronCalendar: Calendar = {
 const fieldMaxima = [59, 59, 23, 31, 12, 7, 9999];
 
 /** Rewrites a step that has only a start, such as `5/15`, to the standard form `5-59/15`. */
-export function expandSteps(pattern: string): string {
+function expandSteps(pattern: string): string {
   const maxima = fieldMaxima.slice(pattern.split(/\s+/).length === 5 ? 1 : 0);
   return pattern.replaceAll(/\S+/g, field =>
     field.replaceAll(/(?<=^|,)(\w+)\//g, `$1-${maxima.shift()}/`),

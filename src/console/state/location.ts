@@ -9,13 +9,6 @@ export function navigate(path: string, query?: QueryParameters): void {
   location.hash = linkTo(path, query);
 }
 
-/** The start page, and the paths in bookmarks from earlier releases. */
-const pathAliases = new Map([
-  ['', '/cluster'],
-  ['/data/journal', '/journal'],
-  ['/data/streams', '/journal/streams'],
-]);
-
 const hash = new Store(location.hash);
 addEventListener('hashchange', () => {
   const [before, after] = [hash.value, location.hash].map(text => text.replace(/&state=\w+/, ''));
@@ -35,5 +28,5 @@ export function useLocation(): {
 } {
   const [, path = '', query] = /^#?([^?]*)\??(.*)$/.exec(useStore(hash)) ?? [];
   const params = new URLSearchParams(query);
-  return { path: pathAliases.get(path) ?? path, param: name => params.get(name) ?? undefined };
+  return { path: path || '/cluster', param: name => params.get(name) ?? undefined };
 }

@@ -1,4 +1,4 @@
-import { apiLevel, type EndpointsBody } from '../../api/cluster/endpoints-body.ts';
+import type { EndpointsBody } from '../../api/cluster/endpoints-body.ts';
 import { clusterGroup } from '../../api/routes/cluster.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { confirmAccess } from '../http/access.ts';
@@ -19,7 +19,7 @@ export const endpointRoutes: readonly Route[] = [
         ...(server.isNonVoter === true && { voter: false }),
       })),
       election_timeout_ms: electionTimeoutMs,
-      api_level: apiLevel,
+      api_level: 1,
       ca: gatewayClient.credentials?.current.tls?.ca ?? null,
       workloads: await readWorkloads(context, deadlineMs),
     } satisfies EndpointsBody;

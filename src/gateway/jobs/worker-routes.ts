@@ -11,19 +11,18 @@ import { type nextClaimSchema, workersGroup } from '../../api/routes/workers.ts'
 import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { splitJsonMember } from '../../common/codec/json-member.ts';
-import { ClusterError, isIdempotencyFull } from '../../common/errors/cluster-error.ts';
-import { startTimeLimit } from '../../common/platform/time-limit.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { mapInSteps, type Steps } from '../../common/steps.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
-import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import type { OperationResult } from '../../machines/runtime/registry.ts';
 import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { computeInSlices } from '../http/request/compute.ts';
 import { setRoleHeader } from '../http/role-header.ts';
-import { type Route, route, type WriteOptions } from '../http/route.ts';
+import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 /** A worker measures a lease from the response, so claimed jobs wait only this long for results. */
@@ -45,21 +44,6 @@ const rawFieldReader =
   (name: string, maxBytes: number): ByteString | undefined =>
     extractRawMember(text, name, { maxBytes, fieldName: `"${prefix}${name}"` });
 
-/** Reports are safe to repeat, but a cluster below feature level 9 refuses any key once it is full. */
-function settle(
-  ctx: Exchange,
-  context: RouteContext,
-  operation: Extract<Operation, { readonly op: 'jobs.settle' }>,
-  options: WriteOptions,
-) {
-  const timeLeftMs = startTimeLimit(options.deadlineMs);
-  return runOperation(ctx, context, operation, options).catch((error: unknown) => {
-    if (!isIdempotencyFull(error)) throw error;
-    const withoutKey = { ...options, deadlineMs: timeLeftMs(), idempotency: undefined };
-    return runOperation(ctx, context, operation, withoutKey);
-  });
-}
-
 const createJobActionRoute = (action: WorkerAction): Route =>
   route(
     workersGroup,
@@ -70,7 +54,7 @@ const createJobActionRoute = (action: WorkerAction): Route =>
         op: 'jobs.settle',
         words: [toSettleInput(request, rawFieldReader(bytes))],
       } as const;
-      const { answer, leader } = await settle(ctx, context, operation, options);
+      const { answer, leader } = await runOperation(ctx, context, operation, options);
       const [{ type, state } = notFoundOutcome] = answer.outcomes;
       if (type === 'notFound') throw jobNotFoundProblem(id);
       const isCancelled = type === 'cancelled';
@@ -164,7 +148,7 @@ export const jobWorkRoutes: readonly Route[] = [
       const requests = await computeInSlices(ctx, bytes.length, parse());
       const write = async () => {
         const operation = { op: 'jobs.settle', words: requests } as const;
-        const { answer, leader } = await settle(ctx, context, operation, options);
+        const { answer, leader } = await runOperation(ctx, context, operation, options);
         const { outcomes } = answer;
         return {
           jobs: outcomes.map((outcome, at) => toSettleResult(jobs[at]?.id ?? '', outcome)),

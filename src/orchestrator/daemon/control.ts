@@ -99,7 +99,7 @@ export function openIpcChannel<Received, Sent extends object>(
   };
 }
 
-/** Returns undefined if no agent listens. Those before release 0.6.0 never do. */
+/** Returns undefined if no agent listens. */
 export const connectToAgent = (folder: string): Promise<ChannelToAgent | undefined> =>
   connectInFolder(folder, controlSocketName).then(
     socket => openSocketChannel<FromAgent, ToAgent>(socket),

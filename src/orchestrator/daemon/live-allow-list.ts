@@ -38,7 +38,7 @@ export class LiveAllowList {
     this.#isClosed = true;
   }
 
-  /** Retries until the cluster has a leader and feature level 11. */
+  /** Retries until the cluster accepts the write. */
   async #publish(): Promise<void> {
     if (this.#isPublishing) return;
     this.#isPublishing = true;

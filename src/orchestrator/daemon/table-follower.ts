@@ -80,7 +80,6 @@ export class TableFollower<Name extends TableName> {
     const { startsCurrent, saved } = this.#table;
     if ((startsCurrent || saved.inherited !== undefined) && this.#highestSeenIndex === 0) {
       if (saved.inherited !== undefined) this.#apply(saved.inherited);
-      // Ask for a table that the leader knows even if it runs an older release.
       const options = { consistency: 'lease' } as const;
       const { view } = await this.#client.query('services.routes', {}, options, fallbackTimeoutMs);
       this.#highestSeenIndex = view.appliedIndex;

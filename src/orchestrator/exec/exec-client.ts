@@ -96,12 +96,8 @@ function openSession(agent: RemoteAgent, { credentials, userToken }: ExecCaller)
       resolve(unshiftHead(socket, head));
     });
     request.once('response', (response: IncomingMessage) => {
-      const describe = (body: string): string =>
-        // An older agent takes the request for one that reads logs.
-        response.statusCode === 200
-          ? `${agent.node} is too old to run commands; upgrade all servers`
-          : `the agent of ${agent.node} refused the command: ${body.trim()}`;
-      text(response).then(body => reject(new StartupError(describe(body))), reject);
+      const problem = `the agent of ${agent.node} refused the command`;
+      text(response).then(body => reject(new StartupError(`${problem}: ${body.trim()}`)), reject);
     });
     request.end();
   }).finally(() => clearTimeout(timer));

@@ -2,7 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { InstanceLogs, LogSelector } from './instance-logs.ts';
 import { isInPeriod, LogReader, type Period, type TimedLine } from './log-reader.ts';
 
-/** One line of an instance's log. Agents before release 0.6.0 send neither `service` nor `atMs`. */
+/** One line of an instance's log. */
 export type LogLine = {
   readonly instance: string;
   readonly line: string;

@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { absolutePathSchema } from './field-rules.ts';
 
 /*
- * Container settings of a service, added with feature level 7. Each is optional, and a service
- * without any behaves as in 0.3.0. Those that weaken isolation are listed in `requirements.ts`.
+ * Container settings of a service. Each is optional, because stored units may lack it. Those that
+ * weaken isolation are listed in `requirements.ts`.
  */
 
 const textSchema = z.string().regex(/^[^\0]+$/, { error: 'expected a non-empty string' });
@@ -47,7 +47,7 @@ const inlineFileSchema = z.union([
         path: relativePathSchema,
         data: z.base64().optional(),
         mode: permissionsSchema.optional(),
-        /** Replace the file in the volume, once for each ID. Needs feature level 11. */
+        /** Replace the file in the volume, once for each ID. */
         overwriteId: z
           .string()
           .regex(/^[\w-]{1,64}$/)

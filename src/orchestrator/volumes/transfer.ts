@@ -12,11 +12,9 @@ import type { Download } from './volume-store.ts';
  * followed by a trailer with its digest or with the reason why it is incomplete.
  */
 
-/** Both agents send this. Release 0.4.0 does not, and drops extended attributes unnoticed. */
+/** An agent of 0.10.0 refuses a request or a response without this header. */
 const formatHeader = 'x-archive-format';
 const archiveFormat = '2';
-const describeOldAgent = (node: string): string =>
-  `${node} runs an older release, which cannot verify extended attributes: upgrade it first`;
 const digestTrailer = 'x-digest';
 const errorTrailer = 'x-error';
 /** A transfer fails after this long without data. Its total time has no limit. */
@@ -30,7 +28,7 @@ export type OpenTransfer = (id: TransferId, signal: AbortSignal) => Promise<Asyn
 
 /** Responds to a request for a volume. The caller has authenticated it. */
 export async function serveTransfer(
-  { url = '', headers }: IncomingMessage,
+  { url = '' }: IncomingMessage,
   response: ServerResponse,
   open: OpenTransfer,
 ): Promise<void> {
@@ -40,7 +38,6 @@ export async function serveTransfer(
   response.once('close', () => disconnected.abort());
   response.setTimeout(idleTimeoutMs, () => response.destroy());
   try {
-    if (headers[formatHeader] !== archiveFormat) throw new Error(describeOldAgent('the target'));
     const archive = await open(
       { deployment, attempt: Number(attempt), index: Number(index) },
       signal,
@@ -82,10 +79,6 @@ export async function downloadTransfer(
   const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
   if (response.statusCode !== 200)
     throw new Error(`${agent.node}: ${(await text(response)).trim()}`);
-  if (response.headers[formatHeader] !== archiveFormat) {
-    response.destroy();
-    throw new Error(describeOldAgent(agent.node));
-  }
   async function* readArchive(): AsyncGenerator<Buffer> {
     try {
       yield* response;

@@ -130,7 +130,7 @@ export class VolumeInventory {
     store.measure().then(finish, () => finish(this.#sizes));
   }
 
-  /** Rejects below feature level 11, so a later scan reports the same again. */
+  /** If this rejects, a later scan reports the same again. */
   async #report(
     stored: readonly StoredCopy[],
     found: readonly FoundCopy[],

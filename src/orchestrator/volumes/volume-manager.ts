@@ -90,10 +90,7 @@ export class VolumeManager {
     if (imageVolumes.length > volumesPerUnitMax)
       throw new Error(`its images declare more than ${volumesPerUnitMax} volumes`);
     const request = { instance: spec.instance, epoch: spec.epoch, imageVolumes };
-    const claim = await this.#retry(() => this.#claim(request), signal);
-    // Below feature level 7, updates may overlap, so two containers would share an image's volume.
-    if (claim === undefined) return spec;
-    const { refusal, volumes } = claim;
+    const { refusal, volumes } = await this.#retry(() => this.#claim(request), signal);
     if (refusal !== undefined) throw new Error(refusal);
     for (const volume of volumes) if (usesStore && volume.isMovable) await store.prepare(volume);
     signal.throwIfAborted();
@@ -112,10 +109,8 @@ export class VolumeManager {
     );
   }
 
-  /** Returns undefined if the cluster does not track volumes yet. */
-  async #claim(request: ClaimRequest): Promise<ClaimResult | undefined> {
+  async #claim(request: ClaimRequest): Promise<ClaimResult> {
     const { backend } = this.#options;
-    if (!(await backend.listVolumes()).isTracked) return undefined;
     const result = await backend.submit({ op: 'services.claimVolumes', ...request });
     if (result?.op !== 'services.claimVolumes') throw new Error('the claim was not applied');
     return result;

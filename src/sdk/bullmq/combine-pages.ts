@@ -12,7 +12,7 @@ export function combinePages<Request, Result>(
     try {
       if (requests.length > 1) return (await readMany(requests)).pages;
     } catch (error) {
-      // One request is invalid, or the cluster has an older release.
+      // An invalid request must not fail the others.
       if (!isInvalidCall(error)) throw error;
     }
     return await Promise.all(requests.map(readOne));

@@ -1,5 +1,5 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { ClusterError, isUnsupported } from '../../common/errors/cluster-error.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isTransient } from '../session/retry.ts';
 import { ConnectionClosedError, RedisQueueBackend } from './bullmq-package.ts';
 
@@ -25,9 +25,9 @@ export const isRefusal = (error: unknown): error is RequestProblem | ClusterErro
   error instanceof RequestProblem ||
   (error instanceof ClusterError && error.outcome === 'rejected' && !isTransient(error));
 
-/** Whether a call is invalid, too large, or unknown to a gateway or a server of an older release. */
+/** Whether a call is invalid or too large. */
 export const isInvalidCall = (error: unknown): error is Error =>
-  isUnsupported(error) ||
+  (error instanceof ClusterError && error.code === 'invalidOperation') ||
   (error instanceof RequestProblem && (error.code === 'wrongShape' || error.code === 'tooLarge'));
 
 /**

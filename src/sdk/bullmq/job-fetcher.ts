@@ -16,7 +16,7 @@ import { toCount } from './jobs.ts';
 export type WakeUp = { member: string; score: number };
 
 const refusedFetchDelayMs = 2000;
-/** How long a worker polls for events after a gateway has ignored its wait. */
+/** How long a worker polls for events after a proxy has dropped the header that makes a fetch wait. */
 const pollingMs = 60_000;
 
 const fetchNow: WakeUp = { member: '0', score: 0 };

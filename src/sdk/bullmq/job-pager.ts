@@ -55,7 +55,7 @@ export class JobPager {
       for (const [index, item] of items.entries()) reads[index]?.resolve(item);
       return items.length;
     } catch (error) {
-      // One ID is invalid, or the cluster has an older release.
+      // An invalid ID must not fail the other reads.
       if (!isInvalidCall(error)) throw error;
       await Promise.all(
         reads.map(({ id, resolve, reject }) => this.#reads.readOne(id).then(resolve, reject)),

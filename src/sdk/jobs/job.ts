@@ -53,7 +53,7 @@ const retryOptionsSchema = optionsSchema({
 
 /**
  * Throw this from a handler to run the job again after `delayMs` milliseconds, without using an
- * attempt. Requires feature level 13.
+ * attempt.
  */
 export class PostponeError extends Error {
   override readonly name = 'PostponeError';

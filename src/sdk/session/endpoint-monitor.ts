@@ -12,7 +12,7 @@ type Listener = (error: ClusterError) => void;
 
 /**
  * Detects that an endpoint has hung while streams or long polls wait on it. Their silence is normal,
- * so the monitor sends `GET /livez`. One probe covers all of them, and works with any release.
+ * so the monitor sends `GET /livez`. One probe covers all of them.
  */
 export class EndpointMonitor {
   readonly #url: string;

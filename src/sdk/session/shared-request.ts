@@ -81,7 +81,7 @@ export class SharedRequest {
     // A proxy may have passed the request on before it garbled the response.
     if (status < 300)
       throw new Error(`the response does not come from a gateway: ${text.slice(0, 200)}`);
-    // A proxy may allow only certain paths or sizes, or have chosen an older gateway.
+    // A proxy may allow only certain paths or sizes.
     const isRefusal = status < 500 && status !== 408 && status !== 429;
     for (const member of this.#open.keys()) {
       this.#close(member);

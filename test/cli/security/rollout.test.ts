@@ -4,7 +4,6 @@ import {
   type LocalSecurityState,
   type RolloutMember,
 } from '../../../src/cli/security/rollout.ts';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 
 const ca = (fingerprint: string, ...holders: string[]) => ({
   fingerprint,
@@ -26,7 +25,6 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
   id: 'n0',
   reachable: true,
   isFollowing: true,
-  commandLevel: featureLevels.auth,
   security: {
     mode: 'connect',
     certificate: null,
@@ -47,8 +45,6 @@ test('assessRollout blocks making TLS and tokens mandatory if that would lock ou
   t.deepEqual(assessRollout(local, [idleMember]), { next: 'security mode require', blockers: [] });
   const cases: [RolloutMember, RegExp][] = [
     [{ ...member(), reachable: false }, /cannot be reached/],
-    [{ ...member(), security: undefined }, /upgrade/],
-    [{ ...member(), commandLevel: featureLevels.auth - 1 }, /feature level/],
     [{ ...member(), isFollowing: false }, /not following/],
     [member({ mode: 'accept' }), /"accept"/],
     [member({ isRevoked: true }), /revoked/],

@@ -85,6 +85,7 @@ export function buildDescriptions(overrides: ClusterOverrides): ServerDescriptio
         version: '0.2.0',
         commandLevel: overrides[id]?.commandLevel ?? 1,
         figures: [],
+        machineCode: [],
         callers: [],
         queues: [],
         staleJobTokens: 0,

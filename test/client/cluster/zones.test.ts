@@ -7,7 +7,7 @@ function check(
   changes: Record<string, object> = {},
 ): string[] {
   const members = zones.map((zone, index) => ({
-    ...{ id: `n${index}`, standing: 'voter', version: '1', fact: { zone } },
+    ...{ id: `n${index}`, standing: 'voter', reachable: true, fact: { zone } },
     ...changes[`n${index}`],
   }));
   return findZoneProblems(members as never).map(({ code, servers }) => `${code} ${servers}`);
@@ -25,9 +25,9 @@ test('doctor names each zone that every majority needs', t => {
   t.deepEqual(check([...'abcaa'], { n3: nonVoter, n4: nonVoter }), []);
 });
 
-test('doctor doubts a missing zone, unless the server runs another release', t => {
+test('doctor doubts a missing zone, unless the server is unreachable', t => {
   t.deepEqual(check(['a', 'b', undefined]), ['zoneDoubtful n2']);
-  t.deepEqual(check(['a', 'b', undefined], { n2: { version: '0.9.0' } }), []);
+  t.deepEqual(check(['a', 'b', undefined], { n2: { reachable: false } }), []);
 });
 
 test('doctor doubts zones that differ only in case or spaces', t => {

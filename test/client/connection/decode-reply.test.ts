@@ -3,7 +3,7 @@ import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import { encodeQueryResult } from '../../../src/machines/runtime/query.ts';
 import { append, txn } from '../../fixtures/commands.ts';
-import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
+import { connectToFakeServers, serveQueries } from '../../fixtures/fake-servers.ts';
 
 /* How the client handles replies that it cannot decode, as from a newer server. */
 
@@ -26,6 +26,7 @@ const unknownReason = 77 as never;
 
 for (const [title, reason, code] of [
   ['a full disk', 'REFUSAL_DISK_FULL', 'diskFull'],
+  ['that it cannot decode the request', 'REFUSAL_INVALID', 'level'],
   ['an unknown reason', unknownReason, 'notUnderstood'],
   ['no reason', 'REFUSAL_UNSPECIFIED', 'notUnderstood'],
 ] as const) {
@@ -47,13 +48,11 @@ for (const [title, reason, code] of [
 
   test(`readEntries() fails with ${code} when the server refuses the read and reports ${title}`, async t => {
     const client = await connectToFakeServers(t, [
-      {
-        Query: (_, callback) => callback(null, { refused: { reason, detail: 'injected' } }),
-      },
+      serveQueries(() => ({ refused: { reason, detail: 'injected' } })),
     ]);
     const error = await expectClusterError(client.readEntries({ from: 1, limit: 1 }, 30_000));
     t.is(error.code, code);
-    t.is(error.message, 'injected');
+    t.regex(error.message, /injected/);
   });
 }
 
@@ -125,7 +124,7 @@ for (const [title, answer] of [
       oldest: 0,
     });
     const client = await connectToFakeServers(t, [
-      { Query: (_, callback) => callback(null, { answer: { fields, ...answer } }) },
+      serveQueries(() => ({ answer: { fields, ...answer } })),
     ]);
     const options = { consistency: 'lease' } as const;
     const request = client.query('keys.range', keyRange({ limit: 1 }), options, 30_000);

@@ -8,7 +8,7 @@ import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
 
 const host = '127.0.0.1';
-/** The HTTP/2 streams that a server of 0.4.0 allows on a connection. */
+/** The HTTP/2 streams that a server at first allows on a connection. */
 const concurrentStreamsMax = 1000;
 
 test("a DescribeServer call still succeeds when the client's watches have reached the HTTP/2 concurrent stream limit", async t => {

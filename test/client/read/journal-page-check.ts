@@ -9,7 +9,7 @@ type Page = {
 };
 
 const findPageGap = ({ seqs, from, ...page }: Page): number | undefined =>
-  findGap({ ...page, entries: seqs.map(seq => ({ seq, term: 1, data: Buffer.alloc(0) })) }, from);
+  findGap({ ...page, entries: seqs.map(seq => ({ seq })) }, from);
 
 /** Checks `findGap` on all small pages and describes the first wrong result, if any. */
 export function checkPages(): string | undefined {

@@ -1,7 +1,11 @@
 import test from 'ava';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { decodeQuery, encodeQueryResult } from '../../../src/machines/runtime/query.ts';
-import { connectToFakeServers, type FakeServer } from '../../fixtures/fake-servers.ts';
+import {
+  connectToFakeServers,
+  type FakeServer,
+  serveQueries,
+} from '../../fixtures/fake-servers.ts';
 import { checkPages } from './journal-page-check.ts';
 
 /* A journal page never has gaps or misnumbered entries, even if servers return faulty pages. */
@@ -25,41 +29,37 @@ function createFakeServer({
   firstKept = 1,
   last = lastSeq,
 }: FakeJournal): FakeServer {
-  return {
-    Query: ({ request }, callback) => {
-      const { from, limit } = decodeQuery('journal.select', request.fields);
-      if (request.consistency === 'CONSISTENCY_QUORUM' && !leads) {
-        const refused = { reason: 'REFUSAL_NOT_LEADER', leader: 'n0', detail: 'n0 leads' } as const;
-        callback(null, { refused });
-        return;
-      }
-      const seqs = from > last || limit === 0 ? [] : read(from, limit);
-      if (seqs === undefined) {
-        const detail = `object ${from} cannot be read here`;
-        callback(null, { refused: { reason: 'REFUSAL_UNREADABLE', detail } });
-        return;
-      }
-      const entries = seqs.map(seq => ({
-        seq,
-        term: 1,
-        wallMs: 1,
-        stream: undefined,
-        groupSize: undefined,
-        data: Buffer.from(`{"n":${seq}}`),
-      }));
-      const fields = encodeQueryResult(request.name as 'journal.selectStreams', {
-        isTruncated: false,
-        next: from + limit > last ? undefined : from + limit,
-        history: '0',
-        restored: undefined,
-        entries,
-        lastSeq: last,
-        firstKept,
-      });
-      const view = { server: id, term: 1, appliedIndex: last, knownCommitIndex: last };
-      callback(null, { answer: { fields, view, consistency: request.consistency } });
-    },
-  };
+  return serveQueries(request => {
+    const { from, limit } = decodeQuery('journal.select', request.fields);
+    if (request.consistency === 'CONSISTENCY_QUORUM' && !leads) {
+      const refused = { reason: 'REFUSAL_NOT_LEADER', leader: 'n0', detail: 'n0 leads' } as const;
+      return { refused };
+    }
+    const seqs = from > last || limit === 0 ? [] : read(from, limit);
+    if (seqs === undefined) {
+      const detail = `object ${from} cannot be read here`;
+      return { refused: { reason: 'REFUSAL_UNREADABLE', detail } };
+    }
+    const entries = seqs.map(seq => ({
+      seq,
+      term: 1,
+      wallMs: 1,
+      stream: undefined,
+      groupSize: undefined,
+      data: Buffer.from(`{"n":${seq}}`),
+    }));
+    const fields = encodeQueryResult(request.name as 'journal.selectStreams', {
+      isTruncated: false,
+      next: from + limit > last ? undefined : from + limit,
+      history: '0',
+      restored: undefined,
+      entries,
+      lastSeq: last,
+      firstKept,
+    });
+    const view = { server: id, term: 1, appliedIndex: last, knownCommitIndex: last };
+    return { answer: { fields, view, consistency: request.consistency } };
+  });
 }
 
 const fullPage = (from: number, limit: number): number[] =>

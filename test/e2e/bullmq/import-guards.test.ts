@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { JobsOptions } from 'bullmq';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import { type CliResult, createCliRunner } from '../../fixtures/cli-runner.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
@@ -308,25 +307,17 @@ importTest('import bullmq explains a missing package and Redis Cluster', async t
   assertRefused(t, await runImport(cluster, [redis.url]), /Redis Cluster is not supported/);
 });
 
-importTest(
-  'import bullmq refuses a cluster of a lower feature level or too little quota',
-  async t => {
-    const { redis, source } = await setUp(t);
-    await source.queue('heavy').addBulk(createJobs(20, 'x'.repeat(1_000_000)));
-    const held = await TestCluster.create(t, { count: 1 });
-    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.bullmqImport - 1);
-    held.startServer('n0');
-    delete process.env['GOSSIP_RAFT_FEATURE_LEVEL'];
-    assertRefused(t, await runImport(held, [redis.url]), /below feature level 14.*Nothing was/);
-    const small = await TestCluster.start(t, {
-      count: 1,
-      limits: { memoryQuotaBytes: 16 * mebibyte },
-    });
-    await until('the quota to be set', async () =>
-      (await small.send('GET', '/metrics')).body.includes(
-        `quota_bytes{server="n0"} ${16 * mebibyte}`,
-      ),
-    );
-    assertRefused(t, await runImport(small, [redis.url]), /need at least 19.* quota.*Nothing was/);
-  },
-);
+importTest('import bullmq refuses a cluster with too little quota', async t => {
+  const { redis, source } = await setUp(t);
+  await source.queue('heavy').addBulk(createJobs(20, 'x'.repeat(1_000_000)));
+  const small = await TestCluster.start(t, {
+    count: 1,
+    limits: { memoryQuotaBytes: 16 * mebibyte },
+  });
+  await until('the quota to be set', async () =>
+    (await small.send('GET', '/metrics')).body.includes(
+      `quota_bytes{server="n0"} ${16 * mebibyte}`,
+    ),
+  );
+  assertRefused(t, await runImport(small, [redis.url]), /need at least 19.* quota.*Nothing was/);
+});

@@ -1,11 +1,8 @@
 import { connect, createServer, type Socket } from 'node:net';
-import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { type Client, createClient } from '../../../src/sdk/client.ts';
 import { Worker } from '../../../src/sdk/jobs/index.ts';
 import { runCli } from '../../fixtures/cli-runner.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { range } from '../../sdk/client/streams.ts';
@@ -180,39 +177,5 @@ test.serial(
     t.teardown(() => worker.close());
     await until('all jobs', () => started.length === 10);
     t.deepEqual(new Set(started.slice(0, 5)), new Set([1, 3, 5, 7, 9]));
-  },
-);
-
-testUnless(missingRelease('0.7.0'))(
-  'a consumer is shared with the SDK of 0.7.0 throughout an upgrade',
-  async t => {
-    const { main } = buildRelease('0.7.0');
-    const released = await import(join(dirname(main), 'client.js'));
-    const cluster = await TestCluster.start(t, { count: 1 }, main);
-    const direct = open(t, [cluster.url]);
-    let total = 0;
-    const takeTurns = async () => {
-      let active: Client | undefined;
-      for (const create of [createClient, released.createClient, createClient]) {
-        const standby = open(t, [cluster.url], create);
-        count(standby, 'c');
-        await active?.close();
-        active = standby;
-        await appendAndAwait(direct, 'c', ++total);
-        await direct.log.append([{}], { stream: 'logs' });
-        await appendAndAwait(direct, 'c', ++total);
-      }
-      await active?.close();
-    };
-    await takeTurns();
-    await cluster.kill('client');
-    cluster.startGateway();
-    await cluster.leader();
-    await takeTurns();
-    await cluster.kill('n0');
-    cluster.startServer('n0');
-    await cluster.leader();
-    await takeTurns();
-    t.like(await direct.log.consumers(), [{ lag: 0, stuck: false }]);
   },
 );

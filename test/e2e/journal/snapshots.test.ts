@@ -69,42 +69,19 @@ test.serial('a new cluster refuses the positions of another, and keeps its histo
 });
 
 testUnless(missingRelease('0.9.0'))(
-  'a cluster of 0.9.0 refuses a read with "after" until it is upgraded, and keeps its history',
+  'a cluster of 0.9.0 keeps its history after an upgrade',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1 }, buildRelease('0.9.0').main);
     const client = openClient(cluster, 'http');
     t.teardown(() => client.close());
-    const read = () => client.log.read({ stream: 'a', after: 1 });
     await client.log.append([{}, {}], { stream: 'a' });
-    await t.throwsAsync(read, { code: 'badParameter', message: /"after"/ });
-    await cluster.kill('client');
-    cluster.startGateway();
-    await cluster.leader();
-    await t.throwsAsync(read, { code: 'level' });
-    await cluster.kill('n0');
+    await cluster.kill('client', 'n0');
     cluster.startServer('n0');
+    cluster.startGateway();
     await cluster.waitForHealth('GREEN');
-    t.like(await read(), { entries: [{ seq: 2 }], history: '0' });
-  },
-);
-
-testUnless(missingRelease('0.9.0'))(
-  'a rebuild at a cluster of 0.9.0 reports a trim that it cannot check, and continues',
-  async t => {
-    const cluster = await TestCluster.start(t, { count: 1 }, buildRelease('0.9.0').main);
-    const client = openClient(cluster, 'http');
-    t.teardown(() => client.close());
-    const stream = 'a';
-    await client.log.append([{}, {}, {}, {}, {}], { stream });
-    const events: unknown[] = [];
-    await client.log.consume(
-      'c',
-      async ([entry]) => {
-        events.push(entry?.seq);
-        if (entry?.seq === 2) await client.log.trim({ stream, before: 2 });
-      },
-      { stream, limit: 1, untilCaughtUp: true, onError: error => events.push(Object(error).code) },
-    );
-    t.deepEqual(events, [1, 2, 'forgotten', 3, 4, 5]);
+    t.like(await client.log.read({ stream: 'a', after: 1 }), {
+      entries: [{ seq: 2 }],
+      history: '0',
+    });
   },
 );

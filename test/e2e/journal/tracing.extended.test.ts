@@ -1,13 +1,10 @@
 import { join } from 'node:path';
 import { propagation, ROOT_CONTEXT } from '@opentelemetry/api';
 import test, { type ExecutionContext } from 'ava';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
-import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
+import { Worker } from '../../../src/sdk/jobs/index.ts';
 import { readCodeBlocks } from '../../docs/pages.ts';
 import { startBackup } from '../../fixtures/backup-process.ts';
 import { allowOnly, createCliRunner, runCli } from '../../fixtures/cli-runner.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { openClient, transports } from '../../sdk/client/conformance.ts';
@@ -272,60 +269,3 @@ test.serial('traces survive the archive, a trim, a join, backups and a copy', as
     async () => (await readTraces(cluster, 'server=n1').catch(() => '')) === `${expected}7`,
   );
 });
-
-test.serial(
-  'below feature level 17, appends are stored without their traces, and jobs with them',
-  async t => {
-    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.entryTraces - 1);
-    t.teardown(() => delete process.env['GOSSIP_RAFT_FEATURE_LEVEL']);
-    const cluster = await TestCluster.start(t, { count: 1 });
-    for (const transport of transports) await appendAll(connect(t, cluster, transport), 'a');
-    await Promise.all(
-      [...'123'].map(digit => cluster.put([{}], { traceparent: toTraceparent(digit) })),
-    );
-    t.is(await readTraces(cluster), '-'.repeat(19));
-    await checkJobTrace(t, cluster);
-  },
-);
-
-async function checkJobTrace(t: ExecutionContext, cluster: TestCluster): Promise<void> {
-  const { results } = await inTrace('1', () =>
-    connect(t, cluster, 'http').transaction({
-      success: [
-        { op: 'addJobs', jobs: [{ queue: 'q', payload: 1 }] },
-        { op: 'append', entries: [{}] },
-      ],
-    }),
-  );
-  const queue = new Queue(cluster.url, 'q');
-  t.teardown(() => queue.close());
-  t.like(await queue.get(results[0]?.[0]?.id ?? ''), {
-    trace: { traceparent: toTraceparent('1') },
-  });
-}
-
-testUnless(missingRelease('0.8.0'))(
-  'release 0.8.0 reads traced entries, and its gateway stores appends without traces',
-  async t => {
-    const program = buildRelease('0.8.0').main;
-    const cluster = await TestCluster.start(t, { count: 1 });
-    await appendAll(connect(t, cluster, 'http'), 'a');
-    await cluster.kill('client');
-    cluster.startGateway(program);
-    await cluster.leader();
-    const client = connect(t, cluster, 'http');
-    await appendAll(client, 'a');
-    await appendAll(connect(t, cluster, 'http'));
-    t.is(await readTraces(cluster), '-'.repeat(24));
-    t.is(
-      listTraces((await connect(t, cluster, 'grpc').log.read({ limit: 9 })).entries),
-      `${expectedTraces}-`,
-    );
-    const tail = client.log.tail({ from: 25 });
-    await inTrace('1', () => connect(t, cluster, 'grpc').log.append([{ n: 1 }]));
-    t.deepEqual(await take(tail, 1), [{ seq: 25, data: { n: 1 } }]);
-    const input = JSON.stringify({ seq: 1, trace: { traceparent: toTraceparent('1') }, data: {} });
-    t.like(await runCli(['put', '--from-log', '--url', cluster.url], { input }), { code: 0 });
-    await checkJobTrace(t, cluster);
-  },
-);

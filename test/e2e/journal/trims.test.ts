@@ -1,12 +1,9 @@
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { createCliRunner } from '../../fixtures/cli-runner.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
-import { openClient, transports } from '../../sdk/client/conformance.ts';
+import { openClient } from '../../sdk/client/conformance.ts';
 import { take } from '../../sdk/client/streams.ts';
 
 const toSeqs = (entries: readonly { seq: number }[]) => entries.map(({ seq }) => seq);
@@ -131,25 +128,6 @@ test.serial('streams that fill the quota are named, and a trim makes room', asyn
   );
   await log.trim({ prefix: 'orders/' });
   await t.notThrowsAsync(fill);
-});
-
-testUnless(missingRelease('0.7.0'))('the SDK of 0.7.0 passes over holes', async t => {
-  const { cluster, log } = await start(t);
-  for (const stream of ['x', 'a', 'x', 'x', 'a', 'x']) await log.append([{}], { stream });
-  await log.trim({ stream: 'x' });
-  const sdk = await import(`${pathToFileURL(join(buildRelease('0.7.0').main, '../client.js'))}`);
-  for (const transport of transports) {
-    const old = sdk.createClient(
-      transport === 'http'
-        ? { endpoints: [cluster.url] }
-        : { cluster: sdk.connect({ config: join(cluster.folder, 'client.json') }) },
-    );
-    t.teardown(() => old.close());
-    t.deepEqual(toSeqs((await old.log.read({ from: 1 })).entries), [2, 5]);
-    t.deepEqual(toSeqs((await old.log.read({ from: 3, limit: 1 })).entries), [5]);
-    t.deepEqual(toSeqs(await take(old.log.tail({ from: 1 }), 2)), [2, 5]);
-    t.deepEqual(await consumeBatch(old.log, transport), [2, 5]);
-  }
 });
 
 /** Resolves to the numbers of a consumer's first batch, or to its error. */

@@ -1,6 +1,4 @@
 import test from 'ava';
-import { getSpecLevel } from '../../../src/machines/services/spec-level.ts';
-import { downgradeUnits } from '../../../src/orchestrator/compose/translate/old-servers.ts';
 import { type Files, readFiles } from './projects.ts';
 
 /* Tests how the CLI reads projects from disk. */
@@ -278,24 +276,12 @@ test('with ServiceType, services in separate units get a warning that they canno
   t.regex(warnings, /"services.web" cannot reach db by name/);
 });
 
-test('with ServiceType, keys that 0.3.0 ignored never cause a refusal, also on old servers', t => {
+test('with ServiceType, a key that the operator has not allowed is ignored with a warning', t => {
   const keys =
     'hostname: www\n    ulimits: {memlock: -1}\n    cap_drop: [ALL]\n    networks: [default]';
-  const { units, warnings } = readFiles(t, web(keys, serviceType), { allow: { images: ['web'] } });
+  const { errors, warnings } = readFiles(t, web(keys, serviceType), { allow: { images: ['web'] } });
+  t.deepEqual(errors, []);
   t.regex(warnings, /"services.web.ulimits" is ignored unless workloads.allow.ulimits/);
-  t.is(getSpecLevel(units), 7);
-  t.is(getSpecLevel(downgradeUnits(units) ?? units), 0);
-  // The content that 0.3.0 produces for this file.
-  const service = {
-    ...{ name: 'web', image: 'web', labels: {}, environment: {}, command: [], ports: [] },
-    ...{ stopGraceMs: 10_000, stopSignal: 'SIGTERM', isReadOnly: false, hasInit: false },
-    ...{ memoryFolders: [], mounts: [], files: [], cpuMille: 0, memoryMib: 0, after: [] },
-    networks: ['default'],
-  };
-  t.is<unknown, unknown>(
-    downgradeUnits(units)?.[0]?.content,
-    JSON.stringify({ services: [service], volumes: [], networks: ['default'] }),
-  );
 });
 
 test('with ServiceType, the default of a variable is used as written', t => {

@@ -1,8 +1,4 @@
 import test, { type ExecutionContext } from 'ava';
-import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import { getSpecLevel } from '../../../src/machines/services/spec-level.ts';
-import { submitDeployment } from '../../../src/requests/services/submit-deployment.ts';
 import { readFiles } from './projects.ts';
 
 const readDeploy = (t: ExecutionContext, deploy: string, otherServices = '') =>
@@ -45,25 +41,4 @@ test('the services of one unit share the first update policy, with a warning', t
   const { units, warnings } = readDeploy(t, 'update_config: {delay: 1s}', sidecar);
   t.deepEqual(units[0]?.spec.updateConfig, { delayMs: 1000 });
   t.regex(warnings, /proxy.*update_config.* is ignored: that of web/);
-});
-
-test('a cluster below feature level 11 gets the file without its update policies, with a warning', async t => {
-  const { units } = readDeploy(t, 'update_config: {monitor: 1m}');
-  const desired = { name: 'shop', units, source: encodeUtf8(''), by: 'me' };
-  for (const isLeaderOld of [true, false]) {
-    const query = async (name: string) => {
-      if (isLeaderOld && name === 'services.update') throw new ClusterError('notUnderstood', '');
-      return { answer: { copies: [] } };
-    };
-    const { result, warnings } = await submitDeployment(
-      { desired, warnings: [], runsOnOldServers: false },
-      { client: { query } as never, timeoutMs: 1000 },
-      async sent => {
-        if (!isLeaderOld && getSpecLevel(sent.units) > 10) throw new ClusterError('level', '');
-        return sent.units[0]?.content;
-      },
-    );
-    t.is(result, readDeploy(t, '').units[0]?.content);
-    t.regex(warnings.join(), /update_config .* need feature level 11/);
-  }
 });

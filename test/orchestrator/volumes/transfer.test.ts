@@ -75,23 +75,19 @@ test('a download fails with the reason if the source cannot read the whole volum
   );
 });
 
-test('a transfer from or to an agent of 0.4.0 is refused', async t => {
-  const server = createServer((request, response) =>
-    request.url === '/old-target'
-      ? serveTransfer(request, response, () => Promise.reject(new Error('opened')))
-      : response.end(),
-  );
+test('both agents of a transfer name the archive format, which an agent of 0.10.0 requires', async t => {
+  const formats: unknown[] = [];
+  const server = createServer(async (request, response) => {
+    formats.push(request.headers['x-archive-format']);
+    await serveTransfer(request, response, async () => Readable.from([]));
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => server.close().closeAllConnections());
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  t.regex(await (await fetch(`http://${address}/old-target`)).text(), /^the target runs an older/);
   const id = { deployment: 'shop', attempt: 1, index: 0 };
-  await t.throwsAsync(
-    downloadTransfer({ address, token: 't', node: 'n0' }, undefined, id, signal),
-    {
-      message: /^n0 runs an older release/,
-    },
-  );
+  await downloadTransfer({ address, token: 't', node: 'n0' }, undefined, id, signal);
+  const { headers } = await fetch(`http://${address}/volumes/shop/1/0`);
+  t.deepEqual([formats[0], headers.get('x-archive-format')], ['2', '2']);
 });
 
 test('an agent serves a volume only for the current attempt of a move from its node', async t => {

@@ -7,34 +7,6 @@ const unexpected = (): never => {
   throw new Error('unexpected call');
 };
 
-test('an agent mounts no managed image volume while the cluster does not track volumes', async t => {
-  const manager = new VolumeManager({
-    node: 'n0',
-    backend: {
-      listVolumes: async () => ({ isTracked: false, volumes: [], moves: [] }),
-      submit: unexpected,
-    },
-    store: {
-      listImageVolumes: async () => [{ service: 'db', path: '/data' }],
-      ...{ prepare: unexpected, receive: unexpected, remove: unexpected },
-    },
-    wait: unexpected,
-  });
-  const content = JSON.stringify({ services: [{ name: 'db', mounts: [] }] });
-  const spec = { instance: 'db-1', epoch: 1, content } as InstanceSpec;
-  const startedSpecs: InstanceSpec[] = [];
-  const start = async (startedSpec: InstanceSpec): Promise<never> => {
-    startedSpecs.push(startedSpec);
-    throw new Error('started');
-  };
-  const driver = manager.wrapDriver(
-    { checkAvailability: unexpected, version: unexpected, listRunning: unexpected, start },
-    true,
-  );
-  await t.throwsAsync(driver.start(spec, new AbortController().signal), { message: 'started' });
-  t.deepEqual(startedSpecs, [spec]);
-});
-
 test('an agent creates the volume of an earlier image, although the instance mounts none', async t => {
   const volume = {
     deployment: 'shop',

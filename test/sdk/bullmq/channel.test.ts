@@ -100,17 +100,17 @@ test('a listing is read in pages, after earlier writes, and no later call waits 
   t.true(sent('bullmq.jobs').length <= 5);
 });
 
-for (const isOlder of [false, true]) {
-  test(`several lists are read ${isOlder ? 'singly from an older release' : 'in one query'}`, async t => {
+for (const isInvalid of [false, true]) {
+  test(`several lists are read ${isInvalid ? 'singly if one is invalid' : 'in one query'}`, async t => {
     const { queue, sent } = createBackends(({ pages }) => {
-      if (isOlder && pages) throw new RequestProblem('wrongShape', 'unknown query', 'Upgrade.');
+      if (isInvalid && pages) throw new RequestProblem('wrongShape', 'invalid page', 'Correct it.');
     });
     t.deepEqual(await queue.getRanges(['waiting', 'active'], 0, -1), [[], []]);
     t.deepEqual(await queue.getDependencyCounts('1', ['processed', 'unprocessed']), [0, 0]);
     const counts = ['ranges', 'childPages', 'range', 'children'].map(
       name => sent(`bullmq.${name}`).length,
     );
-    t.deepEqual(counts, isOlder ? [1, 1, 2, 2] : [1, 1, 0, 0]);
+    t.deepEqual(counts, isInvalid ? [1, 1, 2, 2] : [1, 1, 0, 0]);
   });
 }
 

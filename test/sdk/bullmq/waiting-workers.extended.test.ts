@@ -142,13 +142,16 @@ overHttp('a worker that closes while its claim is in transit runs that job', asy
   t.is(await job.getState(), 'completed');
 });
 
-overHttp('a worker polls for events if its gateway ignores the wait, as 0.5.0 does', async t => {
-  const { proxy, fixture } = await startProxy(t, 'dropHeader');
-  await startIdle(fixture);
-  for (const data of [1, 2])
-    await fixture.untilState(await fixture.queue.add('any', data), 'completed');
-  t.is(proxy.waitCount, 1);
-});
+overHttp(
+  'a worker polls for events if a proxy drops the header that makes its fetch wait',
+  async t => {
+    const { proxy, fixture } = await startProxy(t, 'dropHeader');
+    await startIdle(fixture);
+    for (const data of [1, 2])
+      await fixture.untilState(await fixture.queue.add('any', data), 'completed');
+    t.is(proxy.waitCount, 1);
+  },
+);
 
 overHttp('a wait needs a valid header and a single fetch', async t => {
   const request = { token: 't', lockMs: 1000, worker: 'w', stallsMax: 1, graceMs: 1000 };

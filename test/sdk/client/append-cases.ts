@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { InMemoryGateway } from '../../gateway/in-memory-gateway.ts';
 import { AppendCluster } from './append-cluster.ts';
@@ -9,8 +8,6 @@ import { respondWithResult, withMockGateways } from './mock-gateways.ts';
 import { range } from './streams.ts';
 
 const lost = new ClusterError('outcomeUnknown', 'lost');
-const unsupported = new ClusterError('level', 'old');
-const isGroup = ({ success }: Transaction): boolean => success.at(-1)?.op === 'journal.endGroup';
 const outcomes = (calls: readonly Promise<unknown>[]): Promise<string[]> =>
   Promise.all(
     calls.map(call =>
@@ -58,21 +55,6 @@ export const appendCases: readonly Case[] = [
         ),
         [range(32).map(id => `{"id":"${id}"}`)],
       );
-    },
-  },
-  {
-    title: 'a cluster without groups gets concurrent traced appends as one batch',
-    async run() {
-      const cluster = new AppendCluster(async (apply, transaction) => {
-        const { success } = transaction;
-        if (success.some(({ op }) => op !== 'journal.append')) throw unsupported;
-        assert.equal(success.length, 1);
-        return apply();
-      });
-      const append = (n: number) => cluster.log.append([{ n }], { trace: { id: `${n}` } });
-      await Promise.all([0, 1, 2].map(append));
-      await Promise.all([3, 4, 5].map(append));
-      assert.deepEqual(cluster.numbers, range(6));
     },
   },
   {
@@ -145,57 +127,6 @@ export const appendCases: readonly Case[] = [
     },
   },
   {
-    title: 'a lost group is sent again once an old cluster has refused its predecessor',
-    async run() {
-      const cluster: AppendCluster = new AppendCluster(async (apply, transaction) => {
-        if (isGroup(transaction)) throw cluster.requests.length === 3 ? lost : unsupported;
-        return apply();
-      });
-      await Promise.all(
-        range(3).map(n =>
-          cluster.log.append([{ n }], { idempotencyKey: `k${n}`, timeoutMs: 20_000 }),
-        ),
-      );
-      assert.deepEqual(cluster.numbers, range(3));
-    },
-  },
-  {
-    title: 'a lost group is stored once if an old gateway refuses its retry',
-    async run() {
-      const cluster: AppendCluster = new AppendCluster(async apply => {
-        const { length } = cluster.requests;
-        if (length === 3) throw unsupported;
-        const response = apply();
-        if (length === 2) throw lost;
-        while (cluster.requests.length < 3) await nextTurn();
-        return response;
-      });
-      const first = cluster.log.append([{ n: 0 }], { idempotencyKey: 'k' });
-      await Promise.all([first, cluster.log.append([{ n: 1 }])]);
-      assert.deepEqual(cluster.numbers, [0, 1]);
-    },
-  },
-  {
-    title:
-      'a lost group whose predecessor is cancelled does not block its stream on an old cluster',
-    async run() {
-      const controller = new AbortController();
-      const cluster: AppendCluster = new AppendCluster(async (apply, transaction) => {
-        if (cluster.requests.length === 2) controller.abort();
-        if (isGroup(transaction)) throw cluster.requests.length <= 2 ? lost : unsupported;
-        return apply();
-      });
-      const calls = [{ idempotencyKey: 'k', signal: controller.signal }, { timeoutMs: 20_000 }].map(
-        options => cluster.log.append([{ n: -1 }], options),
-      );
-      const ended = outcomes(calls);
-      await nextTurn();
-      await cluster.log.append([{ n: 0 }], { timeoutMs: 10_000 });
-      assert.deepEqual(await ended, ['outcomeUnknown', 'outcomeUnknown']);
-      assert.deepEqual(cluster.numbers, [0]);
-    },
-  },
-  {
     title: 'a denied stream fails only its own append',
     async run() {
       const cluster = new AppendCluster(async (apply, { success }) => {
@@ -210,20 +141,6 @@ export const appendCases: readonly Case[] = [
         cluster.numbers.filter(n => n < 3),
         [0, 2],
       );
-    },
-  },
-  {
-    title: 'an old cluster gets the groups of a stream one at a time, whichever it refuses first',
-    async run() {
-      const cluster: AppendCluster = new AppendCluster(async (apply, transaction) => {
-        await waitTurns(cluster.requests.length === 1 ? 20 : 0);
-        if (isGroup(transaction)) throw unsupported;
-        return apply();
-      });
-      await Promise.all(
-        range(3).map(n => cluster.log.append([{ n }], { idempotencyKey: `k${n}` })),
-      );
-      assert.deepEqual(cluster.numbers, range(3));
     },
   },
   {
@@ -302,7 +219,7 @@ export const appendCases: readonly Case[] = [
     },
   },
   {
-    title: 'a lone append sends the request of earlier releases, so that its key can be repeated',
+    title: 'a lone append sends the same request as a transaction, so that its key can be repeated',
     run: () =>
       withMockGateways(
         [(_, response) => respondWithResult(response, {})],

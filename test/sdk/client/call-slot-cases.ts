@@ -13,12 +13,13 @@ import {
 const stampMs = 5_000_000_000_000;
 const succeed: MockGateway = (_, response) => respondWithResult(response, {});
 
-/** Refuses the first stamp as a 0.4.0 gateway reports it: as an abort for an unknown reason. */
+/** Refuses the first stamp as a gateway does. */
 const refuseStamp =
   (windowMs: number): Exclude<MockGateway, 'dead'> =>
   (request, response) => {
-    const detail = `the transaction was aborted: ${formatCallExpiry({ stampMs, windowMs })}`;
-    if (readCall(request).stampMs < stampMs) respond(response, { code: 'aborted', detail }, 409);
+    const detail = `the cluster has no record of whether the write took effect: ${formatCallExpiry({ stampMs, windowMs })}`;
+    if (readCall(request).stampMs < stampMs)
+      respond(response, { code: 'outcomeUnknown', detail }, 504);
     else respondWithResult(response, {});
   };
 

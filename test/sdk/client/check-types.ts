@@ -22,5 +22,5 @@ export function checkMissingChecks(options: Options): void {
   assertArgument('call', 'list', z.array(optionsSchema({ a, b })), [options]);
 }
 
-/** Releases up to 0.9.0 declared this type. */
+/** A program can use a consumer as a promise. */
 export const checkConsume = (log: Journal): Promise<void> => log.consume('c', () => undefined);

@@ -14,11 +14,8 @@ import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.
 import { Session } from '../../../src/sdk/session/session.ts';
 import type { JournalFixture } from '../../host/journal/journal-fixture.ts';
 
-/**
- * Connects the SDK to the state machines and the journal reads of one server, without a network.
- * The server does not know `unknownQueries`, as an older release would not.
- */
-export function connectToFixture(server: JournalFixture, ...unknownQueries: string[]): Client {
+/** Connects the SDK to the state machines and the journal reads of one server, without a network. */
+export function connectToFixture(server: JournalFixture): Client {
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
     'journal.select': fields => startSelect(server.sources, fields)(),
     'journal.selectStreams': fields => startSelect(server.sources, fields)(),
@@ -26,10 +23,10 @@ export function connectToFixture(server: JournalFixture, ...unknownQueries: stri
     'journal.consumers': fields => listConsumers(server.sources, fields),
   };
   const query: QuerySender['query'] = async (name, fields) => {
-    const run = unknownQueries.includes(name) ? undefined : queries[name];
+    const run = queries[name];
     if (run === undefined) throw new ClusterError('refused', `unknown query ${name}`);
     const answer = await run(fields as never);
-    // Only the later queries have this field.
+    // The codec of this query lacks the field.
     if (name === 'journal.select') Reflect.deleteProperty(answer as object, 'isTruncated');
     return { answer, view: { server: 'n0' } } as never;
   };

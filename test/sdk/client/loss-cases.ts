@@ -14,9 +14,8 @@ async function rebuild(
   server: JournalFixture,
   options: ConsumeOptions,
   handler: ConsumerHandler = () => undefined,
-  unknownQueries: readonly string[] = [],
 ): Promise<unknown[]> {
-  const client = connectToFixture(server, ...unknownQueries);
+  const client = connectToFixture(server);
   const codes: unknown[] = [];
   const onError = (error: unknown) => codes.push(Object(error).code);
   await client.log
@@ -72,13 +71,6 @@ export const lossCases: readonly Case[] = [
     },
   },
   {
-    title: 'a read with "after" fails at a server that cannot check it',
-    async run() {
-      const { log } = connectToFixture(await createServer('a', 'a'), 'journal.continueStream');
-      await assert.rejects(log.read({ stream: 'a', after: 1 }), { code: 'level' });
-    },
-  },
-  {
     title: 'a rebuild that reads ahead reports a stream that lost its start late in the journal',
     async run() {
       const others = Array.from({ length: 100 }, () => 'a/1');
@@ -108,8 +100,7 @@ export const lossCases: readonly Case[] = [
   ...[
     { what: 'handled entries', before: 3, expected: [] },
     { what: 'an entry that has failed', before: 6, expected: ['forgotten'] },
-    { what: 'handled entries at an older server', before: 3, expected: ['forgotten'], isOld: true },
-  ].map(({ what, before, expected, isOld }) => ({
+  ].map(({ what, before, expected }) => ({
     title: `a rebuild of a stream has ${expected.length} reports after a trim of ${what}`,
     async run() {
       const server = await createServer(...Array.from({ length: 8 }, () => 'a'));
@@ -120,8 +111,7 @@ export const lossCases: readonly Case[] = [
         trim(server, 'a', before);
         throw Object.assign(new Error('failed'), { code: 'own' });
       };
-      const unknownQueries = isOld ? ['journal.continueStream'] : [];
-      const codes = await rebuild(server, { stream: 'a', limit: 2 }, handler, unknownQueries);
+      const codes = await rebuild(server, { stream: 'a', limit: 2 }, handler);
       assert.deepEqual(codes, ['own', ...expected]);
     },
   })),

@@ -40,7 +40,12 @@ class Journal {
     const seqs = this.seqs.filter(seq => seq >= from).slice(0, count);
     const end = seqs[count - 1] ?? this.last;
     const next = end < this.last ? end + 1 : undefined;
-    return { entries: seqs.map(seq => ({ seq, data: seq })), next, last: this.last, history: '0' };
+    return {
+      entries: seqs.map(seq => ({ seq, data: seq, time: '' })),
+      next,
+      last: this.last,
+      history: '0',
+    };
   }
 
   /** Commits, calls `afterCommit`, and reads a batch, which must equal that of a single read. */

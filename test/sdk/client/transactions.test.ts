@@ -2,7 +2,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import { Client } from '../../../src/sdk/client/client.ts';
 import { AppendCluster } from './append-cluster.ts';
-import { type MockGateway, respond, respondWithResult, withMockGateways } from './mock-gateways.ts';
 import { transactionCases } from './transaction-cases.ts';
 
 const warnings: string[] = [];
@@ -35,40 +34,4 @@ test('a filter of streams with a * causes one warning for each call', async t =>
     ]);
     t.is(await countWarnings(/options\.\w+: \* is not a wildcard/), prefix.includes('*') ? 3 : 0);
   }
-});
-
-for (const [code, status] of [
-  ['wrongShape', 400],
-  ['level', 503],
-] as const) {
-  test(`after ${code} from an older cluster, a number is compared as text only if that is right`, async t => {
-    const gateway: MockGateway = ({ url, body }, response) => {
-      if (url.startsWith('/v1/kv'))
-        respond(response, { revision: 1, keys: [{ key: 'a', value: '50' }], cursor: null });
-      else if (body.includes('"value":"30"')) respondWithResult(response, {});
-      else
-        respond(response, { code, detail: '"compare.0.value" is 30, expected a string' }, status);
-    };
-    await withMockGateways([gateway], async ({ client }) => {
-      const compare = (value: number) =>
-        client.transaction({ compare: [{ key: 'a', is: '>', value }] });
-      t.like(await compare(30), { succeeded: true });
-      await t.throwsAsync(compare(100), { code: 'level', message: /as text/ });
-      t.is(await countWarnings(/as text/), 1);
-    });
-  });
-}
-
-test('a call that compared text before an upgrade gets its stored result afterwards', async t => {
-  const client = openClient();
-  await client.kv.put('a', 50);
-  const withdraw = (value: string | number) =>
-    client.transaction(
-      {
-        compare: [{ key: 'a', is: '>', value }],
-        success: [{ op: 'increment', key: 'a', by: -30 }],
-      },
-      { idempotencyKey: 'order' },
-    );
-  t.deepEqual(await withdraw('30'), await withdraw(30));
 });

@@ -26,8 +26,8 @@ function testRejected(
 testRejected('invalid constructor arguments', 'invalidArgument', url => [
   [() => new Queue('mail', untyped({ connection: {} })), /connect\(\)/],
   [() => new Queue(url, untyped(undefined)), /name is missing/],
-  [() => new Queue(url, 'q', untyped({ patience: 1 })), /"patienceMs"/],
-  [() => new Queue(url, 'q', { patienceMs: Number.NaN }), /milliseconds/],
+  [() => new Queue(url, 'q', untyped({ requestTimeout: 1 })), /"requestTimeoutMs"/],
+  [() => new Queue(url, 'q', { requestTimeoutMs: Number.NaN }), /milliseconds/],
   [() => new Queue(url, 'q', untyped({ defaultJobOptions: { id: 'a' } })), /"id"/],
   [() => new Queue(url, 'q', { defaultJobOptions: { maxAttempts: 0 } }), /maxAttempts/],
   [() => new QueueEvents(url, untyped(undefined)), /queue is missing/],

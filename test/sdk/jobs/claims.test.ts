@@ -12,7 +12,7 @@ type Claim = { readonly max: number };
 type Body = Partial<Claim> & { readonly jobs?: readonly object[]; readonly claim?: Claim };
 
 /** Runs a worker on a backlog of four full claims, and describes its requests. */
-async function recordRequests(options: WorkerOptions, isOldGateway = false): Promise<string[]> {
+async function recordRequests(options: WorkerOptions): Promise<string[]> {
   const requests: string[] = [];
   let [token, claimCount, settledCount] = [0, 0, 0];
   const createJob = () => {
@@ -24,22 +24,15 @@ async function recordRequests(options: WorkerOptions, isOldGateway = false): Pro
     claimCount += 1;
     return Array.from({ length: claimCount <= 4 ? max : 0 }, createJob);
   };
-  const claimAlone = async (max: number, isAnnounced: boolean) => {
-    // Like the leader, commit the announced results first.
+  const claimAlone = async (max: number) => {
     await until('the results', () => settledCount === token);
-    if (claimCount < 5) requests.push(`claim ${max}${isAnnounced ? ', announced' : ''}`);
+    if (claimCount < 5) requests.push(`claim ${max}`);
     return { jobs: grant(max) };
   };
   const gateway: RequestListener = async (request, response) => {
     const { max = 0, jobs = [], claim } = (await json(request).catch(() => ({}))) as Body;
     const send = (body: object) => response.end(JSON.stringify(body));
-    if (request.url === '/v1/jobs/claim')
-      return send(await claimAlone(max, 'x-settle-follows' in request.headers));
-    if (claim !== undefined && isOldGateway) {
-      requests.push('refused');
-      response.statusCode = 400;
-      return send({ code: 'invalidRequest', detail: 'unknown field "claim"', hint: 'Remove it.' });
-    }
+    if (request.url === '/v1/jobs/claim') return send(await claimAlone(max));
     if (request.url === '/v1/jobs/settle') {
       settledCount += jobs.length;
       requests.push(`settle ${jobs.length}${claim ? ` and claim ${claim.max}` : ''}`);
@@ -63,14 +56,6 @@ for (const concurrency of [1, 20]) {
     ]);
   });
 }
-
-test('a worker announces its results in a separate claim once a gateway has refused both in one', async t => {
-  const announced = ['settle 20', 'claim 20, announced'];
-  t.deepEqual(await recordRequests({ concurrency: 20 }, true), [
-    ...['claim 20', 'refused', 'settle 20', 'claim 20'],
-    ...[announced, announced, announced].flat(),
-  ]);
-});
 
 test('the Worker constructor rejects a prefetch that is not an integer from 0 to 1000', t => {
   for (const prefetch of [-1, 0.5, 1001, '5' as never]) {

@@ -5,12 +5,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { build } from 'esbuild';
 import { createClient } from '../../../src/sdk/client.ts';
-import { connect } from '../../../src/sdk/jobs/index.ts';
-import { testUnless } from '../../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
-import { TestCluster } from '../../fixtures/test-cluster.ts';
-import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';
 import { QueueFixture } from './queue-fixture.ts';
 
@@ -74,43 +69,3 @@ test("Queue, Worker and QueueEvents fail over between a client's endpoints", t =
       t.like(event, { id, result: 'sent' });
     },
   ));
-
-testUnless(missingRelease('0.3.0'))(
-  'with a 0.3.0 member, plain jobs and events work, and newer features name the server to upgrade',
-  async t => {
-    const { main } = buildRelease('0.3.0');
-    const cluster = await TestCluster.create(t, { count: 2, timing: 'default' });
-    for (const id of cluster.ids) cluster.startServer(id, [], main);
-    cluster.startGateway(main);
-    await cluster.waitForHealth('GREEN');
-    const grpc = connect({ config: join(cluster.folder, 'client.json') });
-    t.teardown(() => grpc.close());
-    const fixtures = [grpc, cluster.url].map(target => new QueueFixture(t, target));
-    for (const fixture of fixtures) {
-      const seen: string[] = [];
-      const events = await fixture.listen(error => seen.push(error.message));
-      events.on('ready', ({ id }) => seen.push(id));
-      await until('the fallback', () => seen.some(text => text.includes('older release')));
-      await until(
-        'an event',
-        async () => (await fixture.queue.add('a', 1)) && seen.some(text => text.startsWith('j-')),
-      );
-    }
-
-    await cluster.kill('n0');
-    cluster.startServer('n0');
-    await cluster.waitForHealth('GREEN');
-    // The gateway's view may predate the kill, so n0 may still be starting.
-    await until('n0 to lead', () =>
-      grpc.transferLeadership('n0', 30_000).then(
-        () => true,
-        error => /already the leader/.test(error.message),
-      ),
-    );
-    const { queue } = new QueueFixture(t, grpc);
-    const expected = { code: 'level', message: /n1/ };
-    await t.throwsAsync(queue.add('a', 1, { deduplication: { id: 'x' } }), expected);
-    await t.throwsAsync(queue.clean({ state: 'ready' }), expected);
-    t.like(await queue.add('a', 1), { state: 'ready' });
-  },
-);

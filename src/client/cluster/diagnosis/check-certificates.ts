@@ -11,7 +11,7 @@ export const checkCertificates: Check = view => {
   const reachable = view.members.filter(member => member.reachable);
   if (reachable.length === 0) return noDataResult();
   const holders = listHeldCertificates(view);
-  // Servers before 0.5.0 report no conditions. The reports of newer ones replace these findings.
+  // No server reports on a standalone gateway. The servers' own reports replace the other findings.
   const expiries = holders
     .flatMap(holder => listExpiryConditions(holder, holder.certificates))
     .map(report => toActiveCondition(report));

@@ -42,12 +42,8 @@ function findVitalZones(voters: readonly MemberView[]): Finding[] {
 }
 
 function findMissingZones(members: readonly MemberView[]): Finding[] {
-  // Releases up to 0.9.0 announce no zone.
-  const versions = new Set(members.filter(({ fact }) => fact?.zone).map(({ version }) => version));
-  const ids = members
-    .filter(({ fact, version }) => version !== undefined && versions.has(version) && !fact?.zone)
-    .map(({ id }) => id);
-  return ids.length === 0
+  const ids = members.filter(({ fact, reachable }) => reachable && !fact?.zone).map(({ id }) => id);
+  return ids.length === 0 || !members.some(({ fact }) => fact?.zone)
     ? []
     : [doubt(ids, `no zone is set for ${ids.join(', ')}, unlike for the others`)];
 }

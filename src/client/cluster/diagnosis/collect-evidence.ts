@@ -26,7 +26,6 @@ export type ClockOffset = { readonly offsetMs: number; readonly uncertaintyMs: n
 export type ServerEvidence = {
   readonly id: string;
   readonly description?: ServerDescription;
-  /** Undefined for a server of release 0.3.0. */
   readonly diagnostics?: Diagnostics;
   readonly clock?: ClockOffset;
   /** Why the request failed, if more is known than that it did. */

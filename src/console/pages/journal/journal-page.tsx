@@ -20,12 +20,11 @@ const EntryText = ({ data }: Entry) => (
   <bdi class="name">{truncate(JSON.stringify(data), entryLengthMax)}</bdi>
 );
 
-const EntryTime = ({ time }: Entry) =>
-  time === undefined ? null : (
-    <time dateTime={time} title={time}>
-      {new Date(time).toLocaleString()}
-    </time>
-  );
+const EntryTime = ({ time }: Entry) => (
+  <time dateTime={time} title={time}>
+    {new Date(time).toLocaleString()}
+  </time>
+);
 
 const describeTruncation = (stream: string | undefined): string =>
   `Incomplete: retention or a trim has deleted the first entries of ${stream === undefined ? 'some of these streams' : 'this stream'}.`;

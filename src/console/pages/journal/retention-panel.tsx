@@ -41,7 +41,7 @@ export function RetentionPanel() {
           <Table
             label="Retention"
             columns={groupColumns}
-            rows={(rest === undefined ? rules : [...rules, rest]) as Group[]}
+            rows={[...rules, rest] as Group[]}
             getKey={({ prefix = '' }) => prefix}
             empty={<Empty title="No rules">Entries stay until a limit drops them.</Empty>}
           />

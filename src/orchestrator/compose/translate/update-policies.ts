@@ -22,7 +22,7 @@ function resolvePolicy(
 ): Policies['updateConfig'] {
   const [first, ...others] = group.flatMap(({ name, service }) => {
     const config = service.deploy?.[key];
-    // The order of updates is a field of the unit, which every feature level reads.
+    // The order of updates is a field of the unit itself.
     const policy = toPolicy(key === 'update_config' ? { ...config, order: undefined } : config);
     return JSON.stringify(policy) === '{}' ? [] : { name, policy };
   });

@@ -1,5 +1,4 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Operation } from '../../../machines/runtime/registry.ts';
 import { type ImagePin, imageIdsMax } from '../../../machines/services/images/pin.ts';
 import { isImageAllowed } from '../../spec/allow-list.ts';
@@ -52,9 +51,7 @@ async function pinImages(
     const pins = await retry(() => backend.listImages(deployment), signal);
     return Promise.all(
       unit.services.map(service => {
-        const pin = pins?.find(
-          entry => entry.version === version && entry.service === service.name,
-        );
+        const pin = pins.find(entry => entry.version === version && entry.service === service.name);
         return resolveImage(service, pin?.ids.length ? pin : undefined, { engine, allow, signal });
       }),
     );
@@ -64,7 +61,7 @@ async function pinImages(
     const reports = images.flatMap(({ unrecorded }) => unrecorded.slice(0, 1));
     if (reports.length === 0) break;
     const operation = { op: 'services.pinImages', deployment, version, images: reports } as const;
-    if ((await retry(() => backend.submit(operation), signal)) === undefined) break;
+    await retry(() => backend.submit(operation), signal);
     images = await resolve();
   }
   // The instance can run without the hold, and `reconcileHolds` tries again.
@@ -170,18 +167,13 @@ async function findPinnedImage(
   );
 }
 
-/** Repeats a request while there is no leader. Returns undefined below the feature level of pins. */
-async function retry<Result>(
-  send: () => Promise<Result>,
-  signal: AbortSignal,
-): Promise<Result | undefined> {
+/** Repeats a request while there is no leader. */
+async function retry<Result>(send: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
   for (;;) {
     signal.throwIfAborted();
     try {
       return await send();
-    } catch (error) {
-      if (error instanceof ClusterError && ['level', 'notUnderstood'].includes(error.code))
-        return undefined;
+    } catch {
       await wait(retryDelayMs);
     }
   }

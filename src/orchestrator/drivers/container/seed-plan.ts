@@ -4,7 +4,7 @@ import type { InlineFile } from '../../spec/container-settings.ts';
 /*
  * Decides which deployed files may replace those in a volume. The manifest has one line for each:
  *
- *   HASH                    a deployed file. Release 0.4.0 writes and reads only these lines
+ *   HASH                    a deployed file. A manifest from 0.4.0 has only these lines
  *   copied PATH_HASH HASH   the content that was last copied to a path
  *   overwritten ID          a request to overwrite that has been carried out
  */

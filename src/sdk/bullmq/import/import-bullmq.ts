@@ -2,7 +2,6 @@ import { readMemoryStatus } from '../../../client/cluster/memory-status.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { probeOperation } from '../../../client/write/import-writes.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
-import { featureLevels } from '../../../common/feature-levels.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
 import { type CheckOptions, SourceCheck } from './check.ts';
 import { describeQueue, Findings } from './findings.ts';
@@ -116,7 +115,7 @@ export class BullmqImport {
     if (refusal === undefined) return;
     throw new StartupError(
       refusal === 'level'
-        ? `the cluster is below feature level ${featureLevels.bullmqImport}; upgrade all servers`
+        ? 'the cluster is being upgraded'
         : `this user needs queues:submit and queues:manage on ${describeQueue(queue)}`,
     );
   }

@@ -15,7 +15,7 @@ const roundMs = 4000;
 const graceMs = 1500;
 /** The requests of a round end together. Their consumers share one if they return within this time. */
 const regroupMs = 25;
-/** How long the consumers do without long polls after the cluster has refused one. */
+/** How long the consumers do without long polls after one was refused. */
 const refusalPauseMs = 60_000;
 
 type Position = ConsumerWait['consumers'][number];
@@ -69,7 +69,7 @@ class ConsumerHub {
     return renewals;
   }
 
-  /** Waits until the consumer is ready or changed. Returns undefined if the cluster cannot wait. */
+  /** Waits until the consumer is ready or changed. Returns undefined if the long poll fails. */
   async wait(
     position: Position,
     commitIndex: number,
@@ -132,7 +132,7 @@ class ConsumerHub {
       );
       return body.consumers;
     } catch (error) {
-      // A gateway or leader up to 0.7.0 refuses the route, and so may a proxy.
+      // A proxy may refuse the route, or end long polls.
       const isRefusal = error instanceof ProxyOutageError || !isTransient(error);
       if (isRefusal && !signal.aborted) this.#refusedUntilMs = system.now() + refusalPauseMs;
       return [];

@@ -19,8 +19,6 @@ type Rebuild = {
   hasEnded: boolean;
 };
 
-const refusalCodes: readonly string[] = ['forgotten', 'badParameter', 'level'];
-
 /**
  * Tells a consumer that starts at the oldest entry, once, if one of its streams has lost its start.
  * Any other consumer may have handled those entries before they were removed.
@@ -120,8 +118,8 @@ export class RebuildCheck {
       await readPage(this.#session, { stream, after, limit: 1, timeoutMs, signal });
       return true;
     } catch (error) {
-      // Releases up to 0.9.0 refuse `after`. The next turn repeats the check after an outage.
-      if (refusalCodes.includes(Object(error).code)) return false;
+      // The next turn repeats the check after an outage.
+      if (error instanceof ClusterError && error.code === 'forgotten') return false;
       throw error;
     }
   }

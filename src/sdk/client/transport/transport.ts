@@ -100,7 +100,7 @@ export type EntryBody = {
   /** If set, `data` is an array of this many consecutive entries. */
   readonly count?: number | undefined;
   readonly data: unknown;
-  readonly time?: string | undefined;
+  readonly time: string;
   readonly stream?: string | undefined;
   readonly trace?: Readonly<Record<string, string>> | undefined;
 };
@@ -122,7 +122,7 @@ export type ConsumerStatus = StreamFilter & {
   readonly name: string;
   /** The next entry to process. 0 means the oldest retained one. */
   readonly next: number;
-  /** The number of waiting entries. Above 100, and from servers up to 0.7.0, it is an upper bound. */
+  /** The number of waiting entries. Above 100, it is an upper bound. */
   readonly lag: number;
   /** The age of the first waiting entry in milliseconds. */
   readonly age_ms?: number | undefined;
@@ -179,8 +179,7 @@ export type DeploymentChange =
   | { readonly type: 'remove'; readonly volumes?: boolean | undefined };
 export type DeploymentBody = ReturnType<typeof toDeploymentBody> & {
   readonly published: ReturnType<typeof toPublishedPorts>;
-  /** Undefined from a gateway before 0.5.0. */
-  readonly update?: UpdateBody | null;
+  readonly update: UpdateBody | null;
 };
 export type DeploymentPageBody = {
   readonly deployments: readonly { readonly name: string }[];

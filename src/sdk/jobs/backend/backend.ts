@@ -131,11 +131,8 @@ export type JobBackend = {
   ): SettledAndClaimed;
   /** Checks whether the workers still hold these jobs, without writing to the log. */
   checkHeld(jobs: readonly JobToken[], firstAttemptMs?: number): Promise<readonly HoldState[]>;
-  /**
-   * Subscribes to a queue's future events and returns a function that unsubscribes. `withDetails`
-   * adds results, errors and progress; releases up to 0.3.0 reject it.
-   */
-  watch(queue: string, listener: EventListener, withDetails: boolean): () => void;
+  /** Subscribes to a queue's future events and returns a function that unsubscribes. */
+  watch(queue: string, listener: EventListener): () => void;
   readonly admin: AdminBackend;
   /** Runs transactions with this backend's credentials. The caller must not close it. */
   readonly session: ClientSession;

@@ -6,7 +6,7 @@ import { shareIdentity } from '../../../common/errors/share-identity.ts';
 import { checkSurplus, guardMethods, variadic } from '../../../common/errors/surplus-arguments.ts';
 import { system } from '../../../common/platform/system.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
-import { sendTraced } from '../../trace-context.ts';
+import { addTrace } from '../../trace-context.ts';
 import {
   assertRequestFields,
   clusterSchema,
@@ -122,7 +122,7 @@ export class FlowProducer {
       return { id, children, index: jobs.push(toJobInput(queue, { ...job, id, after })) - 1 };
     };
     const roots = flows.map((flow, index) => place(flow, getPath(index), 1));
-    const added = await sendTraced(addTrace => this.#backend.add(addTrace(jobs)));
+    const added = await this.#backend.add(addTrace(jobs));
     const toNode = ({ index, children }: Placed): FlowNode => {
       const { type = '', payload: data } = jobs[index] as JobInput;
       const job = toQueuedJob(this.#backend, added[index] as AddedJob, { type, data });

@@ -226,10 +226,15 @@ export class Queue<
       );
     }
     const limits = { concurrency: null, groupConcurrency: null, rate: null, maxJobs: null };
-    // Naming a group rule would fail below feature level 13.
-    const { group_ordered: isOrdered, group_rate: groupRate } = await this.describe();
-    if (isOrdered || groupRate) await this.configure({ groupOrdered: null, groupRate: null });
-    await this.configure({ ...limits, paused: null, keep: null, keepMs: null, defaults: null });
+    const groupRules = { groupOrdered: null, groupRate: null };
+    await this.configure({
+      ...limits,
+      ...groupRules,
+      paused: null,
+      keep: null,
+      keepMs: null,
+      defaults: null,
+    });
   }
 
   /** Requeues all `dead` jobs. `count` is BullMQ's batch size, and does not limit the total. */

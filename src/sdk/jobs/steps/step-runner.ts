@@ -94,9 +94,7 @@ export class StepRunner {
   }
 
   runWait(ref: StepRef, wait: Wait, report: Report): Promise<unknown> {
-    return this.#resolve(ref, async stored => {
-      // Below feature level 15, the first report wins. That should be a message that has arrived.
-      if (stored?.state === 'waiting') await Promise.resolve();
+    return this.#resolve(ref, async () => {
       const pollMs = ref.kind === 'receive' ? receivePollMs : Number.POSITIVE_INFINITY;
       for (;;) {
         const status = await this.#report(report);

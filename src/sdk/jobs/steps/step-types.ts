@@ -83,7 +83,7 @@ export type StepOptions = Pick<JobOptions, 'backoff'> & {
   readonly timeoutMs?: number | undefined;
 };
 
-/** The durable functions in a handler's second argument. They require feature level 14. */
+/** The durable functions in a handler's second argument. */
 export type DurableFunctions = {
   /**
    * Runs a function and stores its result as JSON. Later runs of the handler get the stored result,

@@ -37,7 +37,7 @@ export type HandlerOutcome<Result> =
  */
 export function toStoredResult(result: unknown): unknown {
   const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
-  // Programs for 0.4.0 rely on a lone function, symbol or NaN completing the job without a result.
+  // A lone function, symbol or NaN counts as no result.
   if (typeof result === 'object') convertibleJson(result, 'result');
   return json === undefined ? undefined : JSON.parse(decodeUtf8(json));
 }

@@ -17,7 +17,7 @@ type BatchRules<Request, Result> = {
   /** Estimates the length of a request's user data. */
   measure(request: Request): number;
   /** Returns a request to try instead of one that was refused on its own, if there is one. */
-  simplify?(request: Request, refusal: unknown): Request | undefined;
+  simplify?(request: Request): Request | undefined;
   /** Consecutive requests of one group stay in one batch, if they fit. */
   getGroup?(request: Request): unknown;
 };
@@ -96,15 +96,14 @@ export class ReportBatcher<Request, Result> {
       // Retry individually, so that one invalid request does not fail the others. The backend has
       // already retried an outage, and a second rejection would hide an unknown outcome.
       const isOutage = isTransient(error) && error.code !== 'overloaded';
-      const retries =
-        batch.length > 1 ? batch : batch.flatMap(pending => this.#simplify(pending, error));
+      const retries = batch.length > 1 ? batch : batch.flatMap(pending => this.#simplify(pending));
       if (retries.length === 0 || isOutage) for (const { reject } of batch) reject(error);
       else await Promise.all(retries.map(pending => this.#sendBatch([pending])));
     }
   }
 
-  #simplify(pending: Pending<Request, Result>, refusal: unknown): Pending<Request, Result>[] {
-    const request = this.#rules.simplify?.(pending.request, refusal);
+  #simplify(pending: Pending<Request, Result>): Pending<Request, Result>[] {
+    const request = this.#rules.simplify?.(pending.request);
     return request === undefined ? [] : [{ ...pending, request }];
   }
 }
