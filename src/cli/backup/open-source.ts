@@ -1,10 +1,8 @@
 import { routeRequest } from '../../api/calls/route-request.ts';
-import { RequestProblem } from '../../api/core/problem.ts';
 import type { Source } from '../../backup/source/source.ts';
 import { readBackupLog, recordBackup } from '../../client/cluster/backup-stream.ts';
 import { linkKey } from '../../client/link-key.ts';
 import { decode } from '../../common/codec/codec.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type LogPage, logPageCodec } from '../../formats/log-page.ts';
 import { explainWrongPath } from '../../sdk/http/http-error.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -57,13 +55,7 @@ async function downloadPage(gateway: Gateway, after: number | undefined): Promis
     return decode(logPageCodec, Buffer.concat(chunks));
   } catch (cause) {
     connection.abort();
-    const error = explainWrongPath(gateway.url, cause);
-    if (!(error instanceof RequestProblem && error.code === 'notFound'))
-      throw gateway.addAdvice(error);
-    throw new ClusterError(
-      'level',
-      `${gateway.url} is too old for a continuous backup; upgrade it, or back up to a file`,
-    );
+    throw gateway.addAdvice(explainWrongPath(gateway.url, cause));
   } finally {
     clearTimeout(timer);
   }

@@ -18,7 +18,6 @@ export const recordBackup =
     const { role, leader } = context.host.view();
     if (role !== 'leader') return reply({ refused: notLeaderRefusal(leader) });
     if (await proposeRecord(context, { op: 'auth.recordBackup', maxAgeMs })) return reply({});
-    const detail =
-      'the leader is changing, its disk is full, or the cluster is below feature level 9';
+    const detail = 'the leader is changing, or its disk is full';
     reply({ refused: createRefusal('REFUSAL_TRANSFERRING', detail) });
   };

@@ -91,11 +91,9 @@ async function runFaults(t: ExecutionContext, cluster: TestCluster, seaweed: Sea
     await catchUp();
   };
   let backup = follow();
-  await backup.waitFor(/is too old/);
+  await backup.waitFor(/following/);
   await cluster.kill('client');
   cluster.startGateway();
-  await backup.waitFor(/servers are too old/);
-  // The leader goes last, so that first it sends a base, and a follower the log.
   const oldLeader = await cluster.leader();
   for (const id of [...cluster.ids.filter(id => id !== oldLeader), oldLeader]) await restart(id);
   await until(
@@ -152,7 +150,7 @@ async function readServerLog(directory: string): Promise<Entry[]> {
 }
 
 async function startOldCluster(t: ExecutionContext): Promise<TestCluster> {
-  const { main } = buildRelease('0.6.0');
+  const { main } = buildRelease('0.10.0');
   // A dozen processes start at once, which must not cause elections on a small machine.
   const cluster = await TestCluster.create(t, { timing: 'wan' });
   for (const id of cluster.ids) {
@@ -172,7 +170,7 @@ async function startOldCluster(t: ExecutionContext): Promise<TestCluster> {
   return cluster;
 }
 
-testUnless(missingProgram('weed') ?? missingRelease('0.6.0'))(
+testUnless(missingProgram('weed') ?? missingRelease('0.10.0'))(
   'after an upgrade, kills and an outage of the store, random points restore exactly',
   async t => {
     t.timeout(15 * 60_000);

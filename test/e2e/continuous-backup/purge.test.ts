@@ -15,16 +15,16 @@ import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 
 const current = 'dist/main.js';
+const trim = { stream: 'customers/17' };
 
 type Scenario = {
   /** The program that creates the target, and that uses it again after the purge. */
   readonly program: string;
-  readonly trim: object;
   readonly s3?: { readonly store: ObjectStore; readonly env: object };
 };
 
 /** Erases the first entry of a journal object, and waits until the target forgets it. */
-async function checkPurge(t: ExecutionContext, { program, trim, s3 }: Scenario): Promise<void> {
+async function checkPurge(t: ExecutionContext, { program, s3 }: Scenario): Promise<void> {
   const cluster = await TestCluster.start(t, { count: 1 });
   const store = s3?.store ?? new FolderStore(join(cluster.folder, 'target'));
   const run = (main: string, command: string, ...args: string[]) =>
@@ -67,29 +67,23 @@ async function checkPurge(t: ExecutionContext, { program, trim, s3 }: Scenario):
   }
 }
 
-const trim = { stream: 'customers/17' };
-
 test.serial('a trimmed stream leaves a folder after --keep', t =>
-  checkPurge(t, { program: current, trim }),
+  checkPurge(t, { program: current }),
 );
 
 testUnless(missingProgram('weed'))('a trimmed stream leaves S3 after --keep', async t => {
   const { env } = await Seaweed.create(t);
   await checkPurge(t, {
     program: current,
-    trim,
     s3: { store: new S3Store('s3://bucket/target/', env), env },
   });
 });
 
-for (const release of ['0.7.0', '0.8.0'] as const) {
-  testUnless(missingRelease(release))(
-    `a target of ${release} is purged, and that release then continues and restores it`,
-    async t => {
-      process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(releases[release].featureLevel);
-      t.teardown(() => delete process.env['GOSSIP_RAFT_FEATURE_LEVEL']);
-      const { main } = buildRelease(release);
-      await checkPurge(t, { program: main, trim: release === '0.7.0' ? { before: 2 } : trim });
-    },
-  );
-}
+testUnless(missingRelease('0.10.0'))(
+  'a target of 0.10.0 is purged at a held level, and that release then continues and restores it',
+  async t => {
+    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(releases['0.10.0'].featureLevel);
+    t.teardown(() => delete process.env['GOSSIP_RAFT_FEATURE_LEVEL']);
+    await checkPurge(t, { program: buildRelease('0.10.0').main });
+  },
+);
