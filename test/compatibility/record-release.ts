@@ -11,6 +11,7 @@ import { version } from '../../src/index.ts';
 import { generateSamples } from './encodings.ts';
 import { describeOperationRules } from './operation-rules.ts';
 import { recordData } from './record-data.ts';
+import { recordTarget } from './recorded-target.ts';
 import { ReleaseFiles } from './release-files.ts';
 import { listSurface } from './surface.ts';
 import { extractPackageTypes } from './type-graph.ts';
@@ -28,3 +29,4 @@ release.writeLines(
 );
 release.writeLines('operation-rules.tsv', describeOperationRules(samples, supportedFeatureLevel));
 await recordData(release);
+await recordTarget(release);

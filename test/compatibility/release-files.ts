@@ -6,6 +6,7 @@ import { isPastRelease, releases } from './release-table.ts';
 import type { TypeGraph } from './type-graph.ts';
 
 const releasesDirectory = 'test/compatibility/releases';
+const dataArchive = 'data-directory.json.gz';
 
 const { bin } = JSON.parse(readFileSync('package.json', 'utf8'));
 export const programPath: string = bin['gossip-raft'];
@@ -70,13 +71,13 @@ export class ReleaseFiles {
     this.writeJsonLines('types.jsonl', [exports, ...nodes]);
   }
 
-  packDataDirectory(directory: string, names: readonly string[]): void {
+  packDataDirectory(directory: string, names: readonly string[], archive = dataArchive): void {
     const files = names.map(name => [name, readFileSync(join(directory, name), 'base64')]);
-    writeFileSync(this.path('data-directory.json.gz'), gzipSync(JSON.stringify(files)));
+    writeFileSync(this.path(archive), gzipSync(JSON.stringify(files)));
   }
 
-  unpackDataDirectory(directory: string): void {
-    const json = gunzipSync(readFileSync(this.path('data-directory.json.gz'))).toString();
+  unpackDataDirectory(directory: string, archive = dataArchive): void {
+    const json = gunzipSync(readFileSync(this.path(archive))).toString();
     for (const [name, content] of JSON.parse(json)) {
       mkdirSync(dirname(join(directory, name)), { recursive: true });
       writeFileSync(join(directory, name), content, 'base64');
