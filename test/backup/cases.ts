@@ -20,6 +20,7 @@ import { purgeCases } from './maintenance/purge-cases.ts';
 import { clockCases } from './restore/clock-cases.ts';
 import { holeCases } from './restore/hole-cases.ts';
 import { s3Cases } from './stores/s3-cases.ts';
+import { breakCases } from './write/break-cases.ts';
 import { forkCases } from './write/fork-cases.ts';
 import { silenceCases } from './write/silence-cases.ts';
 
@@ -39,7 +40,6 @@ async function checkRandomHistory(seed: number): Promise<void> {
   await log.backUp();
   for (let round = 0; round < 22; round += 1) {
     log.term += random.below(2);
-    log.isOld = random.below(3) === 0;
     if (random.below(3) === 0)
       log.do({ op: 'journal.trim', before: 1 + random.below(log.journal.lastSeq + 1) });
     log.store.failsFrom = log.store.requestCount + random.below(30);
@@ -58,6 +58,7 @@ async function checkRandomHistory(seed: number): Promise<void> {
 export const continuousBackupCases: readonly Case[] = [
   ...clockCases,
   ...forkCases,
+  ...breakCases,
   ...damageCases,
   ...holeCases,
   ...purgeCases,
@@ -78,12 +79,10 @@ export const continuousBackupCases: readonly Case[] = [
     },
   },
   {
-    title: 'a base uploads only new journal entries, also from a server that sends them all',
+    title: 'a base uploads only new journal entries',
     async run() {
-      for (const isOld of [false, true]) {
-        const { journal } = await (await createHistory(isOld)).readCatalog();
-        assert.equal(listIntervals(journal), '1-4 5-12');
-      }
+      const { journal } = await (await createHistory()).readCatalog();
+      assert.equal(listIntervals(journal), '1-4 5-12');
     },
   },
   {

@@ -8,7 +8,11 @@ import { type ObjectStore, StoreError } from '../../src/backup/stores/store.ts';
 import { Catalog } from '../../src/backup/target/catalog.ts';
 import { objectTargetBytes } from '../../src/backup/target/objects.ts';
 import { followCluster } from '../../src/backup/write/follow.ts';
-import { updateTarget, type WriterOptions } from '../../src/backup/write/target-writer.ts';
+import {
+  TargetWriter,
+  updateTarget,
+  type WriterOptions,
+} from '../../src/backup/write/target-writer.ts';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { runToEnd } from '../../src/common/steps.ts';
 import type { Position } from '../../src/common/types.ts';
@@ -121,8 +125,6 @@ export class BackedUpLog extends LogHarness implements Source {
   compactedIndex = 0;
   recordCount = 0;
   pullCount = 0;
-  /** Whether a base has the whole journal, as from a server of 0.6.0. */
-  isOld = false;
   /** The oldest entry in the archive of the server that sends a base. */
   archiveFirstSeq = 1;
   #batches: ArchivedBatch[] = [];
@@ -179,7 +181,7 @@ export class BackedUpLog extends LogHarness implements Source {
       }));
       const json = JSON.stringify(objects);
       this.#objects.push(...objects);
-      const [batchId, data] = [`${firstSeq}`, Buffer.from(json)];
+      const [batchId, data] = [`${firstSeq}.${this.#rollbackCount}`, Buffer.from(json)];
       this.do(
         putKey(`k${firstSeq % 5}`, `${firstSeq}`),
         stream === undefined
@@ -292,10 +294,10 @@ export class BackedUpLog extends LogHarness implements Source {
   }
 
   readBase: Source['readBase'] = (fromSeq, save) => {
-    const { clusterId, index, term, wallMs, isOld, journal } = this;
+    const { clusterId, index, term, wallMs, journal } = this;
     const { lastSeq } = journal;
     const retainedSeq = Math.max(journal.firstSeq, this.archiveFirstSeq);
-    const firstSeq = Math.max(retainedSeq, isOld ? 1 : Math.min(fromSeq, lastSeq + 1));
+    const firstSeq = Math.max(retainedSeq, Math.min(fromSeq, lastSeq + 1));
     const records = captureState(this.state);
     const batches = this.#batches.filter(batch => batch.firstSeq + batch.count > firstSeq);
     async function* listBatches(): AsyncGenerator<ArchivedBatch> {
@@ -312,7 +314,7 @@ export class BackedUpLog extends LogHarness implements Source {
       keys: 0,
       firstSeq,
       lastSeq,
-      firstRetainedSeq: isOld ? undefined : retainedSeq,
+      firstRetainedSeq: retainedSeq,
       madeAt: new Date(wallMs).toISOString(),
     };
     return save({ header, items: listItems() });
@@ -327,6 +329,12 @@ export class BackedUpLog extends LogHarness implements Source {
 
   backUp(keepMs?: number, journalObjectBytes = objectTargetBytes) {
     return updateTarget({ ...this.options, keepMs, journalObjectBytes });
+  }
+
+  /** Copies the log, and then stores a base, although none is due. */
+  async addBase(): Promise<void> {
+    await this.backUp();
+    await new TargetWriter(this.options, this.clusterId).maintain(this.index + 1);
   }
 
   readCatalog(): Promise<Catalog> {
@@ -354,9 +362,8 @@ export class BackedUpLog extends LogHarness implements Source {
 }
 
 /** Returns a log with bases at entries 4 and 8, and segments of two entries from 5 to 12. */
-export async function createHistory(isOld = false): Promise<BackedUpLog> {
+export async function createHistory(): Promise<BackedUpLog> {
   const log = new BackedUpLog();
-  log.isOld = isOld;
   for (const pauseMs of [0, 0, dayMs, 0, 0]) {
     log.wallMs += pauseMs;
     await log.write(2).backUp();

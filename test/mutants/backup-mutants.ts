@@ -150,11 +150,15 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'continuous backup: the journal of another history is reused',
-    inFile('backup/write/history-guard.ts', '(digests.get(seq) ?? digest) !== digest', 'false'),
+    inFile('backup/write/compare-journal.ts', 'digest !== entry.digest', 'false'),
   ),
   mutant(
     'continuous backup: the journal of an interrupted base is trusted',
-    inFile('backup/write/history-guard.ts', ' && isCovered', ''),
+    inFile(
+      'backup/write/compare-journal.ts',
+      'subject = isCovered',
+      'subject = isCovered || this.#task.isLogShared',
+    ),
   ),
   mutant(
     'continuous backup: a compacted log is continued without a comparison',

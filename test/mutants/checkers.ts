@@ -37,6 +37,7 @@ export const realTimeSuites: readonly Suite[] = [
 ];
 
 const suitesByModule: Readonly<Record<string, readonly Suite[]>> = {
+  backup: ['host'],
   cli: ['host'],
   consensus: ['core'],
   transport: ['core'],

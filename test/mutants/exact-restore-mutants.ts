@@ -27,7 +27,11 @@ export const exactRestoreMutants: readonly Mutant[] = [
   ),
   mutant(
     'exact restore: a base relies on the objects of later states',
-    inFile('backup/write/store-base.ts', 'intact.listJournal(index)', 'intact.journal'),
+    inFile(
+      'backup/write/compare-journal.ts',
+      'header.position.index < this.#lastStateIndex',
+      'false',
+    ),
   ),
   mutant(
     'exact restore: a restore does not check unnamed holes',
@@ -135,6 +139,30 @@ export const exactRestoreMutants: readonly Mutant[] = [
   ),
   mutant(
     'exact restore: a base reuses the holes of a discarded trim',
-    inFile('backup/write/history-guard.ts', "verdict === 'unknown' && ", 'false && '),
+    inFile('backup/write/compare-journal.ts', '!this.#task.isLogShared && ', 'false && '),
+  ),
+  mutant(
+    'exact restore: a base reuses the holes of a discarded, interrupted base',
+    inFile('backup/write/compare-journal.ts', 'return isFilled;', 'return false;'),
+  ),
+  mutant(
+    'exact restore: an entry that cannot be compared counts as equal',
+    inFile('backup/write/compare-journal.ts', 'fromSeq > this.#lastSeq', 'true'),
+  ),
+  mutant(
+    'exact restore: a base uses the objects that a break has superseded',
+    inFile('backup/target/catalog.ts', ' && baseIndex <= last', ''),
+  ),
+  mutant(
+    'exact restore: the objects after a break name no state',
+    inFile(
+      'backup/write/store-base.ts',
+      'Math.max(this.#numbers.stateIndex, breakIndex)',
+      'this.#numbers.stateIndex',
+    ),
+  ),
+  mutant(
+    'exact restore: a verification passes a concealed rollback',
+    inFile('backup/restore/concealed-rollback.ts', 'rows.length > 0', 'false'),
   ),
 ];

@@ -1,4 +1,4 @@
-import type { Base, Catalog } from '../target/catalog.ts';
+import { type Base, type Catalog, overlaps } from '../target/catalog.ts';
 import type { Inspector } from '../target/inspector.ts';
 import { readContent, writeContent } from '../target/journal-object.ts';
 import type { ObjectWriter } from '../target/objects.ts';
@@ -22,9 +22,9 @@ export async function backdateReplacements(
   let newest: HiddenEntries | undefined;
   for (const base of catalog.listedBases.filter(base => base.index < index)) {
     const lost = catalog.listLostEntries(base);
-    const needed = [...pending].filter(object =>
-      lost.some(({ first, last }) => first <= object.last && last >= object.first),
-    );
+    const needed = catalog
+      .listHistory(base.index)
+      .filter(object => pending.has(object) && lost.some(span => overlaps(span, object)));
     if (needed.length === 0) continue;
     newest ??= await load(replacer);
     const earlier = await load(base);

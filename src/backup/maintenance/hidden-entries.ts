@@ -71,6 +71,11 @@ export class HiddenEntries {
     return new HiddenEntries(builder.finish());
   }
 
+  /** Every entry before this one is hidden. */
+  get firstSeq(): number {
+    return this.#journal.firstSeq;
+  }
+
   /** Returns the number of hidden entries, which are always at the start of a batch. */
   count(batch: ArchivedBatch): number {
     if (isHole(batch)) return 0;

@@ -69,7 +69,9 @@ class Purge {
   async run(): Promise<void> {
     const { writer } = this.#task;
     const isResumed = this.#catalog.purge === this.#state;
-    let objects = this.#catalog.journal.filter(({ first }) => first <= this.#base.lastSeq);
+    let objects = this.#catalog
+      .listHistory(this.#base.index)
+      .filter(({ first }) => first <= this.#base.lastSeq);
     const recorded = await this.#selectRecorded(objects);
     if (isResumed && recorded.length === objects.length) return;
     const hidden = await this.#load(this.#state);
@@ -128,9 +130,13 @@ class Purge {
     return [...remaining];
   }
 
-  /** An object of a later state cannot stand in for one that the oldest base uses. */
+  /**
+   * An object of a later state cannot stand in for one that the oldest base uses, nor a superseded
+   * one for one that the newest base uses.
+   */
   #findCovers(objects: readonly JournalObject[]): Map<JournalObject, JournalObject[]> {
-    return findCovers(objects.filter(({ stateIndex }) => stateIndex <= this.#base.index));
+    const current = objects.filter(object => !this.#catalog.isSuperseded(object));
+    return findCovers(current.filter(({ stateIndex }) => stateIndex <= this.#base.index));
   }
 
   /** Rewrites the objects that have hidden entries. Returns all that now have none. */

@@ -13,6 +13,7 @@ import { removeTrimmed } from '../../host/journal/trimmed-entries.ts';
 import { getAuthState } from '../../machines/auth/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { getState } from '../../machines/contract/draft.ts';
+import type { BatchTable } from '../../machines/journal/batch-table.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { keysSlot } from '../../machines/kv/state.ts';
@@ -91,6 +92,11 @@ export class Replay {
     } finally {
       requireSupportedLevel(store.name + base.key, builder.level);
     }
+  }
+
+  /** The recent batches, as of the point that the replay has reached. */
+  get batches(): BatchTable {
+    return getJournalState(this.#state).byBatchId;
   }
 
   /** Returns undefined if the state is known to differ from the servers', in its invitations. */

@@ -11,6 +11,7 @@ import {
   type Interval,
   type JournalObject,
   listGaps,
+  overlaps,
 } from '../target/catalog.ts';
 import { decodeBatches } from '../target/journal-object.ts';
 import { readObjects } from '../target/objects.ts';
@@ -41,7 +42,7 @@ export class StoredJournal {
     const { catalog, base, state } = input;
     this.#input = input;
     this.#point = getJournalState(state);
-    this.#usable = catalog.listJournal(state.appliedIndex);
+    this.#usable = catalog.listJournal(base.index, state.appliedIndex);
     // The server that sent the base may have lost its oldest entries, which other bases have stored.
     const { firstSeq, expiredBefore } = this.#point;
     const recordsExpiry = state.level >= featureLevels.streamTrims;
@@ -109,10 +110,8 @@ export class StoredJournal {
 
   /** Reads the entries that the objects of later states still have. Their holes count as lost. */
   async *#readRemains(gap: Interval): AsyncGenerator<ArchivedBatch> {
-    const { store, catalog } = this.#input;
-    const objects = catalog.journal.filter(
-      ({ first, last }) => first <= gap.last && last >= gap.first,
-    );
+    const { store, catalog, base } = this.#input;
+    const objects = catalog.listHistory(base.index).filter(object => overlaps(object, gap));
     for await (const items of readObjects(store, objects))
       yield* decodeBatches(items).filter(batch => !isHole(batch) && batch.firstSeq <= gap.last);
   }

@@ -4,6 +4,7 @@ import { StoreError } from '../stores/store.ts';
 import { type Base, Catalog, type RestorableRange } from '../target/catalog.ts';
 import { decodeBatches } from '../target/journal-object.ts';
 import { concurrentRequestsMax, DamagedObjectError, readObject } from '../target/objects.ts';
+import { RollbackFinder } from './concealed-rollback.ts';
 import type { ReaderOptions } from './read-point.ts';
 import { Replay } from './replay.ts';
 import { listHoleEdges } from './unnamed-holes.ts';
@@ -44,8 +45,10 @@ const listBaseKeys = ({ bases }: Catalog): string => bases.map(({ key }) => key)
 async function verifyListing(options: ReaderOptions, listed: Catalog) {
   const problems: string[] = [];
   const damagedKeys = new Set<string>();
-  // A fork object works by its key alone, and removing it as damaged would end the refusal.
-  const objects = listed.objects.filter(({ kind, isPartial }) => !isPartial && kind !== 'fork');
+  // A fork and a break work by their keys alone, and removing one as damaged would end its effect.
+  const objects = listed.objects.filter(
+    ({ kind, isPartial }) => !isPartial && kind !== 'fork' && kind !== 'break',
+  );
   const unnamedHoles = new Map<string, number[]>();
   await pLimit(concurrentRequestsMax).map(objects, async object => {
     try {
@@ -72,14 +75,23 @@ async function verifyListing(options: ReaderOptions, listed: Catalog) {
       if (journal.findShownEntry(edges) !== undefined)
         stateIndexes.set(key, Math.max(index + 1, stateIndexes.get(key) ?? 0));
   };
+  const rollbacks = new RollbackFinder(intact);
   for (const range of intact.ranges) {
-    await replayRange(options, intact, range, checkJournal).catch(error => {
+    const checkBase = (replay: Replay, base: Base): void => {
+      checkJournal(replay, base);
+      rollbacks.add(range, base, replay.batches);
+    };
+    await replayRange(options, intact, range, checkBase).catch(error => {
       if (!(error instanceof StartupError) || error instanceof StoreError) throw error;
       problems.push(error.message);
     });
   }
   const catalog = intact.withStateIndexes(stateIndexes);
-  return { catalog, problems: problems.concat(catalog.listLosses()), warnings };
+  return {
+    catalog: catalog.without(rollbacks.mixedBaseKeys),
+    problems: problems.concat(rollbacks.problems, catalog.listLosses()),
+    warnings,
+  };
 }
 
 /** Checks that each base and the log lead to the next base. It goes backwards, to hold one state. */

@@ -3,6 +3,7 @@ import { type BackupObject, type ObjectKind, parseObject } from './objects.ts';
 
 export type Base = BackupObject<'base'>;
 export type JournalObject = BackupObject<'journal'>;
+export type Break = Interval & { readonly index: number };
 export type Interval = { readonly first: number; readonly last: number };
 
 /** Consecutive log indexes, each of which can be restored. `term` is that of the last one. */
@@ -26,6 +27,8 @@ export class Catalog {
   /** Of the objects that start together, the shortest comes first, and then the latest state. */
   readonly journal: readonly JournalObject[];
   readonly summaries: readonly BackupObject<'summary'>[];
+  /** Oldest first. */
+  readonly breaks: readonly Break[];
   readonly fork: BackupObject<'fork'> | undefined;
   /** The newest purge. The journal objects no longer serve the bases before it. */
   readonly purge: BackupObject<'purge'> | undefined;
@@ -37,6 +40,8 @@ export class Catalog {
   readonly ranges: readonly RestorableRange[];
   readonly #stateParts: readonly BackupObject<'state'>[];
   readonly #allowsJournalLoss: boolean;
+  /** The log indexes of the bases that the breaks allow to use each journal object. */
+  readonly #users: ReadonlyMap<BackupObject, Interval>;
 
   constructor(folder: string, objects: readonly BackupObject[], allowsJournalLoss = false) {
     this.#allowsJournalLoss = allowsJournalLoss;
@@ -48,6 +53,8 @@ export class Catalog {
     );
     this.#stateParts = this.#select('state').sort((a, b) => a.part - b.part);
     this.summaries = this.#select('summary');
+    this.breaks = this.#select('break');
+    this.#users = new Map(this.journal.map(object => [object, findUsers(object, this.breaks)]));
     this.fork = this.#select('fork').at(-1);
     this.purge = this.#select('purge').at(-1);
     const purgedIndex = this.purge?.index ?? 0;
@@ -116,14 +123,31 @@ export class Catalog {
     return (segment ?? this.listedBases.find(base => base.index === index))?.term;
   }
 
-  /** Lists the journal objects that a point can use. The others may lack entries that it shows. */
-  listJournal(index: number): JournalObject[] {
-    return this.journal.filter(({ stateIndex }) => stateIndex <= index);
+  /**
+   * Lists the journal objects that the point at `index` can use, if it is replayed from the base at
+   * `baseIndex`. The others may lack entries that it shows, or be of another history.
+   */
+  listJournal(baseIndex: number, index = baseIndex): JournalObject[] {
+    return this.listHistory(baseIndex).filter(({ stateIndex }) => stateIndex <= index);
+  }
+
+  /** Lists the journal objects that no break separates from the base at `baseIndex`. */
+  listHistory(baseIndex: number): JournalObject[] {
+    return this.journal.filter(object => {
+      const { first = 0, last = 0 } = this.#users.get(object) ?? {};
+      return first <= baseIndex && baseIndex <= last;
+    });
+  }
+
+  /** Whether a break has ended the use of a journal object, for the bases from `baseIndex` on. */
+  isSuperseded(object: BackupObject, baseIndex = Infinity): boolean {
+    return (this.#users.get(object)?.last ?? Infinity) < baseIndex;
   }
 
   /** Lists the entries of a base that no journal object holds for the point at `index`. */
   listLostEntries(base: Base, index = base.index): Interval[] {
-    return listGaps(this.listJournal(index), { first: base.firstSeq, last: base.lastSeq });
+    const span = { first: base.firstSeq, last: base.lastSeq };
+    return listGaps(this.listJournal(base.index, index), span);
   }
 
   listStateParts({ index, id }: Pick<Base, 'index' | 'id'>): BackupObject<'state'>[] {
@@ -135,7 +159,7 @@ export class Catalog {
     // A base's key is never named: the object is intact, and a user might delete it.
     const losses = this.listedBases.flatMap(base =>
       this.#hasState(base)
-        ? this.listLostEntries(base).map(lost => this.#describeLostEntries(lost))
+        ? this.listLostEntries(base).map(lost => this.#describeLostEntries(base, lost))
         : [`a part of the state at log entry ${base.index} is missing`],
     );
     const bases = this.listedBases.map(({ index }) => index);
@@ -163,8 +187,12 @@ export class Catalog {
   listExpired(oldest: Base): BackupObject[] {
     const keptBases = this.listedBases.filter(({ index }) => index >= oldest.index);
     const firstKeptSeq = keptBases.reduce((seq, base) => Math.min(seq, base.firstSeq), Infinity);
+    const lastUsers = new Set([...this.#users.values()].map(({ last }) => last));
     return this.objects.filter(object => {
-      if (object.kind === 'journal') return object.last < firstKeptSeq;
+      if (object.kind === 'journal')
+        return object.last < firstKeptSeq || this.isSuperseded(object, oldest.index);
+      // A break outlasts the objects that it supersedes, or they would return to use.
+      if (object.kind === 'break' && lastUsers.has(object.index - 1)) return false;
       // The next purge compares its base with that of the last one, and then deletes these.
       if (isPurgeInput(object) && object.index === this.purge?.index) return false;
       return object.kind === 'log' ? object.last <= oldest.index : object.index < oldest.index;
@@ -177,9 +205,9 @@ export class Catalog {
     ) as BackupObject<Kind>[];
   }
 
-  #describeLostEntries({ first, last }: Interval): string {
+  #describeLostEntries(base: Base, { first, last }: Interval): string {
     const subject = `journal entries ${first} to ${last}`;
-    return findMissing(this.journal, first) > last
+    return findMissing(this.listHistory(base.index), first) > last
       ? `${subject} are stored only as they were after a later trim`
       : `${subject} are missing`;
   }
@@ -206,6 +234,17 @@ export class Catalog {
     return ranges;
   }
 }
+
+function findUsers(object: JournalObject, breaks: readonly Break[]): Interval {
+  const indexes = breaks.filter(each => overlaps(each, object)).map(({ index }) => index);
+  return {
+    first: indexes.findLast(index => index <= object.stateIndex) ?? 0,
+    last: (indexes.find(index => index > object.stateIndex) ?? Infinity) - 1,
+  };
+}
+
+export const overlaps = (a: Interval, b: Interval): boolean =>
+  a.first <= b.last && a.last >= b.first;
 
 export const isPurgeInput = (object: BackupObject): object is BackupObject<'purge' | 'state'> =>
   object.kind === 'purge' || object.kind === 'state';

@@ -55,6 +55,12 @@ const kinds = {
       max: Number.MAX_SAFE_INTEGER,
     }),
   },
+  /**
+   * Records that the cluster at log index `index` could not be shown to have the stored journal
+   * entries from `first` to `last`. The bases from that index on use only those of these entries'
+   * objects whose `stateIndex` is at least that, and the earlier bases only the others.
+   */
+  break: { numbers: ['index', 'first', 'last'], codec: fields({}) },
   /** Records that a cluster with this ID contradicted the target, which ended at `index`. */
   fork: { numbers: ['index'], codec: fields({}) },
 } as const;

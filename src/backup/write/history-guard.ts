@@ -1,18 +1,23 @@
-import { asBuffer } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { decodeBatch, isHole } from '../../formats/journal-batch.ts';
 import type { LogPage } from '../../formats/log-page.ts';
-import { HiddenEntries, ignoreNewerState } from '../maintenance/hidden-entries.ts';
 import type { Source } from '../source/source.ts';
-import { digestEntry, requireCluster, summarizeCluster } from '../source/summary.ts';
+import { requireCluster } from '../source/summary.ts';
 import type { Catalog } from '../target/catalog.ts';
 import type { Inspector } from '../target/inspector.ts';
 import type { ObjectWriter } from '../target/objects.ts';
 import { isSameEntry, type StoredEntry } from '../target/stored-entry.ts';
+import { compareJournal } from './compare-journal.ts';
 import { compareStates, type Verdict } from './compare-states.ts';
 
 /** Thrown if the cluster contradicts the target. Continuing would mix two histories. */
 export class ForkedLogError extends StartupError {}
+
+export type Proof = {
+  /** Whether the cluster's log is known to continue the last stored entry. */
+  readonly isLogShared: boolean;
+  /** If set, a new base must not use the stored journal entries from this one on. */
+  readonly unprovenSeq: number | undefined;
+};
 
 /** How many no-ops a comparison passes on its way back to a command. */
 const noopsMax = 32;
@@ -33,24 +38,24 @@ export class HistoryGuard {
     this.#inspector = inspector;
   }
 
-  /**
-   * Throws a ForkedLogError unless a new base may use the stored objects. Returns whether the
-   * cluster's log is also known to continue the last stored entry.
-   */
-  async check(catalog: Catalog): Promise<boolean> {
-    const { lastIndex, fork, journal, bases } = catalog;
+  /** Throws a ForkedLogError if the cluster contradicts the target. */
+  async check(catalog: Catalog): Promise<Proof> {
+    const { lastIndex, fork } = catalog;
     const verdict = await this.compareLog(catalog, lastIndex);
     if (verdict === 'different') return this.#refuse(catalog, `log entry ${lastIndex}`);
     // The original cluster can prove itself, so that a copy of it cannot end its backup.
     if (fork !== undefined && (verdict !== 'same' || lastIndex < fork.index))
       return this.#refuse(catalog, `log entry ${fork.index}`);
-    // An interrupted base leaves journal objects that are newer than the stored log.
-    const isCovered = journal.every(({ last }) => last <= (bases.at(-1)?.lastSeq ?? 0));
-    const seq = verdict === 'same' && isCovered ? undefined : await this.#findOtherEntry(catalog);
-    if (seq !== undefined) return this.#refuse(catalog, `journal entry ${seq}`);
-    if (verdict === 'unknown' && (await this.#findsUndoneTrim(catalog).catch(ignoreNewerState)))
-      return this.#refuse(catalog, 'journal trim');
-    return verdict === 'same';
+    const isLogShared = verdict === 'same';
+    const journal = await compareJournal({
+      source: this.#source,
+      inspector: this.#inspector,
+      clusterId: this.#writer.clusterId,
+      catalog,
+      isLogShared,
+    });
+    if (journal.type === 'different') return this.#refuse(catalog, journal.subject);
+    return { isLogShared, unprovenSeq: journal.type === 'unknown' ? journal.fromSeq : undefined };
   }
 
   /** Compares the logs up to `index`, at which a segment or a base must end. */
@@ -87,38 +92,6 @@ export class HistoryGuard {
     if (stored !== undefined) return isSameEntry(stored, entry) ? 'same' : 'different';
     if (wallMs > segment.toMs) return 'different';
     return wallMs === segment.toMs ? 'same' : 'unknown';
-  }
-
-  /** Compares the newest stored journal entries. Returns one that the cluster has never had. */
-  async #findOtherEntry({ journal, summaries }: Catalog): Promise<number | undefined> {
-    // The summary still tells if the object is lost, whose replacement older bases would use too.
-    const summary = summaries.findLast(({ seq }) => seq > 0);
-    const stored: { seq: number; digest: number }[] = summary ? [summary] : [];
-    const newer = journal.filter(({ last }) => last > (summary?.seq ?? 0));
-    for (const object of newer.sort((a, b) => b.last - a.last)) {
-      const item = (await this.#inspector.read(object))?.at(-1);
-      const seq = object.last;
-      const batch = item && decodeBatch(asBuffer(item));
-      if (batch && !isHole(batch)) stored.push({ seq, digest: digestEntry(batch, seq) });
-      if (!this.#inspector.damagedKeys.has(object.key)) break;
-    }
-    if (stored.length === 0) return undefined;
-    const seqs = stored.map(({ seq }) => seq);
-    const { header, digests } = await summarizeCluster(this.#source, this.#writer.clusterId, seqs);
-    return stored.find(
-      ({ seq, digest }) => seq > header.lastSeq || (digests.get(seq) ?? digest) !== digest,
-    )?.seq;
-  }
-
-  /** Whether the cluster shows entries that the newest base hides, and that an object may lack. */
-  async #findsUndoneTrim(catalog: Catalog): Promise<boolean> {
-    const objects = catalog.journal.filter(({ stateIndex }) => stateIndex > 0);
-    const base = catalog.listedBases.at(-1);
-    const stored =
-      base && objects.length > 0 && (await HiddenEntries.load(this.#inspector, catalog, base));
-    if (!stored) return false;
-    const present = await HiddenEntries.download(this.#source, this.#writer.clusterId);
-    return (await stored.selectUnchanged(present, objects)).length < objects.length;
   }
 
   /** Stores the refusal, because the cluster's next compaction deletes the evidence. */

@@ -7,8 +7,14 @@ import { initialClock } from '../../machines/runtime/apply/log-clock.ts';
 import type { DecodedBackup } from '../../storage/snapshot/backup-file.ts';
 import type { Source } from '../source/source.ts';
 import { digestEntry, readStateHeader, requireCluster } from '../source/summary.ts';
-import type { ListedObject } from '../stores/store.ts';
-import { type Catalog, findMissing, type Interval } from '../target/catalog.ts';
+import { type ListedObject, StoreError } from '../stores/store.ts';
+import {
+  type Break,
+  type Catalog,
+  findMissing,
+  type Interval,
+  overlaps,
+} from '../target/catalog.ts';
 import { type ObjectWriter, objectTargetBytes } from '../target/objects.ts';
 import type { LogStart } from './log-buffer.ts';
 
@@ -18,6 +24,8 @@ type BaseTask = {
   readonly catalog: Catalog;
   /** The objects to replace. */
   readonly unusableKeys: ReadonlySet<string>;
+  /** The first stored journal entry that may be of another history, if any. */
+  readonly unprovenSeq: number | undefined;
   /** Where this base's check of the journal objects ended. */
   readonly checkedSeq: number;
   readonly signal: AbortSignal;
@@ -29,29 +37,59 @@ type BaseTask = {
 export async function storeBase(task: BaseTask): Promise<number> {
   const { source, writer } = task;
   const intact = task.catalog.without(task.unusableKeys);
+  const unproven = findUnproven(task);
   // The summary needs the last journal entry, even if that is stored.
-  let fromSeq: number | undefined = intact.journal.at(-1)?.last ?? 1;
+  let fromSeq: number | undefined = unproven?.first ?? intact.journal.at(-1)?.last ?? 1;
   let index = 0;
   const save = async (backup: DecodedBackup): Promise<void> => {
     const { position, firstSeq, firstRetainedSeq = firstSeq } = backup.header;
     requireCluster(backup.header, writer.clusterId);
     index = position.index;
-    const stored = intact.listJournal(index);
+    const stored = intact
+      .listJournal(index)
+      .filter(({ last }) => last < (unproven?.first ?? Infinity));
     // An object may be lost, or this leader may retain more of the journal than the last one.
     fromSeq = findMissing(stored, firstRetainedSeq);
     if (fromSeq < firstSeq) return;
-    await upload(task, backup, new JournalUpload(task, stored));
+    const added = unproven && { ...unproven, index };
+    await upload(task, backup, new JournalUpload(task, { index, stored, added }), added);
     fromSeq = undefined;
   };
   while (fromSeq !== undefined) await source.readBase(fromSeq, save);
   return index;
 }
 
+/** Starts where no object is cut in two, because a purge may delete the parts of a merged one. */
+function findUnproven({ catalog, unprovenSeq }: BaseTask): Interval | undefined {
+  if (unprovenSeq === undefined) return undefined;
+  let [first, last] = [unprovenSeq, catalog.listedBases.at(-1)?.lastSeq ?? 0];
+  for (const object of catalog.listHistory(Infinity).sort((a, b) => b.last - a.last)) {
+    if (object.last >= first) first = Math.min(first, object.first);
+    last = Math.max(last, object.last);
+  }
+  return { first, last };
+}
+
+/** The break precedes its objects, so that no later comparison takes them for a proof of the old ones. */
+async function storeBreak({ writer, catalog }: BaseTask, added: Break): Promise<void> {
+  // An attempt at the same index has left these, which the break would not supersede.
+  const keys = catalog.journal
+    .filter(object => object.stateIndex === added.index && overlaps(object, added))
+    .map(({ key }) => key);
+  // Credentials need not allow a deletion, and such an attempt is nearly always the cluster's own.
+  await removeAll(writer, keys).catch(error => {
+    if (!(error instanceof StoreError) || error.isTransient) throw error;
+  });
+  await writer.write('break', added, {});
+}
+
 async function upload(
-  { writer, signal, checkedSeq, onStart }: BaseTask,
+  task: BaseTask,
   { header, items }: DecodedBackup,
   journal: JournalUpload,
+  added: Break | undefined,
 ): Promise<void> {
+  const { writer, signal, checkedSeq, onStart } = task;
   const { clusterName, position, lastSeq, firstRetainedSeq: firstSeq = header.firstSeq } = header;
   const identity = { index: position.index, id: randomInt(2 ** 47) };
   const state = new ItemPacker(objectTargetBytes, (records, part) =>
@@ -70,6 +108,7 @@ async function upload(
         // Below this level, a rollback is possible to a release that ignores such objects.
         if (stateHeader.level >= featureLevels.journalObjectStates) stateIndex = position.index;
         onStart({ ...position, wallMs: clock.wallMs });
+        if (added !== undefined) await storeBreak(task, added);
       }
       await (item.type === 'record' ? state.add(item.bytes) : journal.add(item.batch, stateIndex));
     }
@@ -95,6 +134,15 @@ async function removeAll({ store }: ObjectWriter, keys: readonly string[]): Prom
   for (const key of keys) await store.remove(key);
 }
 
+type JournalPlan = {
+  /** The log index of the base. */
+  readonly index: number;
+  /** The objects that the base uses as they are. */
+  readonly stored: readonly Interval[];
+  /** The break that the base adds. */
+  readonly added: Break | undefined;
+};
+
 /** Uploads the batches that no intact object holds. */
 class JournalUpload {
   readonly #stored: readonly Interval[];
@@ -106,12 +154,19 @@ class JournalUpload {
   #missingSeq = 0;
   #lastBatch: ArchivedBatch | undefined;
 
-  constructor({ writer, catalog }: BaseTask, stored: readonly Interval[]) {
+  constructor({ writer, catalog }: BaseTask, { index, stored, added }: JournalPlan) {
     this.#stored = stored;
-    this.#packer = new ItemPacker(writer.journalObjectBytes, batches =>
-      writer.write('journal', this.#numbers, batches),
-    );
-    this.#boundaries = new Set(catalog.journal.flatMap(({ first, last }) => [first - 1, last]));
+    const breaks = catalog.breaks.filter(each => each.index <= index).concat(added ?? []);
+    this.#packer = new ItemPacker(writer.journalObjectBytes, batches => {
+      const breakIndex = breaks.findLast(each => overlaps(each, this.#numbers))?.index ?? 0;
+      const stateIndex = Math.max(this.#numbers.stateIndex, breakIndex);
+      return writer.write('journal', { ...this.#numbers, stateIndex }, batches);
+    });
+    const kept = catalog.listHistory(index).filter(({ last }) => last < (added?.first ?? Infinity));
+    this.#boundaries = new Set([
+      ...kept.flatMap(({ first, last }) => [first - 1, last]),
+      ...breaks.map(({ first }) => first - 1),
+    ]);
     this.#sortedBoundaries = [...this.#boundaries].sort((a, b) => a - b);
   }
 

@@ -15,7 +15,7 @@ import {
 } from '../target/catalog.ts';
 import { Inspector } from '../target/inspector.ts';
 import { ObjectWriter } from '../target/objects.ts';
-import { HistoryGuard } from './history-guard.ts';
+import { HistoryGuard, type Proof } from './history-guard.ts';
 import { LogBuffer, type LogStart } from './log-buffer.ts';
 import { storeBase } from './store-base.ts';
 
@@ -70,8 +70,9 @@ export class TargetWriter {
   async resume(onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {
     const catalog = await this.#readCatalog();
     if (catalog.objects.length === 0) await this.#refuseClusterFolder();
-    const buffer = await this.#continueLog(catalog);
-    if (buffer === undefined) return this.#storeBase(catalog, onBuffer);
+    const proof = await this.#guard.check(catalog);
+    const buffer = await this.#continueLog(catalog, proof);
+    if (buffer === undefined) return this.#storeBase(catalog, proof, onBuffer);
     if (onBuffer === undefined) return buffer;
     onBuffer(buffer);
     // A running backup must not reset the backup age before the target can be restored.
@@ -89,8 +90,8 @@ export class TargetWriter {
         `log entry ${storedIndex} cannot be restored without a new base: objects are missing`,
       );
     else if (!this.#isBaseDue(catalog)) return this.#applyKeep(catalog);
-    await this.#guard.check(catalog);
-    await this.#storeBase(catalog).catch(async error => {
+    const proof = await this.#guard.check(catalog);
+    await this.#storeBase(catalog, proof).catch(async error => {
       // The target may be full.
       if (error instanceof StoreError && !error.isTransient) await this.makeRoom();
       throw error;
@@ -152,12 +153,11 @@ export class TargetWriter {
     throw new StoreError(`${store.name} is the folder of one cluster; back up to ${parent}`, false);
   }
 
-  async #continueLog(listed: Catalog): Promise<LogBuffer | undefined> {
-    const isEndShared = await this.#guard.check(listed);
+  async #continueLog(listed: Catalog, { isLogShared }: Proof): Promise<LogBuffer | undefined> {
     const continueRange = async ({ last: index, term, wallMs }: RestorableRange) => {
       const isShared =
         index === listed.lastIndex
-          ? isEndShared
+          ? isLogShared
           : (await this.#guard.compareLog(listed, index)) === 'same';
       const buffer = new LogBuffer(this.objects, { index, term, wallMs });
       return isShared && buffer.add(await this.#options.source.readLog(index)) ? buffer : undefined;
@@ -179,7 +179,11 @@ export class TargetWriter {
     return (await continueRange(previous)) ?? buffer;
   }
 
-  async #storeBase(listed: Catalog, onBuffer?: (buffer: LogBuffer) => void): Promise<LogBuffer> {
+  async #storeBase(
+    listed: Catalog,
+    { unprovenSeq }: Proof,
+    onBuffer?: (buffer: LogBuffer) => void,
+  ): Promise<LogBuffer> {
     const { source, signal, report, keepMs } = this.#options;
     if (keepMs !== undefined) await this.#prune(listed, keepMs).catch(this.#reportStoreError);
     let catalog = keepMs === undefined ? listed : await this.#readCatalog();
@@ -193,11 +197,17 @@ export class TargetWriter {
       buffer = new LogBuffer(this.objects, position);
       onBuffer?.(buffer);
     };
+    if (unprovenSeq !== undefined)
+      report(
+        `cannot prove that the cluster continues the stored journal from entry ${unprovenSeq} on; ` +
+          'storing that part again',
+      );
     const index = await storeBase({
       source,
       writer: this.objects,
       catalog,
       unusableKeys: this.#inspector.unusableKeys,
+      unprovenSeq,
       checkedSeq,
       signal,
       onStart,

@@ -208,7 +208,7 @@ export const damageCases: readonly Case[] = [
   {
     title: 'a base that finds an archived journal object replaces all of them, and deletes none',
     async run() {
-      const log = new BackedUpLog().write(39).write(1, 'logs/a');
+      const log = new BackedUpLog().write(1, 'logs/a').write(39);
       await log.backUp(undefined, 1);
       const { index } = log;
       const archived = archiveObjects(log, 'journal', undefined);

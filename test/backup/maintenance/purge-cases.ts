@@ -165,7 +165,7 @@ export const purgeCases: readonly Case[] = [
       const readers: ((log: BackedUpLog) => Promise<unknown>)[] = [
         log => log.expectRestore({}),
         async log => assert.deepEqual(await log.verify(), []),
-        log => log.trim('orders/1').compact().backUp(),
+        log => log.trim('orders/1').addBase(),
       ];
       for (const read of readers) {
         const log = await createTrimmed();
@@ -223,7 +223,7 @@ export const purgeCases: readonly Case[] = [
   {
     title: 'a purge keeps the entries that an undetected rollback has brought back',
     async run() {
-      const log = new BackedUpLog().write(2, 'orders/1');
+      const log = new BackedUpLog().write(2, 'orders/1').write();
       await log.backUp();
       const { index } = log;
       await log.trim('orders/1').compact().backUp();

@@ -84,16 +84,15 @@ export const holeCases: readonly Case[] = [
     },
   },
   {
-    title: "a base does not rely on a faster writer's object of a later state",
+    title: 'a backup refuses a cluster that is behind the state of a stored journal object',
     async run() {
       const log = createLog().write(2, 'orders/1');
       await log.backUp();
-      const [slow, { index }] = [new BackedUpLog(log.store).write(2, 'orders/1'), log];
+      const copy = new BackedUpLog(log.store).write(2, 'orders/1');
       log.store.objects.clear();
       interrupt(log, 'put', /summary/, () => Promise.reject(new Error('killed')));
       await assert.rejects(log.trim('orders/1').backUp(), /killed/);
-      await slow.backUp();
-      await slow.expectRestore({ index });
+      await assert.rejects(copy.backUp(), /holds a log entry 5 that is not the cluster's/);
     },
   },
   {
@@ -113,7 +112,7 @@ export const holeCases: readonly Case[] = [
   {
     title: 'a replaced object serves the earlier points that hide the same entries, and no others',
     async run() {
-      const log = createLog().write(1, 'orders/1').write(1, 'logs/a');
+      const log = createLog().write(1, 'logs/a').write(1, 'orders/1');
       await log.backUp();
       await log.trim('logs/').compact().backUp();
       log.store.damage(log.store.listKeys('journal')[0]);
@@ -129,8 +128,8 @@ export const holeCases: readonly Case[] = [
     title: 'a purge names no state for holes that it has not made, even in a merged object',
     async run() {
       const log = createLog(namingLevel - 1)
-        .write(1, 'logs/a')
-        .write(1, 'audit/a');
+        .write(1, 'audit/a')
+        .write(1, 'logs/a');
       await log.trim('audit/').backUp();
       await log.write(1, 'logs/a').compact().backUp();
       log.run({ type: 'raiseLevel', level: namingLevel });
@@ -145,7 +144,7 @@ export const holeCases: readonly Case[] = [
       const log = createLog().write(1, 'orders/1').write(1, 'logs/a');
       await log.backUp();
       await log.write(1, 'logs/a').compact().backUp();
-      await log.trim('logs/').compact().backUp();
+      await log.trim('logs/').addBase();
       const { index } = log;
       // A second writer that has listed the empty target stores the entries again, after a trim.
       const first = new Map(log.store.objects);

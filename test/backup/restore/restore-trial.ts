@@ -15,9 +15,12 @@ const streams = [undefined, 'orders/1', 'orders/2', 'logs/a', 'logs/b', 'logs/au
 /** A batch has about 110 bytes, so writers with different sizes cut objects at different places. */
 const objectSizes = [150, 300, 500, objectTargetBytes] as const;
 
+/** With `rollbacks`, most rounds roll the disks back, and trim and compact before the next backup. */
+export type Focus = 'faults' | 'rollbacks';
+
 /** Runs one seed, and adds the kinds of events that it has met to `outcomes`. */
-export const runTrial = (seed: number, outcomes = new Set<string>()): Promise<void> =>
-  new Trial(seed, outcomes).run();
+export const runTrial = (seed: number, focus: Focus, outcomes = new Set<string>()): Promise<void> =>
+  new Trial(seed, focus, outcomes).run();
 
 /** Like a single server, it sends no state hashes, which would catch some wrong restores. */
 class UnhashedLog extends BackedUpLog {
@@ -37,9 +40,11 @@ class Trial {
   readonly #outcomes: Set<string>;
   /** Whether the disks may be rolled back and objects damaged. */
   readonly #isHarsh: boolean;
+  readonly #focus: Focus;
   #damagedCount = 0;
 
-  constructor(seed: number, outcomes: Set<string>) {
+  constructor(seed: number, focus: Focus, outcomes: Set<string>) {
+    this.#focus = focus;
     this.#random = new Random(seed);
     this.#timing = new Random(seed + 1e6);
     this.#outcomes = outcomes;
@@ -57,6 +62,7 @@ class Trial {
         this.#injectFault();
         this.#changeJournal();
       }
+      if (this.#focus === 'rollbacks') await this.#concealRollback();
       const earlier = await this.#listStored();
       const isComplete = await this.#backUpBesideOthers();
       const stored = await this.#listStored();
@@ -70,6 +76,39 @@ class Trial {
     }
     await this.#checkForgotten();
     if (/deleted/.test(log.reports.join())) this.#outcomes.add('pruned');
+    if (/cannot prove/.test(log.reports.join())) this.#outcomes.add('unproven');
+  }
+
+  async #concealRollback(): Promise<void> {
+    const [log, random] = [this.#log, this.#random];
+    // The refusal advises another target.
+    if ((await log.readCatalog()).fork !== undefined) {
+      log.store.objects.clear();
+      await log.backUp();
+    }
+    if (random.chance(0.4)) return;
+    const copyIndex = Math.max(3, log.index - random.below(6));
+    const writeLogs = (count: number) => log.write(count, random.pick(['logs/a', 'logs/b']));
+    writeLogs(random.below(3));
+    if (random.chance(0.3)) this.#hideEntries();
+    if (random.chance(0.7)) log.compact();
+    await this.#backUp();
+    const { index, journal } = log;
+    this.#discarded.push(new Map(log.points));
+    log.rollBack(copyIndex);
+    // The cluster passes the target, so that neither its log nor its journal is too short.
+    while (log.index < index || log.journal.lastSeq < journal.lastSeq)
+      if (random.chance(0.3)) this.#changeJournal();
+      else writeLogs(1);
+    random.pick<() => unknown>([
+      () => log.trim('logs/'),
+      () =>
+        log.do({ op: 'journal.setRule', prefix: 'logs/', maxAgeMs: dayMs }) &&
+        log.expireGroup('logs/'),
+      () => log.do({ op: 'journal.trim', before: journal.lastSeq + 1 }),
+      () => undefined,
+    ])();
+    log.compact();
   }
 
   #injectFault(): void {
@@ -245,12 +284,11 @@ class Trial {
   async #checkVerification(): Promise<void> {
     const [log, random] = [this.#log, this.#timing];
     const { catalog, problems } = await verifyCatalog(log.options, await log.readCatalog());
-    if (this.#discarded.length > 0) return;
     if (this.#damagedCount === 0) assert.deepEqual(problems, []);
-    for (const { first, last } of catalog.ranges)
-      await log.expectRestore({
-        index: random.pick([first, first + random.below(last - first + 1)]),
-      });
+    for (const { first, last } of catalog.ranges) {
+      const index = random.pick([first, first + random.below(last - first + 1)]);
+      assert.equal(await this.#restore({ index }), index);
+    }
   }
 
   /** Returns the restored index, those that a refusal offers, or undefined for another reason. */

@@ -136,6 +136,7 @@ async function storeExtraBase(cluster: TestCluster, store: S3Store): Promise<voi
     writer,
     catalog,
     unusableKeys: new Set(),
+    unprovenSeq: undefined,
     checkedSeq: 0,
     signal,
     onStart: () => undefined,

@@ -67,10 +67,19 @@ export const checkers: readonly Checker[] = [
       ...upgradingCases,
     ],
   },
-  { name: 'continuous backup', modules: ['cli', 'machines'], cases: () => continuousBackupCases },
+  {
+    name: 'continuous backup',
+    modules: ['backup', 'machines'],
+    cases: () => continuousBackupCases,
+  },
   {
     name: 'backup trials',
-    modules: ['cli'],
-    cases: () => numberedCases('seed', 10, async seed => void (await runTrial(seed))),
+    modules: ['backup'],
+    cases: () => numberedCases('seed', 10, async seed => void (await runTrial(seed, 'faults'))),
+  },
+  {
+    name: 'rollback trials',
+    modules: ['backup'],
+    cases: () => numberedCases('seed', 10, async seed => void (await runTrial(seed, 'rollbacks'))),
   },
 ];
