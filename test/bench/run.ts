@@ -1,6 +1,6 @@
 import { runNamed } from './run-named.ts';
 
-/* `npm run bench -- NAME`. docs/internals/benchmarking.md describes the benchmarks. */
+/* `npm run bench -- NAME`. docs/benchmarks/README.md describes the benchmarks. */
 
 await runNamed('bench', {
   account: () => import('./account.ts'),

@@ -8,13 +8,11 @@ import { renderCli } from './cli-reference.ts';
 import { renderConditions } from './condition-reference.ts';
 import { renderConfiguration } from './configuration-reference.ts';
 import { code, codeList, renderTable } from './markdown.ts';
-import { renderOperations } from './operation-reference.ts';
 import { readPage } from './pages.ts';
 import { requestErrorActions } from './request-error-actions.ts';
 
 /** For each reference page, the function that returns its generated Markdown blocks. */
 export const references: Readonly<Record<string, () => string[]>> = {
-  'docs/internals/operations.md': renderOperations,
   'docs/reference/cli.md': renderCli,
   'docs/reference/compose.md': () => [
     '## Top-level keys',

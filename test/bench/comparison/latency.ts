@@ -59,7 +59,7 @@ const leaseGroup: Group<EtcdSystem> = {
 
 /**
  * `npm run bench -- latency [--cloud] [--runs N] [--rows TEXT]`: compares this build with etcd,
- * BullMQ and the floor. `docs/internals/benchmarking.md` describes the method.
+ * BullMQ and the floor. `docs/benchmarks/README.md` describes the method.
  */
 export async function benchLatency(...args: string[]): Promise<void> {
   const selection = parseSelection(args, [keyGroup, jobGroup, leaseGroup, restartGroup], ['cloud']);

@@ -92,7 +92,7 @@ function assertInstalled(groups: readonly Group[]): void {
     const missing = programs.find(program => missingProgram(program) !== undefined);
     if (missing === undefined) continue;
     throw new StartupError(
-      `the row "${name}" needs ${missing} on the PATH. Install it (see docs/internals/benchmarking.md), or select other rows with --rows`,
+      `the row "${name}" needs ${missing} on the PATH. Install it (see docs/benchmarks/README.md), or select other rows with --rows`,
     );
   }
 }
