@@ -357,7 +357,7 @@ export function parseConfiguration(value: unknown): ParsedConfiguration {
     statefulSet === undefined ? value : { ...fields, nodes: listPods(statefulSet, seedPodCount) },
   );
   if (result.success) return { type: 'valid', configuration: result.data };
-  const { issues } = result.error;
+  const issues = result.error.issues.flatMap(unwrapUnion);
   // A misspelled field also causes an issue about the missing one, which helps less.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
   const detail = issue?.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
@@ -367,6 +367,13 @@ export function parseConfiguration(value: unknown): ParsedConfiguration {
     path: getIssuePath(issue),
     problem: detail ?? issue?.message ?? 'expected a cluster configuration object',
   };
+}
+
+/** If the value has the shape of one alternative, returns the issues about its fields. */
+function unwrapUnion(issue: z.core.$ZodIssue): z.core.$ZodIssue[] {
+  if (issue.code !== 'invalid_union') return [issue];
+  const inner = issue.errors.find(issues => issues.every(({ path }) => path.length > 0));
+  return inner?.map(entry => ({ ...entry, path: [...issue.path, ...entry.path] })) ?? [issue];
 }
 
 function getIssuePath(issue: z.core.$ZodIssue | undefined): readonly PropertyKey[] {

@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { decodeText } from '../common/platform/decode-text.ts';
+import { decodeText, toLineFeeds } from '../common/platform/decode-text.ts';
 import { mebibyte } from '../common/types.ts';
 import { positionAt } from './json-document.ts';
 
@@ -37,7 +37,7 @@ export function readEnvFile(
   settings: readonly string[],
 ): ReadonlyMap<string, string> {
   const variables = new Map<string, string>();
-  const text = `${readText(file, settings).replaceAll(/\r\n?/g, '\n')}\n`;
+  const text = `${toLineFeeds(readText(file, settings))}\n`;
   for (const match of text.matchAll(statementRegex)) {
     const {
       name,

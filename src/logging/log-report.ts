@@ -1,5 +1,7 @@
 /* Summarizes server logs for `gossip-raft loganalyze`. */
 
+import { stripVTControlCharacters } from 'node:util';
+
 type MessageCount = readonly [kind: string, count: number];
 const sortByCount = (counts: Iterable<MessageCount>): readonly MessageCount[] =>
   [...counts].sort(([, a], [, b]) => b - a);
@@ -40,8 +42,8 @@ function parseLine(line: string): LogLine | undefined {
  */
 export function buildLogReport(logs: string): string | undefined {
   const servers = new Map<string, ServerReport>();
-  for (const text of logs.split('\n')) {
-    const line = parseLine(text);
+  for (const text of stripVTControlCharacters(logs).split('\n')) {
+    const line = parseLine(text.trim());
     if (line !== undefined) recordLine(servers, line);
   }
   if (servers.size === 0) return undefined;

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { toLineFeeds } from '../common/platform/decode-text.ts';
 import { readTextFile } from '../common/platform/read-file.ts';
 import { writeFiles } from './issuing/write-files.ts';
 import { revocationFile } from './tls-files.ts';
@@ -33,7 +34,7 @@ const lineSchema = z.object({
 export function readRevocations(directory: string): Revocation[] {
   const path = revocationFile(directory);
   if (!existsSync(path)) return [];
-  return readTextFile(path)
+  return toLineFeeds(readTextFile(path))
     .split('\n')
     .flatMap((line, index) => {
       try {

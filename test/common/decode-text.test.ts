@@ -85,8 +85,8 @@ test('streamAsUtf8 rejects truncated UTF-16', async t => {
   });
 });
 
-test('readPem accepts Latin-1 in the text around the blocks', t => {
+test('readPem accepts Latin-1 in the text around the blocks, and CR as a line break', t => {
   const path = join(createFolder(t), 'ca.pem');
-  writeFileSync(path, 'friendlyName: Müller\n-----BEGIN', 'latin1');
+  writeFileSync(path, 'friendlyName: Müller\r-----BEGIN', 'latin1');
   t.true(readPem(path).endsWith('\n-----BEGIN'));
 });

@@ -39,6 +39,11 @@ export const flawedFiles: readonly FlawedFile[] = [
     expected: /limits\.transactionMaxCost: expected at least 2000, or omit the field/,
   },
   {
+    title: 'a quoted number in timing',
+    text: `{"nodes": {${n0}},\n"timing": {"electionMs": "1500"}}`,
+    expected: /line 2, column 12: the field timing\.electionMs: expected .*milliseconds/,
+  },
+  {
     title: 'a missing comma',
     text: `{"nodes": {\n  ${n0}\n  ${n1}\n}}`,
     expected: /is not JSON \(line 3, column 3: comma expected\)/,

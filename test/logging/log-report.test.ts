@@ -8,3 +8,8 @@ test('loganalyze gives the same report for JSON and text logs', t => {
   t.regex(report ?? '', /led +n0 .*3/);
   t.is(report, buildLogReport(`${time} info n0  ${message}`));
 });
+
+test('loganalyze gives the same report for a log that was captured from a terminal', t => {
+  const line = '2026-01-01T00:00:00.000Z info n0  election won: leader of term 3';
+  t.is(buildLogReport(`\x1b[33m${line}\x1b[39m  \r\n`), buildLogReport(line));
+});

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { requireText } from '../../common/platform/decode-text.ts';
+import { requireText, toLineFeeds } from '../../common/platform/decode-text.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { hasCalls } from '../../machines/runtime/apply/machine-calls.ts';
 import {
@@ -89,7 +89,7 @@ function parseCommands(text: string, path: string): Transaction[] {
 
 function readLogText(path: string): string {
   try {
-    return requireText(readFileSync(path), path);
+    return toLineFeeds(requireText(readFileSync(path), path));
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;

@@ -32,9 +32,12 @@ export function decodeText(bytes: Uint8Array): DecodedText {
 export function requireText(bytes: Uint8Array, name: string): string {
   const { text, flaw } = decodeText(bytes);
   if (flaw === undefined) return text;
-  const line = text.slice(0, flaw.offset).split(/\r\n?|\n/).length;
+  const line = toLineFeeds(text.slice(0, flaw.offset)).split('\n').length;
   throw new StartupError(`line ${line} of ${name} ${flaw.problem}`);
 }
+
+/** Converts the line breaks CRLF and CR to LF. */
+export const toLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, '\n');
 
 const utf8MarkBytes = 3;
 

@@ -1,16 +1,17 @@
 import { readFileSync, statSync } from 'node:fs';
 import { StartupError } from '../errors/startup-error.ts';
-import { decodeText, requireText } from './decode-text.ts';
+import { decodeText, requireText, toLineFeeds } from './decode-text.ts';
 
 /** Reads a text file. Throws a StartupError if it cannot be read or has an unknown encoding. */
 export const readTextFile = (file: string): string => requireText(readBytes(file), file);
 
 /**
  * Reads a file whose ASCII content may be surrounded by text in any encoding, such as a PEM file or
- * a log. Throws a StartupError if it cannot be read, which ends with `advice` if it is missing.
+ * a log, and converts its line breaks to LF. Throws a StartupError if the file cannot be read. The
+ * message ends with `advice` if it is missing.
  */
 export const readAsciiFile = (file: string, advice?: string): string =>
-  decodeText(readBytes(file, advice)).text;
+  toLineFeeds(decodeText(readBytes(file, advice)).text);
 
 function readBytes(file: string, advice = 'check the path'): Buffer {
   try {

@@ -1,4 +1,4 @@
-import { decodeText } from '../../../common/platform/decode-text.ts';
+import { decodeText, toLineFeeds } from '../../../common/platform/decode-text.ts';
 import { createFatalError } from '../diagnostics.ts';
 import type { SourceFile } from './tree.ts';
 
@@ -10,5 +10,3 @@ export function decodeSource(bytes: Uint8Array, file: Omit<SourceFile, 'text'>):
   const offset = toLineFeeds(text.slice(0, flaw.offset)).length;
   throw createFatalError('unreadable', { source, offset }, `the document ${flaw.problem}`);
 }
-
-const toLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, '\n');
