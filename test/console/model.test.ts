@@ -115,13 +115,15 @@ test('a sample counts writes once, sums reads, and ignores restarts and long gap
   t.is(createSample(before, observe(60_000, [120, 14])).writesPerSecond, null);
 });
 
-test('durations, sizes and times use the largest fitting unit', t => {
-  t.deepEqual([0, 0.254, 42.4, 1500, 90_000].map(formatDuration), [
+test('durations, sizes and times use a fitting unit', t => {
+  t.deepEqual([0, 0.254, 42.4, 1500, 90_000, 150_000, 3_600_000].map(formatDuration), [
     '0 ms',
     '0.25 ms',
     '42 ms',
     '1.5 s',
-    '1.5 min',
+    '90 s',
+    '2.5 min',
+    '1 h',
   ]);
   t.deepEqual([0, 999, 1536, 2 ** 30].map(formatBytes), ['0 B', '999 B', '1.5 KiB', '1 GiB']);
   t.deepEqual(

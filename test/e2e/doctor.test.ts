@@ -174,7 +174,7 @@ test('doctor names a wrong clock, a slow and nearly full disk, and a differing s
     byUrl(),
     codes.map(code => `${code} n2`),
   );
-  t.regex(getCause(report, 'clockSkew'), /^the clock of n2 is (89|90|91)\.\d s ahead/);
+  t.regex(getCause(report, 'clockSkew'), /^the clock of n2 is (89|90|91) s ahead/);
   t.is(report.findings.filter(({ code }) => code === 'clockSkew').length, 1);
   t.is(
     getCause(report, 'settingsDiffer'),

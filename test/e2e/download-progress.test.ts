@@ -23,7 +23,7 @@ test('a joining server reports the bytes and the time left of its download', asy
   const { stdout, stderr } = await run('member', 'replace', 'n2');
   t.regex(
     stdout + stderr,
-    /n2 is catching up: it has downloaded [\d.]+ of 4\.0 MiB, about .+ left/,
+    /n2 is catching up: it has downloaded [\d.]+ \w+ of 4 MiB, about .+ left/,
   );
   t.deepEqual((await cluster.view()).changes, []);
 });

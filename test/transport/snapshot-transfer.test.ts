@@ -383,9 +383,9 @@ test('readTransferRequest rejects a snapshot request whose offset or sequence nu
 test('DownloadProgress estimates the time left from the bytes of this attempt, once a second', t => {
   const progress = new DownloadProgress(100 * mebibyte, 200 * mebibyte, 5000);
   progress.add(10 * mebibyte, 5500);
-  t.is(progress.describe(), '100.0 of 200.0 MiB');
+  t.is(progress.describe(), '100 MiB of 200 MiB');
   progress.add(10 * mebibyte, 7000);
-  t.is(progress.describe(), '120.0 of 200.0 MiB, about 8.0 s left');
+  t.is(progress.describe(), '120 MiB of 200 MiB, about 8 s left');
   progress.add(90 * mebibyte, 9000);
-  t.is(progress.describe(), '210.0 MiB');
+  t.is(progress.describe(), '210 MiB');
 });

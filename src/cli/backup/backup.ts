@@ -4,9 +4,9 @@ import { Presets, SingleBar } from 'cli-progress';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { formatBytes } from '../../common/format-bytes.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
 import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
-import { mebibyte } from '../../common/types.ts';
 import { hourMs } from '../../common/units.ts';
 import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
@@ -72,7 +72,6 @@ export async function saveBackup(
     stopCleaningUp();
     if ('record' in source) await recordCompletion(source, options.maxAge);
     const { position, keys } = header;
-    const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     const report = isPiped ? printNotice : print;
     report(
       options.json === true
@@ -84,7 +83,7 @@ export async function saveBackup(
             size_bytes: sizeBytes,
             ...resultFields,
           })
-        : `${name}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formattedSize}`,
+        : `${name}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formatBytes(sizeBytes)}`,
     );
   };
   await read(save).catch(error => {

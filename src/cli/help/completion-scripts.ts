@@ -1,4 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the strings are shell code
+import { quoteForPosixShell as quote } from '../../common/shell-quote.ts';
 import type { Completion, Flag, Word } from './completions.ts';
 
 /*
@@ -6,7 +7,6 @@ import type { Completion, Flag, Word } from './completions.ts';
  * value of the previous flag, the flags, or the words that may directly follow the command.
  */
 
-const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 const quoteForFish = (text: string): string => `'${text.replaceAll(/['\\]/g, '\\$&')}'`;
 
 const listPaths = (completions: readonly Completion[]): string[] =>

@@ -1,6 +1,6 @@
-import { formatTimeSpan } from '../../common/clock-skew.ts';
 import { exactLagMax } from '../../common/consumer-limits.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { formatDuration } from '../../common/format-duration.ts';
 import { describeStreamFilter } from '../../common/journal-filter.ts';
 import { decodeHolder } from '../../sdk/client/leases/lock-holders.ts';
 import type { ConsumerStatus } from '../../sdk/client/transport/transport.ts';
@@ -23,7 +23,7 @@ export const listConsumers = (options: ClientOptions): Promise<void> =>
 
 function toRow(consumer: ConsumerStatus): string[] {
   const { name, next, lag, age_ms: ageMs, error = '' } = consumer;
-  const age = ageMs === undefined ? '' : formatTimeSpan(ageMs);
+  const age = ageMs === undefined ? '' : formatDuration(ageMs);
   return [
     name,
     describeStreamFilter(consumer),

@@ -1,10 +1,15 @@
+import { formatBytes as formatKnownBytes } from '../../common/format-bytes.ts';
+import {
+  durationUnits,
+  formatDuration as formatKnownDuration,
+} from '../../common/format-duration.ts';
+
 /** Stands for a value that is unknown or does not apply. */
 export const none = '–';
 
 type MaybeNumber = number | null | undefined;
 
 const integerFormat = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
-const shortFormat = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
 const compactFormat = new Intl.NumberFormat('en-US', {
   notation: 'compact',
   maximumSignificantDigits: 3,
@@ -19,27 +24,11 @@ export const formatRate = (rate: MaybeNumber): string =>
 export const pluralize = (count: number, noun: string, plural = `${noun}s`): string =>
   `${formatCount(count)} ${count === 1 ? noun : plural}`;
 
-const durationUnits = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-  ['s', 1000],
-] as const;
+export const formatDuration = (ms: MaybeNumber): string =>
+  typeof ms === 'number' ? formatKnownDuration(ms) : none;
 
-export function formatDuration(ms: MaybeNumber): string {
-  if (typeof ms !== 'number') return none;
-  const [unit, unitMs] = durationUnits.find(([, size]) => ms >= size) ?? ['ms', 1];
-  const amount = ms / unitMs;
-  const digits = amount < 1 ? 2 : Number(amount < 10);
-  return `${Number(amount.toFixed(digits))} ${unit}`;
-}
-
-export function formatBytes(bytes: MaybeNumber): string {
-  if (typeof bytes !== 'number') return none;
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return `${shortFormat.format(bytes / 1024 ** power)} ${units[power]}`;
-}
+export const formatBytes = (bytes: MaybeNumber): string =>
+  typeof bytes === 'number' ? formatKnownBytes(bytes) : none;
 
 /** Formats a time relative to `nowMs`, such as "5 s ago" or "in 2 min". */
 export function formatRelativeTime(timeMs: number, nowMs: number): string {

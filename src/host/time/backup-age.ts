@@ -1,5 +1,6 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { hourMs, msPerSecond } from '../../common/units.ts';
+import { formatDuration } from '../../common/format-duration.ts';
+import { msPerSecond } from '../../common/units.ts';
 import { getAuthState } from '../../machines/auth/state.ts';
 import type { HostContext } from '../core/host-context.ts';
 
@@ -18,9 +19,6 @@ export function listBackupConditions({ host, applyLoop }: Context): ConditionRep
   const { atMs = 0, maxAgeMs = 0 } = getAuthState(applyLoop.state.states).lastBackup ?? {};
   const ageMs = host.wallNow() - atMs;
   if (host.view().role !== 'leader' || maxAgeMs === 0 || ageMs <= maxAgeMs) return [];
-  const cause = `the last backup is ${formatAge(ageMs)} old, and the limit is ${formatAge(maxAgeMs)}`;
+  const cause = `the last backup is ${formatDuration(ageMs)} old, and the limit is ${formatDuration(maxAgeMs)}`;
   return [{ code: 'backupOverdue', cause, servers: [] }];
 }
-
-const formatAge = (ms: number): string =>
-  ms < hourMs ? `${Math.ceil(ms / msPerSecond)} s` : `${Number((ms / hourMs).toFixed(1))} h`;

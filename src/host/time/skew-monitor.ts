@@ -1,5 +1,6 @@
-import { clockSkewMaxMs, describeClockSkew, formatTimeSpan } from '../../common/clock-skew.ts';
+import { clockSkewMaxMs, describeClockSkew } from '../../common/clock-skew.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { formatDuration } from '../../common/format-duration.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { HostContext } from '../core/host-context.ts';
 import type { Timekeeper } from './timekeeper.ts';
@@ -86,7 +87,7 @@ export class SkewMonitor {
     const lagMs = this.#timekeeper.timestampLagMs;
     if (this.#laggingCount < sampleCount || Math.abs(lagMs) <= clockSkewMaxMs) return [];
     const { id } = this.#context.host.view().identity;
-    const skew = `${formatTimeSpan(Math.abs(lagMs))} ${lagMs > 0 ? 'behind' : 'ahead of'}`;
+    const skew = `${formatDuration(Math.abs(lagMs))} ${lagMs > 0 ? 'behind' : 'ahead of'}`;
     return [
       {
         code: 'clockSkew',

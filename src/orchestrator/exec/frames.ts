@@ -1,8 +1,9 @@
 import { mebibyte } from '../../common/types.ts';
 
 /*
- * The frames of an exec session. The format and the three stream numbers are those of the Docker
- * Engine API: the type, three zeros, a 32-bit length and the payload.
+ * The frames of an exec session and of a container's log. The format and the three stream numbers
+ * are those of the Docker Engine API: the type, three zeros, a 32-bit length and the payload.
+ * The `demuxStream` of dockerode reads them too, but without backpressure or a size limit.
  */
 
 export const frameTypes = {
@@ -33,19 +34,28 @@ export function encodeFrame(type: keyof typeof frameTypes, payload: Uint8Array):
 export const encodeJsonFrame = (type: keyof typeof frameTypes, value: unknown): Buffer =>
   encodeFrame(type, Buffer.from(JSON.stringify(value)));
 
-/** Splits a stream into frames. Throws if one is too large. */
-export async function* readFrames(stream: AsyncIterable<Buffer>): AsyncGenerator<Frame, void> {
-  let bytes: Buffer = Buffer.alloc(0);
-  for await (const chunk of stream) {
-    bytes = Buffer.concat([bytes, chunk]);
-    while (bytes.length >= headerBytes) {
+/** Reassembles frames from chunks. */
+export class FrameSplitter {
+  #unread: Buffer = Buffer.alloc(0);
+
+  /** Yields the frames that this chunk completes. Throws if one is too large. */
+  *push(chunk: Buffer): Generator<Frame, void> {
+    this.#unread = Buffer.concat([this.#unread, chunk]);
+    while (this.#unread.length >= headerBytes) {
+      const bytes = this.#unread;
       const length = bytes.readUInt32BE(lengthOffset);
       if (length > payloadMaxBytes)
         throw new Error(`a message has ${length} bytes, the limit is ${payloadMaxBytes}`);
       const end = headerBytes + length;
-      if (bytes.length < end) break;
+      if (bytes.length < end) return;
+      this.#unread = bytes.subarray(end);
       yield { type: bytes.readUInt8(0), payload: bytes.subarray(headerBytes, end) };
-      bytes = bytes.subarray(end);
     }
   }
+}
+
+/** Splits a stream into frames. Throws if one is too large. */
+export async function* readFrames(stream: AsyncIterable<Buffer>): AsyncGenerator<Frame, void> {
+  const splitter = new FrameSplitter();
+  for await (const chunk of stream) yield* splitter.push(chunk);
 }

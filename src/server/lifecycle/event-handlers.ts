@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { mebibyte } from '../../common/types.ts';
+import { formatBytes } from '../../common/format-bytes.ts';
 import type { View } from '../../consensus/index.ts';
 import type { Event } from '../../consensus/state/types.ts';
 import type { HostListener, Observer } from '../../host/core/environment.ts';
@@ -42,10 +42,9 @@ export const createObserver = (
     eventLog.emit(event);
   },
   snapshotSaved: ({ index }, { sizeBytes }, durationMs) => {
-    const sizeText = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     eventLog.log(
       'info',
-      `saved a snapshot at index ${index}: ${sizeText} in ${Math.round(durationMs)} ms`,
+      `saved a snapshot at index ${index}: ${formatBytes(sizeBytes)} in ${Math.round(durationMs)} ms`,
     );
   },
   snapshotFailed: ({ message }) =>

@@ -1,5 +1,5 @@
-import { formatTimeSpan } from '../../common/clock-skew.ts';
-import { mebibyte } from '../../common/types.ts';
+import { formatBytes } from '../../common/format-bytes.ts';
+import { formatDuration } from '../../common/format-duration.ts';
 
 const updateIntervalMs = 1000;
 
@@ -32,12 +32,10 @@ export class DownloadProgress {
   describe(): string {
     const { bytes, atMs } = this.#shown;
     const totalBytes = this.#totalBytes;
-    if (bytes >= totalBytes) return `${toMebibytes(bytes)} MiB`;
-    const amount = `${toMebibytes(bytes)} of ${toMebibytes(totalBytes)} MiB`;
+    if (bytes >= totalBytes) return formatBytes(bytes);
+    const amount = `${formatBytes(bytes)} of ${formatBytes(totalBytes)}`;
     if (bytes === this.#resumedBytes) return amount;
     const msPerByte = (atMs - this.#startedAtMs) / (bytes - this.#resumedBytes);
-    return `${amount}, about ${formatTimeSpan((totalBytes - bytes) * msPerByte)} left`;
+    return `${amount}, about ${formatDuration((totalBytes - bytes) * msPerByte)} left`;
   }
 }
-
-const toMebibytes = (bytes: number): string => (bytes / mebibyte).toFixed(1);

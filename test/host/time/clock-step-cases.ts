@@ -171,7 +171,7 @@ export const clockStepCases: readonly Case[] = [
       assert.deepEqual(listConditions(cluster), []);
       const { leader } = cluster;
       for (const [stepMs, text] of [
-        [5000, '5.0 s ahead of'],
+        [5000, '5 s ahead of'],
         [-3 * hourMs - 5000, '3 h behind'],
       ] as const) {
         leader.setWallClock(stepMs);

@@ -1,5 +1,6 @@
-import { clockSkewMaxMs, describeClockSkew, formatTimeSpan } from '../../../common/clock-skew.ts';
+import { clockSkewMaxMs, describeClockSkew } from '../../../common/clock-skew.ts';
 import { timeConditions } from '../../../common/conditions/time.ts';
+import { formatDuration } from '../../../common/format-duration.ts';
 import type { ClockOffset } from './collect-evidence.ts';
 import { type Check, noDataResult, warning } from './finding.ts';
 
@@ -21,7 +22,7 @@ export const checkClocks: Check = (_view, { observer, servers }) => {
   });
   const offsetsMs = clocks.map(({ offsetMs }) => offsetMs);
   const spreadMs = Math.max(...offsetsMs) - Math.min(...offsetsMs);
-  return { findings, summary: `within ${formatTimeSpan(spreadMs)} of each other` };
+  return { findings, summary: `within ${formatDuration(spreadMs)} of each other` };
 };
 
 /** Of two middle clocks, returns the one that is closer to the observer's. */

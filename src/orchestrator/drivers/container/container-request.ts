@@ -1,5 +1,6 @@
 import type { ContainerCreateOptions, MountSettings } from 'dockerode';
 import { loopbackHost } from '../../../common/network.ts';
+import { quoteForPosixShell } from '../../../common/shell-quote.ts';
 import { nanosecondsPerMs } from '../../../common/units.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { hasOwnNetwork, toLimits, toNamespaces, toPrivileges } from './container-isolation.ts';
@@ -115,8 +116,7 @@ const toStorage = (
 /** Podman 4 joins the words of a test and splits them again at spaces, unless it is a shell command. */
 function toHealthTest(command: readonly string[]): string[] {
   if (command.every(word => /^\S+$/.test(word))) return ['CMD', ...command];
-  const quotedWords = command.map(word => `'${word.replaceAll("'", "'\\''")}'`);
-  return ['CMD-SHELL', quotedWords.join(' ')];
+  return ['CMD-SHELL', command.map(quoteForPosixShell).join(' ')];
 }
 
 const toHealthcheck = ({ command, ...policy }: NonNullable<ServiceSpec['health']>) => ({
