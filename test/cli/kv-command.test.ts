@@ -4,19 +4,18 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { formatKvHelp, runKvCommand } from '../../src/cli/kv/kv-commands.ts';
 import { splitFlags, UsageError } from '../../src/cli/kv/kv-flags.ts';
+import { withKeys } from '../../src/cli/kv/with-keys.ts';
 import { tokenize } from '../../src/common/tokenize.ts';
-import { type ClusterClient, connect, TextKeys } from '../../src/sdk/client.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
 const { request, getCluster } = sharedCluster(test);
-let client: ClusterClient | undefined;
-test.after.always(() => client?.close());
 
-function run(line: string): Promise<string> {
-  client ??= connect({ config: join(getCluster().folder, 'client.json') });
-  return runKvCommand(new TextKeys(client, { timeoutMs: 10_000 }), tokenize(line)).then(
-    ({ text }) => text,
-  );
+async function run(line: string): Promise<string> {
+  let output = '';
+  await withKeys({ config: join(getCluster().folder, 'client.json') }, async api => {
+    output = (await runKvCommand(api, tokenize(line))).text;
+  });
+  return output;
 }
 const getRevision = async (key: string): Promise<number> =>
   Number((await request('GET', `/v1/kv/${key}`)).headers.get('x-mod-revision'));
@@ -31,7 +30,7 @@ test('kv SET accepts a TTL or a lease, and GET reads a past revision', async t =
   t.is(await run(`GET one/a --revision ${first}`), '1');
   t.is(await run('SET one/b -- --prev'), 'OK');
   t.is(await run('GET one/b'), '--prev');
-  const leaseNotFound = { message: 'the lease does not exist or has expired' };
+  const leaseNotFound = { message: /^there is no such lease/ };
   await t.throwsAsync(run('SET one/b 3 --lease 999999'), leaseNotFound);
 });
 
@@ -72,6 +71,24 @@ test('kv DEL deletes keys by --prefix or by --start and --end, and rejects a mis
   t.is(await run('LIST --prefix gone/ --count-only'), '0');
 });
 
+test('kv treats reversed bounds as an empty range, and rejects a bound that is too long', async t => {
+  t.is(await run('DEL --start z --end a'), '0');
+  t.is(await run('LIST --start z --end a --count-only'), '0');
+  await t.throwsAsync(run(`KEYS ${'日'.repeat(400)}`), { message: /bytes, but has 1200/ });
+});
+
+test('kv KEYS and LIST read a range that needs several pages', async t => {
+  const value = 'x'.repeat(900_000);
+  const keys = [...'abcdefgh'].map(name => `pages/${name}`);
+  for (const key of keys) await run(`SET ${key} ${value}`);
+  t.is(await run('KEYS pages/'), keys.join('\n'));
+  const lines = (await run('LIST --prefix pages/ --limit 7')).replaceAll(value, 'x').split('\n');
+  t.deepEqual(
+    lines,
+    keys.slice(0, 7).map(key => `${key} x`),
+  );
+});
+
 test.serial('kv GET fails for a compacted revision', async t => {
   await run('SET past 1');
   const oldRevision = await getRevision('past');
@@ -79,7 +96,7 @@ test.serial('kv GET fails for a compacted revision', async t => {
   t.is(await run(`COMPACT ${oldRevision + 1}`), String(oldRevision + 1));
   await t.throwsAsync(run(`GET past --revision ${oldRevision}`), { message: /the oldest is/ });
   await t.throwsAsync(run('COMPACT 999999'), {
-    message: 'the revision is newer than the current revision',
+    message: 'the revision does not exist yet',
   });
 });
 

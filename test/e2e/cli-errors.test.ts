@@ -182,7 +182,7 @@ test.serial(
       stderr: '',
     });
     await assertAllFail(t, [
-      [/the value is not an integer/, 'kv', 'INCR', 'word', ...flags],
+      [/the stored value is not a number/, 'kv', 'INCR', 'word', ...flags],
       [/member not found: there is no n9, only n0/, 'member', 'remove', 'n9', ...flags],
       [/member not found: there is no n9, only n0/, 'member', 'replace', 'n9', ...flags],
       [/n0 is still running .*--force/, 'member', 'replace', 'n0', ...flags],

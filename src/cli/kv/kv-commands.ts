@@ -1,11 +1,12 @@
-import type { KeySelector, TextKeys } from '../../client/kv/text-keys.ts';
+import { parseKey, parseStoredKey } from '../../client/kv/text-keys.ts';
 import { hasControlCharacters } from '../../common/events/control-characters.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { msPerSecond } from '../../common/units.ts';
+import { keyMaxBytes } from '../../machines/kv/item.ts';
+import type { ItemBody } from '../../sdk/client/transport/transport.ts';
+import type { Api } from '../support/api.ts';
 import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
-
-/** The methods of `TextKeys`, which `GatewayKeys` has too. */
-export type Keys = Pick<TextKeys, keyof TextKeys>;
+import { isEmptyRange, type KeyRange, readKeys, toTextItem } from './read-keys.ts';
+import { writeKeys } from './with-keys.ts';
 
 /** The output of a command as text, and as the value that `--json` prints. */
 export type KvResult = { readonly text: string; readonly body: object };
@@ -13,7 +14,7 @@ export type KvResult = { readonly text: string; readonly body: object };
 type KvCommand = {
   readonly usage: string;
   readonly help: string;
-  run(keys: Keys, args: readonly string[]): Promise<KvResult>;
+  run(api: Api, args: readonly string[]): Promise<KvResult>;
 };
 
 /** Defines a command whose flags and argument count are validated before it runs. */
@@ -22,10 +23,10 @@ function defineCommand<const Kinds extends FlagKinds>(fields: {
   readonly help: string;
   readonly argCount: { readonly min: number; readonly max: number };
   readonly flags: Kinds;
-  run(keys: Keys, args: readonly string[], flags: Flags<Kinds>): Promise<KvResult>;
+  run(api: Api, args: readonly string[], flags: Flags<Kinds>): Promise<KvResult>;
 }): KvCommand {
   const { usage, help, argCount: count, flags: kinds } = fields;
-  const run = (keys: Keys, rawArgs: readonly string[]): Promise<KvResult> => {
+  const run = (api: Api, rawArgs: readonly string[]): Promise<KvResult> => {
     // A command without flags takes its arguments verbatim, even if they start with `--`.
     const hasNoFlags = Object.keys(kinds).length === 0;
     const { words: args, flags } = hasNoFlags
@@ -34,7 +35,7 @@ function defineCommand<const Kinds extends FlagKinds>(fields: {
     if (args.length < count.min || args.length > count.max) {
       throw new UsageError(`usage: ${usage}`);
     }
-    return fields.run(keys, args, flags);
+    return fields.run(api, args, flags);
   };
   return { usage, help, run };
 }
@@ -43,20 +44,14 @@ const rangeFlags = { prefix: 'text', start: 'text', end: 'text' } as const;
 type RangeFlags = Flags<typeof rangeFlags>;
 
 /** Converts `--prefix`, or `--start` and `--end`, to a key range. */
-function toKeyRange({ prefix, start, end }: RangeFlags): KeySelector {
+function toKeyRange({ prefix, start, end }: RangeFlags): KeyRange {
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
     throw new UsageError('--prefix cannot be combined with --start or --end');
   }
+  for (const bound of [prefix, start, end]) if (bound) parseStoredKey(bound);
   return prefix === undefined ? { start, end } : { prefix };
 }
 
-const sortFields = {
-  key: 'key',
-  version: 'version',
-  'create-revision': 'createRevision',
-  'mod-revision': 'modRevision',
-  value: 'value',
-} as const;
 const listFlags = {
   ...rangeFlags,
   revision: 'number',
@@ -77,12 +72,14 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'set the value of a key; --prev prints the previous value',
     argCount: { min: 2, max: 2 },
     flags: { ttl: 'seconds', lease: 'number', prev: 'boolean' },
-    async run(keys, [key = '', value = ''], { ttl, lease, prev = false }) {
+    async run(api, [key = '', value = ''], { ttl, lease, prev = false }) {
       if (ttl !== undefined && lease !== undefined) {
         throw new UsageError('--ttl cannot be combined with --lease');
       }
-      const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.round(msPerSecond * ttl));
-      const previous = await keys.set(key, value, { ttlMs, lease, prev });
+      parseKey(key);
+      const put = { op: 'put', key, value, ttl, lease, prev };
+      const result = await writeKeys<{ readonly prev?: ItemBody | null }>(api, put);
+      const previous = result.prev ? toTextItem(result.prev).value : undefined;
       if (!prev) return { text: 'OK', body: { key } };
       return { text: previous ?? '', body: { key, previous: previous ?? null } };
     },
@@ -92,8 +89,12 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'print the value of a key, or an empty line if the key does not exist',
     argCount: { min: 1, max: 1 },
     flags: { revision: 'number' },
-    async run(keys, [key = ''], { revision }) {
-      const value = await keys.get(key, { revision });
+    async run(api, [key = ''], { revision }) {
+      // A bound is no longer than a key, and a key of the maximum length is a prefix of no other.
+      const isLongest = parseStoredKey(key).length >= keyMaxBytes;
+      const range = isLongest ? { prefix: key } : { start: key, end: `${key}\0` };
+      const { items } = await readKeys(api, { ...range, limit: 1, revision });
+      const value = items.find(item => item.key === key)?.value;
       return { text: value ?? '', body: { key, value: value ?? null } };
     },
   }),
@@ -102,18 +103,19 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'delete a key or a range and print the number of keys deleted',
     argCount: { min: 0, max: 1 },
     flags: rangeFlags,
-    async run(keys, [key], flags) {
+    async run(api, [key], flags) {
       const range = toKeyRange(flags);
       if (key !== undefined) {
         if (Object.keys(flags).length > 0)
           throw new UsageError('DEL takes a key or a range, not both');
-        return toNumberResult('deleted', (await keys.delete(key)) ? 1 : 0);
+        parseStoredKey(key);
+        return await deleteKeys(api, { key });
       }
       const hasBothBounds = range.start !== undefined && range.end !== undefined;
       if (!range.prefix && !hasBothBounds) {
         throw new UsageError('DEL needs a key, or --prefix, or both --start and --end');
       }
-      return toNumberResult('deleted', await keys.deleteRange(range));
+      return isEmptyRange(range) ? toNumberResult('deleted', 0) : await deleteKeys(api, range);
     },
   }),
   KEYS: defineCommand({
@@ -121,8 +123,9 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'list the keys that start with a prefix (default: all keys)',
     argCount: { min: 0, max: 1 },
     flags: {},
-    async run(keys, [prefix = '']) {
-      const names = await keys.list(prefix);
+    async run(api, [prefix = '']) {
+      const { items } = await readKeys(api, { ...toKeyRange({ prefix }), keys_only: true });
+      const names = items.map(({ key }) => key);
       return { text: names.map(formatKey).join('\n'), body: { keys: names } };
     },
   }),
@@ -131,17 +134,19 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'list keys and values; see the flags below',
     argCount: { min: 0, max: 0 },
     flags: listFlags,
-    run: (keys, _, flags) => listKeyValues(keys, flags),
+    run: (api, _, flags) => listKeyValues(api, flags),
   }),
   INCR: defineCommand({
     usage: 'INCR key [by]',
     help: 'increment an integer value (by 1 by default) and print the result',
     argCount: { min: 1, max: 2 },
     flags: {},
-    async run(keys, [key = '', amount = '1']) {
+    async run(api, [key = '', amount = '1']) {
       if (!/^-?\d{1,15}$/.test(amount))
         throw new UsageError('the INCR amount must be an integer of at most 15 digits');
-      const value = await keys.add(key, Number(amount));
+      parseKey(key);
+      const increment = { op: 'incr', key, by: Number(amount) };
+      const { value } = await writeKeys<{ readonly value: string }>(api, increment);
       return { text: value, body: { key, value } };
     },
   }),
@@ -150,13 +155,23 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'discard history before a revision and print the oldest remaining revision',
     argCount: { min: 1, max: 1 },
     flags: {},
-    async run(keys, [revision = '']) {
+    async run(api, [revision = '']) {
       if (!/^[1-9]\d{0,14}$/.test(revision))
         throw new UsageError('the COMPACT revision must be a positive integer');
-      return toNumberResult('oldest_revision', await keys.compact(Number(revision)));
+      const { oldest_revision: oldest } = await api.call('POST /v1/kv/compact', {
+        body: { revision: Number(revision) },
+        expects: 'oldest_revision',
+      });
+      return toNumberResult('oldest_revision', oldest);
     },
   }),
 };
+
+async function deleteKeys(api: Api, selector: KeyRange | { key: string }): Promise<KvResult> {
+  const operation = { op: 'delete', ...selector };
+  const { deleted } = await writeKeys<{ readonly deleted: boolean | number }>(api, operation);
+  return toNumberResult('deleted', Number(deleted));
+}
 
 const toNumberResult = (field: string, value: number): KvResult => ({
   text: String(value),
@@ -167,21 +182,20 @@ const toNumberResult = (field: string, value: number): KvResult => ({
 const formatKey = (key: string): string => (hasControlCharacters(key) ? quoteToken(key) : key);
 
 /** Lists keys and values, quoted so that each line is valid input for `SET`. */
-async function listKeyValues(keys: Keys, flags: Flags<typeof listFlags>): Promise<KvResult> {
+async function listKeyValues(api: Api, flags: Flags<typeof listFlags>): Promise<KvResult> {
   const isKeysOnly = flags['keys-only'] ?? false;
-  const { items, count, isMore } = await keys.read({
+  const { items, count, isMore } = await readKeys(api, {
     ...toKeyRange(flags),
-    ...(flags.prefix === undefined && { start: flags.start ?? '' }),
-    revision: flags.revision ?? 0,
+    revision: flags.revision,
     limit: flags.limit,
-    withValues: !isKeysOnly,
-    countOnly: flags['count-only'] ?? false,
-    sort: sortFields[flags.sort ?? 'key'],
-    isDescending: flags.order === 'descend',
-    modifiedFrom: flags['min-mod-revision'] ?? 0,
-    modifiedThrough: flags['max-mod-revision'] ?? 0,
-    createdFrom: flags['min-create-revision'] ?? 0,
-    createdThrough: flags['max-create-revision'] ?? 0,
+    keys_only: isKeysOnly,
+    count_only: flags['count-only'],
+    sort: flags.sort?.replace('-', '_'),
+    order: flags.order,
+    min_mod_revision: flags['min-mod-revision'],
+    max_mod_revision: flags['max-mod-revision'],
+    min_create_revision: flags['min-create-revision'],
+    max_create_revision: flags['max-create-revision'],
   });
   if (flags['count-only']) return toNumberResult('count', count);
   if (isMore && items.length < (flags.limit ?? count)) {
@@ -215,7 +229,7 @@ export const formatKvHelp = (): string =>
 
 /** Runs one kv command, given as its name and arguments, and returns the output. */
 export async function runKvCommand(
-  keys: Keys,
+  api: Api,
   [name = '', ...args]: readonly string[],
 ): Promise<KvResult> {
   if (name.toUpperCase() === 'HELP') {
@@ -227,5 +241,5 @@ export async function runKvCommand(
     const commandNames = Object.keys(kvCommands).join(', ');
     throw new UsageError(`unknown command "${name}"; expected one of ${commandNames}, HELP`);
   }
-  return await command.run(keys, args);
+  return await command.run(api, args);
 }

@@ -1,48 +1,42 @@
 import { createInterface } from 'node:readline/promises';
-import { TextKeys } from '../../client/kv/text-keys.ts';
-import { InvalidArgumentError } from '../../common/errors/arguments.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { decodeText } from '../../common/platform/decode-text.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { commandTimeoutMs } from '../support/command-timeout.ts';
+import type { Api } from '../support/api.ts';
+import { Gateway } from '../support/gateway.ts';
 import { readInputLines } from '../support/input-lines.ts';
 import { printJson, printNotice, printRaw } from '../support/print.ts';
-import { type Backends, withBackend } from '../support/with-backend.ts';
-import { GatewayKeys } from './gateway-keys.ts';
-import { type Keys, type KvResult, runKvCommand } from './kv-commands.ts';
+import { type KvResult, runKvCommand } from './kv-commands.ts';
 import { UsageError } from './kv-flags.ts';
-
-const backends: Backends<Keys> = {
-  grpc: client => new TextKeys(client, { timeoutMs: commandTimeoutMs }),
-  gateway: gateway => new GatewayKeys(gateway),
-};
+import { withKeys } from './with-keys.ts';
 
 /** `gossip-raft kv`: runs the given command, or reads commands from stdin if there is none. */
 export const runKv = (args: readonly string[], options: ClientOptions): Promise<void> =>
-  withBackend(options, backends, keys =>
-    args.length > 0 ? runSingleCommand(keys, args, options) : runStdinCommands(keys, options),
+  withKeys(options, api =>
+    args.length > 0 ? runSingleCommand(api, args, options) : runStdinCommands(api, options),
   );
 
 async function runSingleCommand(
-  keys: Keys,
+  api: Api,
   args: readonly string[],
   options: ClientOptions,
 ): Promise<void> {
-  const problem = await printOutcome(options, () => runKvCommand(keys, args));
+  const problem = await printOutcome(api, options, () => runKvCommand(api, args));
   if (problem !== undefined) process.exitCode = problem instanceof ClusterError ? 1 : 2;
 }
 
-async function runStdinCommands(keys: Keys, options: ClientOptions): Promise<void> {
+async function runStdinCommands(api: Api, options: ClientOptions): Promise<void> {
   const isInteractive = process.stdin.isTTY === true;
   for await (const line of isInteractive ? promptForLines() : readInputLines()) {
     const { text, flaw } = decodeText(line);
     if (['exit', 'quit'].includes(text.trim().toLowerCase())) break;
     if (text.trim() === '') continue;
-    const problem = await printOutcome(options, () => {
+    const problem = await printOutcome(api, options, () => {
       if (flaw !== undefined) throw new UsageError(`a line of stdin ${flaw.problem}`);
-      return runKvCommand(keys, tokenize(text));
+      return runKvCommand(api, tokenize(text));
     });
     if (problem !== undefined && !isInteractive) process.exitCode = 1;
   }
@@ -68,6 +62,7 @@ async function* promptForLines(): AsyncGenerator<Buffer> {
 
 /** Prints the command's output. On an expected error, prints the message and returns the error. */
 async function printOutcome(
+  { target }: Api,
   { json }: ClientOptions,
   run: () => Promise<KvResult>,
 ): Promise<Error | undefined> {
@@ -77,10 +72,11 @@ async function printOutcome(
     // A script that reads a value through a pipe needs it unchanged.
     else printRaw(`${text}\n`);
     return undefined;
-  } catch (error) {
+  } catch (thrown) {
+    const error = target instanceof Gateway ? target.addAdvice(thrown) : thrown;
     const isExpected =
       error instanceof UsageError ||
-      error instanceof InvalidArgumentError ||
+      error instanceof RequestProblem ||
       error instanceof KeyValueError ||
       error instanceof TokenizeError ||
       error instanceof ClusterError;

@@ -5,14 +5,14 @@ import { onAbort } from '../../common/platform/abort.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { LeaseKeeper } from '../../sdk/client/leases/lease-keeper.ts';
-import { sendOperation } from '../../sdk/client/transactions/transaction.ts';
 import type { ClientSession } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { type Api, createApiRunner } from '../support/api.ts';
+import type { Api } from '../support/api.ts';
 import { printResult } from '../support/print.ts';
+import { toTextItem } from './read-keys.ts';
 import { getSession } from './session.ts';
+import { withKeys, writeKeys } from './with-keys.ts';
 
-const withLeases = createApiRunner(() => import('../../gateway/kv/routes.ts'));
 const limit = 1000;
 
 /** A lease as `--json` prints it. */
@@ -31,24 +31,22 @@ const keptTtlMaxMs = 86_400_000;
 
 /** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */
 export const grantLease = (seconds: number, options: ClientOptions): Promise<void> =>
-  withLeases(options, async ({ target }) => {
+  withKeys(options, async api => {
     const ttlMs = msPerSecond * seconds;
-    const toId = ({ lease }: { readonly lease: number }): number => lease;
-    const id = await sendOperation(getSession(target), { op: 'grant', ttlMs }, {}, toId);
+    const { lease: id } = await writeKeys<{ readonly lease: number }>(api, { op: 'grant', ttlMs });
     printResult(options, { id, ttl_ms: ttlMs }, String(id));
   });
 
 /** `gossip-raft lease revoke ID...`: revokes the leases and prints how many were still active. */
 export const revokeLeases = (leases: readonly number[], options: ClientOptions): Promise<void> =>
-  withLeases(options, async ({ target }) => {
-    const toCount = ({ ended }: { readonly ended: number }): number => ended;
-    const revoked = await sendOperation(getSession(target), { op: 'revoke', leases }, {}, toCount);
-    printResult(options, { revoked }, String(revoked));
+  withKeys(options, async api => {
+    const { ended } = await writeKeys<{ readonly ended: number }>(api, { op: 'revoke', leases });
+    printResult(options, { revoked: ended }, String(ended));
   });
 
 /** `gossip-raft lease show ID`: prints the remaining time and the attached keys and locks. */
 export const showLease = (id: number, options: ClientOptions): Promise<void> =>
-  withLeases(options, async api => {
+  withKeys(options, async api => {
     const lease = await unlessRejected('leaseNotFound', fetchLease(api, id));
     if (lease === undefined) throw leaseEndedError(id);
     printResult(options, lease, [
@@ -64,8 +62,7 @@ async function fetchLease(api: Api, id: number) {
   let lease: Lease | undefined;
   for await (const page of api.readPages('GET /v1/leases/{id}', call)) {
     lease = toLease(page);
-    for (const { key, key_base64: base64 = '' } of page.keys)
-      keys.push(key ?? Buffer.from(base64, 'base64').toString());
+    keys.push(...page.keys.map(item => toTextItem(item).key));
     locks.push(...page.locks);
   }
   return lease && { ...lease, keys, locks };
@@ -73,7 +70,7 @@ async function fetchLease(api: Api, id: number) {
 
 /** `gossip-raft lease list`: prints the active leases, ordered by ID. */
 export const listLeases = (options: ClientOptions): Promise<void> =>
-  withLeases(options, async api => {
+  withKeys(options, async api => {
     for await (const { leases } of api.readPages('GET /v1/leases', {
       query: { limit },
       expects: 'leases',
@@ -89,7 +86,7 @@ export const renewLeases = (
   ids: readonly number[],
   options: ClientOptions & { readonly once?: boolean },
 ): Promise<void> =>
-  withLeases(options, async api => {
+  withKeys(options, async api => {
     const sentAtMs = performance.now();
     const { leases: renewals } = await api.call(
       'POST /v1/leases/keepalive',

@@ -181,7 +181,7 @@ function toBounds({ prefix, start = '', end = '' }: KeySelector) {
   return { start: prefixBytes, end: prefix === '' ? prefixBytes : endOfPrefix(prefixBytes) };
 }
 
-export const abortMessages: Readonly<Record<string, string>> = {
+const abortMessages: Readonly<Record<string, string>> = {
   notANumber: 'the value is not an integer',
   outOfRange: 'the sum does not fit into 64 bits',
   leaseNotFound: 'the lease does not exist or has expired',
