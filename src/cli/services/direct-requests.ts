@@ -5,7 +5,6 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { collectLoadReports } from '../../requests/services/load-reports.ts';
-import { listEmptyMoveWarnings } from '../../requests/services/move-warnings.ts';
 import { planDeployment, toPlanBody } from '../../requests/services/plan-deployment.ts';
 import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
@@ -13,11 +12,10 @@ import type { Connected } from '../support/discover-cluster.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { runQuery } from '../support/run-query.ts';
 import type { ListedNode, Placement, Plan, Submitted } from './service-types.ts';
-import { getUserName } from './user-name.ts';
 
 /*
- * The requests that go to the servers' gRPC ports without a route. A route would need a document in
- * place of the project's files, or the grant `services:read`.
+ * The requests that go to the servers' gRPC ports without a route. No route accepts a project with
+ * local files, and `GET /v1/nodes` needs the grant `services:read`, which the monitor role lacks.
  */
 
 export const plan = (servers: Connected, request: DeploymentRequest): Promise<Submitted<Plan>> =>
@@ -42,26 +40,6 @@ async function submit<Result>(
 ): Promise<Submitted<Result>> {
   await collectLoadReports(client, configuration.workloads, commandTimeoutMs);
   return await submitDeployment(request, { client, timeoutMs: commandTimeoutMs }, send);
-}
-
-export type Move = {
-  readonly instance: string;
-  readonly to: string | undefined;
-  readonly emptyVolumes: boolean | undefined;
-};
-
-export async function move({ client }: Connected, { instance, to, emptyVolumes }: Move) {
-  const op = emptyVolumes ? 'services.moveEmpty' : 'services.move';
-  const warnings = emptyVolumes
-    ? await listEmptyMoveWarnings(client, instance, commandTimeoutMs)
-    : [];
-  await runOperation(client, { op, deployment: undefined, instance, to, by: getUserName() });
-  return warnings;
-}
-
-export async function remove({ client }: Connected, name: string, deletesVolumes: boolean) {
-  const op = deletesVolumes ? 'services.removeWithVolumes' : 'services.remove';
-  return (await runOperation(client, { op, name, by: getUserName() })).wasThere;
 }
 
 export async function listNodes(

@@ -1,4 +1,3 @@
-import { abortProblem } from '../../api/abort-problem.ts';
 import { routeRequest } from '../../api/calls/route-request.ts';
 import { unlessRejected } from '../../api/core/problem.ts';
 import { getDeploymentRules } from '../../api/services/parse-deployment.ts';
@@ -87,68 +86,23 @@ async function sendProject<Result>(
   return { result, warnings: warnings.filter(text => !document.warnings.includes(text)) };
 }
 
-/** Returns warnings. */
-export const moveInstance = (api: Api, move: direct.Move): Promise<readonly string[]> =>
-  readFirst(
-    api,
-    () => fetchInstances(api),
-    servers => direct.move(servers, move),
-    async instances => {
-      const name = instances.find(({ id }) => id === move.instance)?.deployment;
-      if (name === undefined) throw abortProblem('instanceNotFound');
-      const call = { params: { name }, query: byUser(), body: move };
-      return (await api.call('POST /v1/deployments/{name}/migrate', call)).warnings ?? [];
-    },
-  );
-
-/** Returns whether the deployment existed, which the route's response does not say. */
-export const removeDeployment = (
-  api: Api,
-  name: string,
-  deletesVolumes: boolean,
-): Promise<boolean> =>
-  readFirst(
-    api,
-    () => fetchDeployment(api, name),
-    servers => direct.remove(servers, name, deletesVolumes),
-    async deployment => {
-      const query = { ...byUser(), volumes: deletesVolumes || undefined };
-      await api.call('DELETE /v1/deployments/{name}', { params: { name }, query });
-      return deployment !== undefined;
-    },
-  );
-
 /** Without `json`, the instances of the nodes may be unknown. */
-export const fetchNodes = (
+export async function fetchNodes(
   api: Api,
   options: { readonly json?: boolean },
-): Promise<readonly ListedNode[]> =>
-  readFirst(
-    api,
-    () => api.call('GET /v1/nodes', { expects: 'nodes' }),
-    servers => direct.listNodes(servers, options),
-    async ({ nodes }) =>
-      nodes.map(({ availability, ...body }) => ({
-        body,
-        availability,
-        drivers: Object.keys(body.drivers).filter(driver => body.drivers[driver]?.usable),
-      })),
-  );
-
-/** Continues with the result of a read, or asks the servers, where the command needs no such read. */
-function readFirst<Body, Result>(
-  { target }: Api,
-  read: () => Promise<Body>,
-  sendDirectly: (servers: Connected) => Promise<Result>,
-  onBody: (body: Body) => Promise<Result>,
-): Promise<Result> {
-  if (!(target instanceof Gateway)) return sendDirectly(target);
-  return read().then(onBody, (error: unknown) => {
+): Promise<readonly ListedNode[]> {
+  const { target } = api;
+  if (!(target instanceof Gateway)) return await direct.listNodes(target, options);
+  try {
+    const { nodes } = await api.call('GET /v1/nodes', { expects: 'nodes' });
+    return nodes.map(({ availability, ...body }) => ({
+      body,
+      availability,
+      drivers: Object.keys(body.drivers).filter(driver => body.drivers[driver]?.usable),
+    }));
+  } catch (error) {
     if (!(error instanceof ClusterError && error.code === 'permissionDenied')) throw error;
-    return withServers(
-      target,
-      'over HTTP, this command needs the grant services:read',
-      sendDirectly,
-    );
-  });
+    const reason = 'over HTTP, this command needs the grant services:read';
+    return await withServers(target, reason, servers => direct.listNodes(servers, options));
+  }
 }

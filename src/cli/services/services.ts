@@ -1,3 +1,4 @@
+import { abortProblem } from '../../api/abort-problem.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
@@ -6,7 +7,7 @@ import { describeVolume } from '../../machines/services/volumes/volume.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printResult } from '../support/print.ts';
-import { byUser, fetchDeployment, fetchInstances, fetchNodes, moveInstance } from './requests.ts';
+import { byUser, fetchDeployment, fetchInstances, fetchNodes } from './requests.ts';
 import type {
   DecisionBody,
   DeploymentDetails,
@@ -105,7 +106,11 @@ export const moveService = (
   options: ClientOptions & { readonly emptyVolumes?: boolean },
 ): Promise<void> =>
   withServices(options, async api => {
-    const warnings = await moveInstance(api, { instance, to, emptyVolumes: options.emptyVolumes });
+    const name = (await fetchInstances(api)).find(({ id }) => id === instance)?.deployment;
+    if (name === undefined) throw abortProblem('instanceNotFound');
+    const body = { instance, to, emptyVolumes: options.emptyVolumes };
+    const call = { params: { name }, query: byUser(), body };
+    const { warnings = [] } = await api.call('POST /v1/deployments/{name}/migrate', call);
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     printResult(options, { instance, to: to ?? null }, `moving ${instance}`);
   });
