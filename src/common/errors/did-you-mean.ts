@@ -21,7 +21,10 @@ export function didYouMean(input: string, knownNames: readonly string[]): string
   return closestName === undefined ? '' : `; did you mean "${closestName}"?`;
 }
 
-/** Whether the strings differ by at most `edits` insertions, deletions, substitutions or swaps. */
+/**
+ * Whether the strings differ by at most `edits` insertions, deletions, substitutions or swaps. This
+ * uses no package, because custom state machines produce these suggestions during apply.
+ */
 function isWithinEdits(left: string, right: string, edits: number): boolean {
   if (left === right) return true;
   if (edits === 0 || Math.abs(left.length - right.length) > edits) return false;

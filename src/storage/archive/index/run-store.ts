@@ -1,4 +1,4 @@
-import { LruCache } from '../../../common/collections/lru-cache.ts';
+import { LRUCache } from 'lru-cache';
 import { mebibyte } from '../../../common/types.ts';
 import type { FileSystem, LogFile } from '../../fs/file-system.ts';
 import { requireFreeSpace } from '../../fs/free-space.ts';
@@ -41,7 +41,7 @@ export class RunStore {
   readonly #cache = new PageCache();
   readonly #runs = new WeakMap<IndexNode, Promise<IndexRun | undefined>>();
   readonly #nodes = new WeakMap<IndexRun, IndexNode>();
-  readonly #unsaved = new LruCache<IndexNode, Buffer>(unsavedMaxBytes);
+  readonly #unsaved = new LRUCache<IndexNode, Buffer>({ maxSize: unsavedMaxBytes });
   /** The paths of the merged runs that have left the tree, until they are deleted. */
   readonly #obsoletePaths = new Set<string>();
   /** Builds run one at a time, which bounds their memory. */
@@ -185,7 +185,8 @@ export class RunStore {
       const bytes = await this.#encode(node);
       const saved = await this.#save(node, bytes).catch(ignore);
       if (saved !== undefined) return saved;
-      this.#unsaved.set(node, bytes, bytes.length);
+      // The cache would drop a run above its limit, which could then never be read.
+      this.#unsaved.set(node, bytes, { size: Math.min(bytes.length, unsavedMaxBytes) });
       return this.#openUnsaved(node);
     });
     this.#builds = task.then(ignore, ignore);

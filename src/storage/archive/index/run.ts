@@ -1,7 +1,7 @@
+import { LRUCache } from 'lru-cache';
 import type { ByteString } from '../../../common/codec/byte-string.ts';
 import { decode, type ValueOf } from '../../../common/codec/codec.ts';
 import { binarySearch } from '../../../common/collections/binary-search.ts';
-import { LruCache } from '../../../common/collections/lru-cache.ts';
 import { type BatchSelection, overlapsPeriod } from '../../../common/journal-filter.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { CorruptFileError } from '../../fs/frames.ts';
@@ -42,8 +42,8 @@ type Branch = {
 
 /** The verified pages of one archive's runs. Leaves have their own limit, so scans evict no branch. */
 export class PageCache {
-  readonly branches = new LruCache<number, Branch>(branchCacheMaxBytes);
-  readonly leaves = new LruCache<number, Buffer>(leafCacheMaxBytes);
+  readonly branches = new LRUCache<number, Branch>({ maxSize: branchCacheMaxBytes });
+  readonly leaves = new LRUCache<number, Buffer>({ maxSize: leafCacheMaxBytes });
   runCount = 0;
 }
 
@@ -122,7 +122,7 @@ export class IndexRun {
     // A view would keep the buffer of a larger read in memory.
     const page = Buffer.allocUnsafeSlow(pageBytes);
     page.set(await this.#readPages(1 + ordinal, 1));
-    this.#cache.leaves.set(key, page, pageBytes);
+    this.#cache.leaves.set(key, page, { size: pageBytes });
     return page;
   }
 
@@ -161,7 +161,9 @@ export class IndexRun {
       branch.maxTimes.push(maxMs);
     }
     const sizeBytes = branch.names.reduce((sum, { length }) => sum + decodedChildBytes + length, 0);
-    this.#cache.branches.set(this.#firstCacheKey + pageNumber, branch, pageBytes / 4 + sizeBytes);
+    this.#cache.branches.set(this.#firstCacheKey + pageNumber, branch, {
+      size: pageBytes / 4 + sizeBytes,
+    });
     return branch;
   }
 
