@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text as readStream } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
+import { parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
 import { readTlsFiles } from '../../src/cli/import/tls-files.ts';
 import { readConfigurationText } from '../../src/cli/security/configuration-file.ts';
 import { requireText, streamAsUtf8 } from '../../src/common/platform/decode-text.ts';
+import { runToEnd } from '../../src/common/steps.ts';
 import { readServerSettings } from '../../src/config/environment.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
 import { readRevocations } from '../../src/security/revocation-file.ts';
@@ -82,6 +84,13 @@ test('requireText names the input, the line and the cause for any other encoding
 test('streamAsUtf8 rejects truncated UTF-16', async t => {
   await t.throwsAsync(streamByteByByte(toUtf16('ab').subarray(0, -1)), {
     message: 'stdin is not valid UTF-16LE; save it as UTF-8',
+  });
+});
+
+test('the error for a JSON body with a byte order mark names the mark', t => {
+  t.throws(() => runToEnd(parseJsonBodyInSteps(Buffer.from('\ufeff[{}]'))), {
+    code: 'badJson',
+    message: /begins with a byte order mark/,
   });
 });
 

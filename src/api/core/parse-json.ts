@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { parseJsonInSteps } from '../../common/codec/parse-json-steps.ts';
 import { endOfString, isSpace, jsonStepBytes } from '../../common/codec/split-json-array.ts';
+import { getBOMEncoding } from '../../common/platform/byte-order-mark.ts';
 import type { Steps } from '../../common/steps.ts';
 import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
 import { RequestProblem } from './problem.ts';
@@ -47,6 +48,11 @@ function parseWhole(body: Uint8Array, { depth, trailingCommas }: Structure): Par
   const text = decode(wasRepaired ? blankBytes(body, trailingCommas) : body);
   if (text.trim() === '') {
     throw new RequestProblem('badJson', 'the body is empty', 'Send a JSON body.');
+  }
+  // RFC 8259 forbids the mark. The parser's own message would quote an invisible character.
+  if (getBOMEncoding(body) !== null) {
+    const detail = 'the body is not JSON: it begins with a byte order mark';
+    throw new RequestProblem('badJson', detail, 'Save it as UTF-8 without the mark.');
   }
   if (depth > jsonDepthMax) {
     const detail = `the body is nested deeper than ${jsonDepthMax} levels`;
