@@ -1,8 +1,8 @@
 import test from 'ava';
 import { abortProblem } from '../../src/api/abort-problem.ts';
-import { runOperations } from '../../src/cli/journal/journal.ts';
 import { previewLoss } from '../../src/cli/journal/trim.ts';
 import { Api } from '../../src/cli/support/api.ts';
+import { runOperations } from '../../src/cli/support/run-transaction.ts';
 import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 
 const failWith = (error: Error) => new Api({} as never, () => Promise.reject(error));

@@ -1,6 +1,7 @@
 import { asBuffer } from '../../common/codec/byte-string.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { trimJson } from '../../common/codec/split-json-array.ts';
+import { stripUtf8Mark } from '../../common/platform/decode-text.ts';
 import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { RequestProblem } from '../core/problem.ts';
 import {
@@ -13,7 +14,6 @@ import {
 } from '../core/request-body.ts';
 
 const ndjsonTypePattern = /^application\/(x-)?(ndjson|jsonl|jsonlines)$/;
-const byteOrderMark = Buffer.from('\uFEFF');
 const [lineFeed, comma, openBracket, closeBracket] = [0x0a, 0x2c, 0x5b, 0x5d];
 const [carriageReturn, openBrace] = [0x0d, 0x7b];
 const bytesPerRow = 1024;
@@ -45,7 +45,7 @@ function* parseLines(bytes: Buffer): Steps<ReceivedBody<EntryBatch>> {
   const lineBreak = bytes.includes(lineFeed) ? lineFeed : carriageReturn;
   const isStepOver = createRowCounter();
   let [count, wasRepaired] = [0, false];
-  let start = byteOrderMark.equals(bytes.subarray(0, 3)) ? byteOrderMark.length : 0;
+  let start = bytes.length - stripUtf8Mark(bytes).length;
   for (let lineNumber = 1; start < bytes.length; lineNumber += 1) {
     const lineEnd = bytes.indexOf(lineBreak, start) + 1 || bytes.length;
     const line = trimJson(bytes.subarray(start, lineEnd));

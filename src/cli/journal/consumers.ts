@@ -7,8 +7,9 @@ import type { ConsumerStatus } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { print, printJson, printResult } from '../support/print.ts';
+import { runOperations } from '../support/run-transaction.ts';
 import { printTable } from '../support/table.ts';
-import { readBounds, runOperations, withJournal } from './journal.ts';
+import { readBounds, withJournal } from './journal.ts';
 
 const header = ['NAME', 'STREAMS', 'NEXT', 'LAG', 'STATE', 'AGE', 'LAST ERROR'];
 

@@ -1,4 +1,3 @@
-import { RequestProblem } from '../../api/core/problem.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { linkKey } from '../../client/link-key.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
@@ -23,23 +22,6 @@ export const withJournal = createApiRunner(async () => ({
   ...(await import('../../gateway/journal/routes.ts')),
   ...(await import('../../gateway/txn/routes.ts')),
 }));
-
-/** Runs operations, given as JSON, in one transaction, and returns their results. */
-export async function runOperations(
-  api: Api,
-  operations: readonly string[],
-  options?: RequestOptions,
-): Promise<readonly object[]> {
-  const text = `{"then":[${operations.join()}]}`;
-  try {
-    return (await api.call('POST /v1/txn', { text, expects: 'results' }, options)).results;
-  } catch (error) {
-    // The user has written no transaction, so a position in it means nothing.
-    if (error instanceof RequestProblem)
-      error.message = error.message.replace(/^operation \d+ \(counted from 0\): /, '');
-    throw error;
-  }
-}
 
 /** The entries are JSON text. They are never parsed, so numbers keep their precision. */
 export type TextPage = Omit<EntryPageBody, 'entries'> & { readonly entries: readonly string[] };

@@ -1,5 +1,5 @@
-import { runOperations } from '../journal/journal.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
+import { runOperations } from '../support/run-transaction.ts';
 
 export const withKeys = createApiRunner(async () => ({
   ...(await import('../../gateway/kv/routes.ts')),

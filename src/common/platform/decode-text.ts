@@ -41,6 +41,10 @@ export const toLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, '
 
 const utf8MarkBytes = 3;
 
+/** For a parser that reads bytes. */
+export const stripUtf8Mark = (bytes: Buffer): Buffer =>
+  getBOMEncoding(bytes) === 'utf-8' ? bytes.subarray(utf8MarkBytes) : bytes;
+
 /**
  * Converts a stream of text to UTF-8 without a byte order mark. UTF-8 passes unchecked, so that the
  * caller can locate an invalid byte. Throws a StartupError that names the input at invalid UTF-16.
@@ -58,9 +62,8 @@ export async function* streamAsUtf8(
     }
     head = Buffer.concat([head, chunk]);
     if (head.length < utf8MarkBytes) continue;
-    const encoding = getBOMEncoding(head);
-    convert = createConverter(encoding ?? 'utf-8', name);
-    yield convert(encoding === 'utf-8' ? head.subarray(utf8MarkBytes) : head);
+    convert = createConverter(getBOMEncoding(head) ?? 'utf-8', name);
+    yield convert(stripUtf8Mark(head));
   }
   yield convert === undefined ? Buffer.from(requireText(head, name)) : convert(undefined);
 }
