@@ -20,7 +20,7 @@ export function optionsForMachine(
   const faultKinds = options.faultKinds.filter(kind => kind !== 'mixUp' && kind !== 'cutClient');
   return {
     ...options,
-    level: supportedFeatureLevel - Number(hasUpgrade),
+    level: supportedFeatureLevel,
     machines: [machine],
     stormMs,
     neighbour: 'none',

@@ -125,7 +125,6 @@ export const requiredCoverage = [
   'archive file deleted',
   'archive damaged',
   'fault: olderMetadata',
-  'entries dropped without a record',
   'read of a damaged journal refused',
   'journal entries restored',
   'crash during a download',

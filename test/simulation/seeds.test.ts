@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import { servedLevelMin, supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import type { SimulationOptions } from '../../src/simulation/core/options.ts';
 import { optionsForSeed } from '../../src/simulation/options-for-seed.ts';
 import { runSeed } from '../../src/simulation/run-seed.ts';
@@ -15,10 +15,8 @@ test('most seeds run the newest rules, and every feature is in the mix', t => {
   const count = (matches: (options: SimulationOptions) => unknown): number =>
     generalOptions.filter(matches).length;
   t.true(count(({ level }) => level === supportedFeatureLevel) > 600);
-  t.true(
-    count(({ level, upgradesAtMs }) => level === supportedFeatureLevel - 1 && upgradesAtMs.length) >
-      80,
-  );
+  t.true(count(({ level, upgradesAtMs }) => level === servedLevelMin && upgradesAtMs.length) > 80);
+  t.false(mixedOptions.some(({ level }) => level < servedLevelMin));
   t.true(count(({ workload }) => workload.hasShippedClients) > 300);
   t.true(count(({ workload }) => workload.hasJobs) > 150);
   t.true(count(({ workload }) => workload.hasServices) > 40);

@@ -32,16 +32,13 @@ export class JournalChecker {
 
   /** Whether the newest committed state hides an entry. */
   isHidden(seq: number): boolean {
-    const { trims, forgotten } = getJournalData(this.#model.latest);
-    return seq < this.floor || this.#isTrimmed(trims, seq) || this.#isTrimmed(forgotten, seq);
+    const { trims } = getJournalData(this.#model.latest);
+    return seq < this.floor || this.#isTrimmed(trims, seq);
   }
 
   /** Describes an entry that the deletion of an archive file would lose, if there is one. */
   findLoss(archive: StoredArchive, path: string, replacement?: string): string | undefined {
-    const { unrecordedThrough } = getJournalData(this.#model.latest);
-    const visible = listSeqs(archive.readBatches(path)).filter(
-      seq => seq > unrecordedThrough && !this.isHidden(seq),
-    );
+    const visible = listSeqs(archive.readBatches(path)).filter(seq => !this.isHidden(seq));
     const [first, last = 0] = [visible[0], visible.at(-1)];
     if (first === undefined) return undefined;
     const copies = archive.intactFiles

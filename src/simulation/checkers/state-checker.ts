@@ -115,10 +115,6 @@ export class StateChecker {
     return this.#journal;
   }
 
-  get level(): number {
-    return this.#modelLog.level;
-  }
-
   /**
    * Applies a committed entry to the reference models. Call it in log order, with times from the
    * simulator's global clock.

@@ -1,3 +1,4 @@
+import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import type { JournalLimits } from '../../common/journal-limits.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type {
@@ -15,7 +16,6 @@ import type { LeasesState } from '../../machines/leases/lease-table.ts';
 import type { ObservedServer } from '../checkers/invariant-checker.ts';
 import { SimulatedClock } from '../core/clock.ts';
 import type { NetworkNode } from '../core/network.ts';
-import { getUpgradedLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { createLottery, ticketCount } from '../models/custom/lottery-machine.ts';
 import type { SimulatedArchiveDirectory } from './archive.ts';
@@ -108,8 +108,8 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
 
   /** The feature level that the server will support at its next start. It never decreases. */
   get commandLevel(): number {
-    const { options } = this.#env;
-    return this.#env.now() < this.#upgradedAtMs ? options.level : getUpgradedLevel(options);
+    const { options, now } = this.#env;
+    return now() < this.#upgradedAtMs ? options.level : supportedFeatureLevel;
   }
 
   /** The custom state machines that the server will load at its next start. */

@@ -6,10 +6,6 @@ import { mixSeed, Random } from './random.ts';
 export const areMembersChanging = ({ spareCount, faultKinds }: SimulationOptions): boolean =>
   spareCount > 0 || faultKinds.includes('olderDisk') || faultKinds.includes('replaceMember');
 
-/** The feature level that a server supports after its upgrade. */
-export const getUpgradedLevel = ({ level, upgradedLevel }: SimulationOptions): number =>
-  upgradedLevel ?? level + 1;
-
 /** Whether configuration files list the server with `"voter": false`. */
 export function isListedAsNonVoter(
   { serverCount, nonVoterCount = 0 }: SimulationOptions,
@@ -29,7 +25,6 @@ const storageFaultKinds = [
   'killDownload',
   'damageArchive',
   'olderMetadata',
-  'dropUnrecorded',
   'erase',
   'recover',
 ] as const;
@@ -137,10 +132,8 @@ export type StorageOptions = {
  */
 export type SimulationOptions = {
   readonly seed: number;
-  /** The feature level that servers support at first, and workloads use. An upgrade adds one. */
+  /** The feature level at which each server is held until its upgrade. */
   readonly level: number;
-  /** The level after an upgrade, if it skips levels. */
-  readonly upgradedLevel?: number | undefined;
   /** The number of servers that bootstrap the cluster. */
   readonly serverCount: number;
   /** How many of those `serverCount` servers, the last ones, are non-voters. Defaults to 0. */
@@ -193,7 +186,7 @@ export type SimulationOptions = {
   readonly machines?: readonly MachineDefinition[];
   /** Whether the servers also load a machine that is not deterministic, which most writes call. */
   readonly hasLottery?: boolean;
-  /** The time at which each server upgrades to the next feature level. Empty means no upgrades. */
+  /** The time at which each server restarts without a hold on its level. Empty means no upgrades. */
   readonly upgradesAtMs: readonly number[];
   readonly clients: {
     readonly count: number;

@@ -1,9 +1,10 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
+import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import { isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
 import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
-import { areMembersChanging, getUpgradedLevel } from '../core/options.ts';
+import { areMembersChanging } from '../core/options.ts';
 import { findLatestLeader } from './operator.ts';
 
 /* What a cluster must achieve once all faults are repaired and the clients have stopped. */
@@ -59,10 +60,11 @@ export async function assertLevelRises(
   const areAllIntact = servers.every(({ hasLostData }) => !hasLostData);
   if (env.options.upgradesAtMs.length === 0 || !areAllIntact) return;
   const timeoutMs = 5000 + 20 * env.options.timings.electionTimeoutMs;
-  const level = getUpgradedLevel(env.options);
   const isLevelRaised = (): boolean => {
     const { config } = findLatestLeader(servers) ?? {};
-    return servers.every(server => server.level === level || !isMember(config, server));
+    return servers.every(
+      server => server.level === supportedFeatureLevel || !isMember(config, server),
+    );
   };
   const isDone = await runUntil(env.now() + timeoutMs, isLevelRaised);
   assertInvariant(isDone, 'liveness: the feature level did not rise after the upgrade');

@@ -30,8 +30,6 @@ export type JournalData = {
   readonly streams: readonly StreamData[];
   /** Every trim of streams so far. */
   readonly trims: readonly ModelTrim[];
-  /** The streams that have left the table below feature level 16. Their entries are hidden too. */
-  readonly forgotten: readonly ModelTrim[];
   readonly rules: readonly RetentionRule[];
   readonly ruleVersion: number;
   readonly consumers: readonly Consumer[];
@@ -41,8 +39,6 @@ export type JournalData = {
   readonly firstSeq: number;
   /** Servers may drop the entries before this one. */
   readonly expiredBefore: number;
-  /** The last entry from below feature level 16, where servers drop entries without a record. */
-  readonly unrecordedThrough: number;
   readonly lastSeq: number;
   /**
    * Journal batches by ID. All versions of the state share this map, so readers must ignore batches

@@ -19,8 +19,8 @@ export type EntryContext = {
   readonly index: number;
   readonly nowMs: number;
   readonly wallMs: number;
-  /** The cluster's feature level, while an entry is applied. */
-  readonly level?: number;
+  /** The cluster's feature level. The models know none below `servedLevelMin`. */
+  readonly level: number;
   /** The use of the memory quota, if the simulation has one. */
   readonly usage?: QuotaUsage | undefined;
 };

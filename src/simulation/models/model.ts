@@ -12,8 +12,6 @@ export type GeneratorContext = {
   readonly ttlMs: number;
   /** The state of all models after the last committed entry. */
   readonly draft: ModelDraft;
-  /** The cluster's feature level. If omitted, operations newer than their machine are left out. */
-  readonly level?: number;
 };
 
 type OperationName<Name extends string> = Extract<Operation['op'], `${Name}.${string}`>;

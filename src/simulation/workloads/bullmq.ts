@@ -76,16 +76,9 @@ export class BullmqWorkload {
     if (this.#writeCount === writesMax) return [];
     this.#writeCount += 1;
     const ttlMs = Math.min(this.#env.options.workload.ttlMs, ttlMaxMs);
-    const { level } = this.#env.checker.stateChecker;
     const isFull = listJobs(draft).filter(job => !isFinished(job)).length >= unfinishedJobsMax;
     return Array.from({ length: 1 + this.#random.below(3) }, (_, index) =>
-      randomBullmqOperation(this.#random, {
-        holder,
-        value: `${name}.${index}`,
-        ttlMs,
-        draft,
-        level,
-      }),
+      randomBullmqOperation(this.#random, { holder, value: `${name}.${index}`, ttlMs, draft }),
     ).filter(({ op }) => !unsentOperations.has(op) && !(isFull && addingOperations.has(op)));
   }
 

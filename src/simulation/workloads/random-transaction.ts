@@ -2,21 +2,19 @@ import { authSlot } from '../../machines/auth/state.ts';
 import { bullmqSlot } from '../../machines/bullmq/state.ts';
 import { customSlot } from '../../machines/custom/state.ts';
 import { jobsSlot } from '../../machines/jobs/state.ts';
-import { type Condition, machines, type Operation } from '../../machines/runtime/registry.ts';
+import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { schedulesSlot } from '../../machines/schedules/machine.ts';
 import { servicesSlot } from '../../machines/services/state.ts';
-import type { SimulationOptions } from '../core/options.ts';
+import type { Workload } from '../core/options.ts';
 import type { Random } from '../core/random.ts';
 import { getCustomData } from '../models/custom/model.ts';
 import { sampleMachine } from '../models/custom/sample-machine.ts';
 import type { GeneratorContext } from '../models/model.ts';
 import { models } from '../models/models.ts';
 
-type Scope = Pick<SimulationOptions, 'level' | 'workload'>;
-
 /** Picks the reference model of a random state machine that the run can use. */
-function randomModel(random: Random, { draft }: GeneratorContext, { level, workload }: Scope) {
+function randomModel(random: Random, { draft }: GeneratorContext, workload: Workload) {
   const excludedNames: readonly string[] = [
     // Services and BullMQ have their own workloads, and simulated clients have no credentials.
     ...[servicesSlot.name, bullmqSlot.name, authSlot.name],
@@ -24,31 +22,25 @@ function randomModel(random: Random, { draft }: GeneratorContext, { level, workl
     // Without a workload that removes them, jobs and schedules would keep the log from becoming idle.
     ...(workload.hasJobs || workload.hasServices ? [] : [jobsSlot.name, schedulesSlot.name]),
   ];
-  const supportedModels = models.filter(
-    model =>
-      !excludedNames.includes(model.name) &&
-      machines.some(({ name, since }) => name === model.name && since <= level),
-  );
-  return random.pick(supportedModels as [(typeof models)[number], ...typeof models]);
+  const usableModels = models.filter(({ name }) => !excludedNames.includes(name));
+  return random.pick(usableModels as [(typeof models)[number], ...typeof models]);
 }
 
 /** Generates a random transaction across the state machines. */
 export function randomTransaction(
   random: Random,
   context: GeneratorContext,
-  scope: Scope,
+  workload: Workload,
 ): Transaction {
-  const { level } = scope;
   const randomOperations = (max: number): Operation[] =>
     Array.from({ length: random.below(max + 1) }, (_, index) =>
-      randomModel(random, context, scope).operation(random, {
+      randomModel(random, context, workload).operation(random, {
         ...context,
-        level,
         value: `${context.value}.${index}`,
       }),
     );
   const randomCondition = (): Condition | undefined =>
-    randomModel(random, context, scope).condition(random, { ...context, level });
+    randomModel(random, context, workload).condition(random, context);
   const conditions = random.chance(0.4) ? [randomCondition(), randomCondition()] : [];
   return {
     compare: conditions.flatMap(item => item ?? []),
@@ -58,5 +50,5 @@ export function randomTransaction(
 }
 
 /** Generates a random query for one of the state machines. */
-export const randomQuery = (random: Random, context: GeneratorContext, scope: Scope) =>
-  randomModel(random, context, scope).question(random, context);
+export const randomQuery = (random: Random, context: GeneratorContext, workload: Workload) =>
+  randomModel(random, context, workload).question(random, context);

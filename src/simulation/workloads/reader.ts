@@ -73,7 +73,7 @@ export class SimulatedReader {
     const { name, query } =
       options.workload.hasBullmq && this.#queryRandom.chance(0.5)
         ? randomBullmqQuery(this.#queryRandom, context)
-        : randomQuery(this.#queryRandom, context, options);
+        : randomQuery(this.#queryRandom, context, options.workload);
     const minIndex = this.#queryRandom.chance(0.3)
       ? this.#queryRandom.below(committedCount + 1)
       : 0;

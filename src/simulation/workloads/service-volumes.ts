@@ -16,7 +16,7 @@ export class SimulatedVolumes {
   readonly #env: Environment;
   readonly #contentByCopy = new Map<string, number>();
   readonly #lastWriteByVolume = new Map<string, number>();
-  /** Deployments that the user has moved with empty volumes, or removed below feature level 11. */
+  /** Deployments that the user has moved with empty volumes. */
   readonly #resetDeployments = new Set<string>();
   #writeCount = 0;
 

@@ -76,7 +76,7 @@ export class SimulatedWorker {
       leaseMs: this.#random.chance(0.5) ? this.#env.options.workload.ttlMs : undefined,
     };
     const onJobs = (jobs: ClaimedJobs): void => this.#runJobs(jobs);
-    // Like a worker up to 0.4.0, every third claim only announces the settle.
+    // Like a worker behind a gateway, every third claim only announces the settle.
     if (settleFollows && this.#claimCount % 3 > 0)
       this.#gateway.claimWithNextWrite(request, onJobs);
     else this.#gateway.claim(request, { settleFollows }, onJobs);

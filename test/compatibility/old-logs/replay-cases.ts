@@ -7,8 +7,8 @@ import { describeReplay, readLog, toRecordedPath } from './replay.ts';
  * The simulator runs no feature level below 18, so these logs hold the older apply rules in place.
  * Each runs at one level, and is then raised to 18. Never edit the recorded files.
  *
- * `record.ts` drew their operations from the simulator's generators, and checked the results against
- * its reference models.
+ * The recorder is `record.ts` of this folder in commit fa8385c9. It drew the operations from the
+ * simulator's generators, and checked each result against the reference models of that commit.
  */
 
 export const replayCases: readonly Case[] = Array.from({ length: 17 }, (_, offset) => {

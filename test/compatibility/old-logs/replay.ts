@@ -13,10 +13,10 @@ import {
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
 import ledger from '../ledger-machine.ts';
 
-export const logCodec = list(fields({ term: count(), wallMs: count(), payload: bytes() }), {
+const logCodec = list(fields({ term: count(), wallMs: count(), payload: bytes() }), {
   max: 10_000,
 });
-export type RecordedLog = ReturnType<typeof logCodec.read>;
+type RecordedLog = ReturnType<typeof logCodec.read>;
 
 export const toRecordedPath = (level: number, extension: 'gz' | 'txt'): string =>
   `test/compatibility/old-logs/recorded/level-${level}.${extension}`;

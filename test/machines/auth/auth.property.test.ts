@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import {
@@ -58,7 +59,7 @@ function runSeed(seed: number, outcomes: Set<string | undefined>): void {
   const random = new Random(seed);
   const log = new SecuredLog();
   let model = createModelDraft(
-    { term: 1, index: 0, nowMs: 0, wallMs: log.wallMs },
+    { term: 1, index: 0, nowMs: 0, wallMs: log.wallMs, level: supportedFeatureLevel },
     createEmptyStates(),
   );
   runModelOperation(model, { op: 'auth.bootstrap', id: 'admin', hash: '' });

@@ -20,7 +20,7 @@ import {
   randomTimedQuery,
 } from '../../../src/simulation/models/bullmq/generators.ts';
 import { toCanonicalJson } from '../../../src/simulation/models/canonical.ts';
-import { randomExtension } from '../../../src/simulation/models/jobs/extensions.ts';
+import { randomGroupOrExtension } from '../../../src/simulation/models/jobs/extensions.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs/model.ts';
 import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
 import { runModelQuery } from '../../../src/simulation/models/model-transaction.ts';
@@ -38,7 +38,7 @@ export function randomMixedOperation(
   ownShare: number,
 ): Operation {
   if (!random.chance(ownShare)) return randomBullmqOperation(random, context);
-  return (random.chance(0.3) ? randomExtension : jobsModel.operation)(random, context);
+  return (random.chance(0.3) ? randomGroupOrExtension : jobsModel.operation)(random, context);
 }
 
 function randomTransaction(
@@ -79,12 +79,7 @@ function checkSeed(seed: number): string | undefined {
   for (let step = 1; step <= entriesMax; step += 1) {
     differential.log.wallMs += random.pick([0, 1, 10, 10, ttlMs, 3 * ttlMs]);
     if (random.chance(0.05)) differential.log.term += 1;
-    const context = {
-      ...differential.known,
-      holder: `w${random.below(3)}`,
-      ttlMs,
-      level: supportedFeatureLevel,
-    };
+    const context = { ...differential.known, holder: `w${random.below(3)}`, ttlMs };
     const items = Array.from({ length: 1 + random.below(2) }, (_, index) => ({
       sequence: 10 * step + index,
       idempotency: undefined,

@@ -48,7 +48,6 @@ export function fuzzBullmq(seed: number): void {
       holder: 'me',
       value: `${sequence}`,
       ttlMs: 1000,
-      level: supportedFeatureLevel,
     };
     const success = Array.from({ length: 1 + random.below(3) }, () =>
       distortWithin(operationCodec, randomMixedOperation(random, context, 0.25), random),

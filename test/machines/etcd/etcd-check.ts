@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { type Step, toUserBounds } from '../../../src/machines/etcd/steps.ts';
 import type { StepOutcome, TxnOutcome } from '../../../src/machines/etcd/txn.ts';
 import { toKeyRange } from '../../../src/machines/kv/reserved.ts';
@@ -38,17 +38,13 @@ function checkSeed(seed: number): string | undefined {
   const random = new Random(seed);
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  differential.apply(encodeCommand({ type: 'raiseLevel', level: featureLevels.etcdApi }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel }));
   const keysByRevision: KeysByRevision = [];
   for (let step = 1; step <= entriesMax; step += 1) {
-    // Odd seeds raise the level, at different points of the log.
-    const isUpgraded = seed % 2 === 1 && step >= seed % 50;
-    if (isUpgraded && step === seed % 50)
-      differential.apply(encodeCommand({ type: 'raiseLevel', level: featureLevels.largeLeaseIds }));
     const { draft: before } = differential.known;
     const context = { draft: before, holder: 'holder', value: `${step}`, ttlMs: 1000 };
     const success = Array.from({ length: random.chance(0.2) ? 3 : 1 }, () =>
-      isUpgraded && random.chance(0.08)
+      seed % 2 === 1 && random.chance(0.08)
         ? randomImport(random, context)
         : random
             .pick([etcdModel, etcdModel, etcdModel, keysModel, leasesModel])

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { featureLevels, supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { Deduplication } from '../../../src/machines/jobs/deduplication.ts';
 import { logMaxLines } from '../../../src/machines/jobs/job-log.ts';
 import { jobs } from '../../../src/machines/jobs/machine.ts';
@@ -17,11 +17,11 @@ import { addJob, claimJobs, newJob } from '../../fixtures/state-fillers.ts';
 import { DifferentialLog } from '../differential-log.ts';
 import { followerContext } from '../machine-harness.ts';
 
-/** A log at the given feature level, in which a worker holds the job `a`. */
-function createLog(level = featureLevels.jobExtensions) {
+/** A log in which a worker holds the job `a`. */
+function createLog() {
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  differential.apply(encodeCommand({ type: 'raiseLevel', level }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel }));
   let sequence = 0;
   const run = (...success: Operation[]): void => {
     sequence += 1;
@@ -47,9 +47,12 @@ export const extensionCases: readonly Case[] = [
     title: 'progress advances the event cursor only from the feature level that introduced it',
     run: () => {
       const counts = [featureLevels.jobExtensions - 1, featureLevels.jobExtensions].map(level => {
-        const { run, getJobs, report } = createLog(level);
+        const { differential, getJobs, report } = createLog();
+        differential.log.state.level = level;
         const { end } = getJobs().events;
-        run(report('1'));
+        differential.log.entry([{ sequence: 2, transaction: singleOperation(report('1')) }], {
+          session: 1,
+        });
         return getJobs().events.end - end;
       });
       assert.deepEqual(counts, [0, 1]);

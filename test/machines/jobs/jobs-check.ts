@@ -5,7 +5,10 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { randomExtension } from '../../../src/simulation/models/jobs/extensions.ts';
+import {
+  randomExtension,
+  randomGroupOrExtension,
+} from '../../../src/simulation/models/jobs/extensions.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs/model.ts';
 import { schedulesModel } from '../../../src/simulation/models/jobs/schedules-model.ts';
 import { randomStepOperation } from '../../../src/simulation/models/jobs/step-generators.ts';
@@ -16,7 +19,7 @@ const entriesMax = 60;
 const ttlMs = 100;
 
 /** The operations that a log has besides the basic ones. */
-type Mix = 'basic operations' | 'extensions' | 'steps';
+type Mix = 'basic operations' | 'extensions' | 'groups' | 'steps';
 
 /** Generates a random transaction of job and schedule operations. Some of them abort. */
 function randomTransaction(random: Random, context: GeneratorContext, mix: Mix): Transaction {
@@ -25,6 +28,7 @@ function randomTransaction(random: Random, context: GeneratorContext, mix: Mix):
       const own = { ...context, value: `${context.value}.${index}` };
       if (mix === 'steps' && random.chance(0.6)) return randomStepOperation(random, own);
       if (mix === 'extensions' && random.chance(0.45)) return randomExtension(random, own);
+      if (mix === 'groups' && random.chance(0.45)) return randomGroupOrExtension(random, own);
       return (random.chance(0.1) ? schedulesModel : jobsModel).operation(random, own);
     });
   const compare = random.chance(0.2) ? [jobsModel.condition(random, context)] : [];
@@ -43,7 +47,7 @@ export function checkJobs(count: number): string | undefined {
   for (let seed = 1; seed <= count; seed += 1) {
     const failure =
       checkSeed(seed, 'basic operations') ??
-      (seed % 3 === 0 ? checkSeed(seed, 'extensions') : undefined);
+      (seed % 3 === 0 ? checkSeed(seed, seed % 2 === 0 ? 'groups' : 'extensions') : undefined);
     if (failure !== undefined) return failure;
   }
   return undefined;
@@ -72,7 +76,6 @@ function checkSeed(seed: number, mix: Mix): string | undefined {
       holder: `w${random.below(3)}`,
       value: `${step}`,
       ttlMs,
-      level: seed % 2 === 0 ? supportedFeatureLevel : 0,
     };
     const transactions = Array.from({ length: 1 + random.below(3) }, (_, index) =>
       randomTransaction(random, { ...context, value: `${step}/${index}` }, mix),

@@ -1,3 +1,4 @@
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import {
   getKeysData,
   type KeyData,
@@ -29,7 +30,10 @@ export class ModelHarness {
   readonly changes: KeyChange[] = [];
 
   get draft(): ModelDraft {
-    return createModelDraft({ term: 1, index: this.#index, nowMs: 0, wallMs: 0 }, this.#states);
+    return createModelDraft(
+      { term: 1, index: this.#index, nowMs: 0, wallMs: 0, level: supportedFeatureLevel },
+      this.#states,
+    );
   }
 
   get keys(): KeysData {

@@ -5,7 +5,6 @@ import { awaitsClaim, getRank } from '../jobs/bull.ts';
 import {
   getJobsData,
   getQueueSettings,
-  hasMixedApis,
   isFinished,
   type JobsData,
   putJob,
@@ -112,7 +111,7 @@ function retry(
 ): void {
   const run = { ...job.run, attempt: resetsAttempts ? 0 : job.run.attempt, result: undefined };
   const retried = withFields(draft, job, resetsStarts ? { startCount: 0 } : {});
-  const flow = hasMixedApis(draft) ? reopenFlow(draft, job) : undefined;
+  const flow = reopenFlow(draft, job);
   if (flow?.open.length)
     transitionJob(draft, retried, { state: 'blocked', expiresAtMs: 0, run, flow });
   else enqueue(draft, retried, isLifo ? 'lifo' : 'back', run);

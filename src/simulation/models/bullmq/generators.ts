@@ -6,7 +6,7 @@ import type { Random } from '../../core/random.ts';
 import { isFinished } from '../jobs/data.ts';
 import { queueNames } from '../jobs/generators.ts';
 import type { GeneratorContext, NamedQuery } from '../model.ts';
-import { randomBulkAction, randomNewerOperation } from './bulk-generators.ts';
+import { randomBulkAction, randomBulkOperation } from './bulk-generators.ts';
 import { getBullmqData, getState, listLinks, type Request, states } from './data.ts';
 import {
   jobIds,
@@ -187,8 +187,8 @@ export function randomBullmqOperation(random: Random, context: GeneratorContext)
   const { atMs } = source;
   const queue = random.pick(queueNames);
   const roll = random.next();
-  const newer = randomNewerOperation(source, queue, roll);
-  if (newer !== undefined) return newer;
+  const bulk = randomBulkOperation(source, queue, roll);
+  if (bulk !== undefined) return bulk;
   if (roll < 0.18) return randomAdd(source);
   if (roll < 0.38) return { op: 'bullmq.fetch', queue, atMs, request: randomFetchRequest(source) };
   if (roll < 0.6) return randomMove(source);

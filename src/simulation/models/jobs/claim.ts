@@ -11,7 +11,6 @@ import {
   getJobsData,
   getQueueSettings,
   groupKey,
-  hasMixedApis,
   isReadyOrClaimed,
   type JobsData,
   listDelayedJobs,
@@ -101,7 +100,7 @@ export function claimJobs(draft: ModelDraft, request: ClaimRequest): number[] {
 }
 
 function describeFailedChild(draft: ModelDraft, { number }: JobRecord): string | undefined {
-  const [child] = hasMixedApis(draft) ? listLinks(draft, number, 'failed') : [];
+  const [child] = listLinks(draft, number, 'failed');
   return child && `child ${child.queue}:${child.id} failed; retry it first`;
 }
 
@@ -168,8 +167,7 @@ export function stallJob(draft: ModelDraft, job: JobRecord, stallsMax: number): 
   if (job.bull === undefined) return;
   const bull = { ...job.bull, stallCount: job.bull.stallCount + 1 };
   const { id } = bull.spec.scheduler ?? {};
-  const isScheduled =
-    id !== undefined && (!hasMixedApis(draft) || findScheduler(draft, { queue: job.queue, id }));
+  const isScheduled = id !== undefined && findScheduler(draft, { queue: job.queue, id });
   if (bull.stallCount > stallsMax && !isScheduled)
     bull.deferredFailure = 'job stalled more than allowable limit';
   const sortKey = toFrontPosition(draft.nextToken());

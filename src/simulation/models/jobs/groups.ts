@@ -47,7 +47,6 @@ export const groupOperations = {
   },
 } satisfies Partial<MachineModel<'jobs'>['operations']>;
 
-/** Generates an operation that needs `featureLevels.groupRules`. */
 export function randomGroupOperation(random: Random, context: GeneratorContext): Operation {
   const { ttlMs, value, draft } = context;
   const roll = random.next();

@@ -14,7 +14,6 @@ import {
   failJob,
   findJob,
   getJobsData,
-  hasMixedApis,
   isFinished,
   isWaiting,
   type JobsData,
@@ -102,9 +101,7 @@ function settleJob(draft: ModelDraft, request: SettleRequest) {
 }
 
 const awaitsBullChildren = (draft: ModelDraft, { number, bull }: JobRecord): boolean =>
-  hasMixedApis(draft) &&
-  bull?.deferredFailure === undefined &&
-  listLinks(draft, number, 'unprocessed').length > 0;
+  bull?.deferredFailure === undefined && listLinks(draft, number, 'unprocessed').length > 0;
 
 const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord) => boolean>> = {
   cancel: (draft, job) => {

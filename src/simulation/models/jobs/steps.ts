@@ -7,7 +7,6 @@ import { ModelAborted, type ModelDraft, withKey } from '../model-draft.ts';
 import {
   findJob,
   getJobsData,
-  hasStepControl,
   isFinished,
   type JobsData,
   putJob,
@@ -37,7 +36,7 @@ const isOverdue = (draft: ModelDraft, { dueAtMs }: Step): boolean =>
 /** Simulated quotas are tiny, so first steps stop at 2.5 times the quota, and others at 3.5 times. */
 function isFull(draft: ModelDraft, job: JobRecord): boolean {
   const { usage } = draft.at;
-  const factor = hasStepControl(draft) && listSteps(draft, job).length > 0 ? 3.5 : 2.5;
+  const factor = listSteps(draft, job).length > 0 ? 3.5 : 2.5;
   return usage !== undefined && usage.usedBytes > factor * usage.quotaBytes;
 }
 
@@ -47,7 +46,6 @@ const getEvent = (draft: ModelDraft, id: number): Event =>
   getJobsData(draft).stepEvents.get(id) ?? [0, id];
 
 function putEvent(draft: ModelDraft, id: number, event?: Event): void {
-  if (!hasStepControl(draft)) return;
   const stepEvents = withKey(
     getJobsData(draft).stepEvents,
     id,
@@ -192,7 +190,6 @@ function applyReport(draft: ModelDraft, report: StepReport): StepOutcome | Step 
   const step = advanceStep(draft, job, report);
   if (typeof step === 'string') return { ...none, type: step };
   if (!lacksOrder(step)) return step;
-  if (!hasStepControl(draft)) return putStep(draft, { ...step, order: draft.nextToken() });
   const wasLost = ['leaseExpired', 'timedOut'].includes(job.run.attempts.at(-1)?.end ?? '');
   const run = wasLost ? { ...job.run, attempt: 1 } : job.run;
   putJob(draft, { ...job, run, bull: job.bull && { ...job.bull, stallCount: 0 } });

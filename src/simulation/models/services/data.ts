@@ -81,7 +81,7 @@ export class ServicesDraft {
       volumes: new VolumeTable(data),
       progress: data.progress,
       images: data.images,
-      level: draft.at.level ?? 0,
+      level: draft.at.level,
       at: draft.at,
       nextToken: () => draft.nextToken(),
       deployment: name => this.deployments.get(name),

@@ -28,7 +28,6 @@ export function deploy(
   );
   for (const publishedPort of units.flatMap(unit => unit.publishes)) {
     const { port } = publishedPort;
-    draft.require(port >= 1024 || (draft.at.level ?? 0) >= 7, `lowPort ${port}`);
     draft.require(!usedPorts.some(other => other.port === port), `doublePort ${port}`);
     usedPorts.push(publishedPort);
   }

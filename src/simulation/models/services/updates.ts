@@ -3,7 +3,7 @@ import type { Unit } from '../../../machines/services/unit.ts';
 import { failureActions, updateOrders } from '../../../machines/services/updates/policy.ts';
 import type { Random } from '../../core/random.ts';
 
-/** Returns the unit with random update policies, which need feature level 11. */
+/** Returns the unit with random update policies. */
 export function withRandomPolicies(random: Random, unit: Unit, ttlMs: number): Unit {
   const randomPolicy = () => ({
     parallelism: random.pick([undefined, 0, 1, 2]),

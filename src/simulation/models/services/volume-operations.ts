@@ -44,7 +44,7 @@ export const modelVolumeOperations = (update: Update) => ({
   ) =>
     update(draft, ({ deployments, view }) => {
       if (!deployments.delete(name)) return { wasThere: false };
-      forgetDeployment(view, name, draft.at.level ?? 0);
+      forgetDeployment(view, name, draft.at.level);
       deleteCopies(view, name, listCopies(view, name));
       return { wasThere: true };
     }),

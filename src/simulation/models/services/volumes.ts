@@ -4,7 +4,7 @@ import type { Unit } from '../../../machines/services/unit.ts';
 import type { Random } from '../../core/random.ts';
 import type { ServicesDraft } from './data.ts';
 
-/* Generates the units and operations of feature level 7: volumes, moves and dependencies. */
+/* Generates the units and operations of volumes, moves and dependencies. */
 
 const volumeMounts = ['data', 'data', 'files'].map(source => ({ kind: 'volume', source }));
 const bindMount = { kind: 'folder', source: '/srv' };
