@@ -83,10 +83,7 @@ test.serial(
     const recoverResult = await cli('recover', directory, '--config', config, '--yes');
     t.is(recoverResult.code, 0, recoverResult.output);
     t.regex(recoverResult.output, /is now the only server of a new cluster \(.+\)/);
-    // Restart the gateway, which is bound to the old cluster ID.
-    await cluster.kill('client');
     cluster.startServer('n2');
-    cluster.startGateway();
     await until('n2 leads', async () => {
       const view = await cluster.view().catch(() => undefined);
       return view?.leader === 'n2';

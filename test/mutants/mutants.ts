@@ -53,6 +53,7 @@ import { statefulSetMutants } from './stateful-set-mutants.ts';
 import { stepMutants } from './step-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { streamMutants } from './stream-mutants.ts';
+import { successorMutants } from './successor-mutants.ts';
 import { textFileMutants } from './text-file-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
 import { treeMutants } from './tree-mutants.ts';
@@ -70,6 +71,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...exactRestoreMutants,
   ...restoreMutants,
+  ...successorMutants,
   ...runtimeMutants,
   ...retryMutants,
   ...eraseMutants,

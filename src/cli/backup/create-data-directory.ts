@@ -36,6 +36,8 @@ export type DirectoryContent = {
    * together only if their origins are equal.
    */
   readonly origin: string;
+  /** The ID of the old cluster, which the new one replaces. Undefined if it is unknown. */
+  readonly previousClusterId?: string | undefined;
   /**
    * Returns the new cluster's membership, given the ID of the new data directory. If omitted, the
    * configured servers bootstrap the cluster when they start.
@@ -123,7 +125,7 @@ export async function replaceState(
 async function writeState(
   path: string,
   owner: DirectoryOwner,
-  { state, batches, origin, createConfig }: DirectoryContent,
+  { state, batches, origin, previousClusterId, createConfig }: DirectoryContent,
   position: Position,
 ): Promise<void> {
   const dataDirectory = await openDataDirectory(path, owner, nodeFileSystem);
@@ -134,7 +136,14 @@ async function writeState(
     const config = createConfig?.(dataDirectory.metadata.directoryId);
     const restoredState = createRestoredState(state, position.index);
     const commandLevel = restoredState.level;
-    const header = { clusterName, clusterId: config?.clusterId, position, origin, commandLevel };
+    const header = {
+      clusterName,
+      clusterId: config?.clusterId,
+      position,
+      origin,
+      previousClusterId,
+      commandLevel,
+    };
     const records = captureState(restoredState);
     dataDirectory.metadata.prepareForSnapshot(commandLevel);
     const snapshot = await writeSnapshot(nodeFileSystem, path, header, records);

@@ -29,6 +29,8 @@ import type { MetadataDocument } from '../../storage/metadata/metadata-document.
 
 /** The readable contents of a data directory, and the problems found while reading it. */
 export type DirectoryInspection = {
+  /** The ID of the cluster whose data this is, which a snapshot names if the metadata is lost. */
+  readonly clusterId: string | undefined;
   /** Undefined if metadata.json is missing or corrupt. */
   readonly metadata: MetadataDocument | undefined;
   readonly snapshot: Position;
@@ -103,6 +105,8 @@ export async function inspectDirectory(
   upgradeIfLegacy(state);
   return {
     metadata,
+    clusterId:
+      metadata?.config?.clusterId ?? loadedState.clusterId ?? loadedState.previousClusterId,
     snapshot: loadedState.position,
     log: lastPosition && { firstIndex: log.firstIndex, lastIndex: lastPosition.index },
     position: lastPosition ?? loadedState.position,

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { basename, resolve } from 'node:path';
 import { encodeAddress } from '../../common/addresses.ts';
+import { createClusterId } from '../../common/cluster-lineage.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { ClusterId, NodeId, Term } from '../../common/types.ts';
@@ -77,7 +78,7 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   printWarnings(checkRestoredSecurity(inspection.sources.state.states, configuration));
   printWarnings(describeOwnLimits(configuration, nodeId));
   await requireConfirmation(options.yes === true, path);
-  const clusterId = randomUUID() as string as ClusterId;
+  const clusterId = createClusterId(inspection.clusterId, Date.now(), randomUUID());
   const content = buildDirectoryContent(inspection, { clusterId, nodeId, address });
   const previousStatePath = await replaceState(path, { clusterName, nodeId }, content);
   print(`${path} is now the only server of a new cluster (${clusterId})`);
@@ -104,7 +105,7 @@ async function formatReport(
     .filter(id => id !== nodeId)
     .map(id => (isNonVoter(id) ? `${id} (non-voter)` : id));
   const name = metadata?.clusterName ?? 'unknown';
-  const id = metadata?.config?.clusterId ?? 'no cluster ID';
+  const id = inspection.clusterId ?? 'no cluster ID';
   const logRangeText = log === undefined ? 'none' : `${log.firstIndex} to ${log.lastIndex}`;
   const commitIndex = Math.max(snapshot.index, metadata?.committed?.index ?? 0);
   const committedRange = commitIndex === 0 ? 'nothing' : `entries up to ${commitIndex}`;
@@ -225,7 +226,7 @@ async function requireConfirmation(isConfirmed: boolean, path: string): Promise<
     );
   }
   const question =
-    'Never restart another server of the old cluster with its old data directory.\n' +
+    'The other servers of the old cluster stop for good when they reach the new one.\n' +
     `Create a new cluster from ${path}?`;
   if (!(await confirm(question))) throw new StartupError('recovery cancelled; nothing was changed');
 }
@@ -242,6 +243,7 @@ function buildDirectoryContent(
     position: { term, index: inspection.position.index },
     state: inspection.sources.state,
     origin: clusterId,
+    previousClusterId: inspection.clusterId,
     batches: () => readBatches(inspection),
     createConfig: (directoryId): Config => ({
       clusterId,

@@ -138,7 +138,13 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
     return {
       header,
       journalEntryCount,
-      content: { position, state, origin, batches: () => readBatches(input) },
+      content: {
+        position,
+        state,
+        origin,
+        previousClusterId: header.clusterId,
+        batches: () => readBatches(input),
+      },
     };
   } catch (error) {
     if (error instanceof MalformedBytes) {

@@ -1,7 +1,7 @@
 import { resolveMemberAddress } from '../../common/addresses.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { startPolling } from '../../common/platform/polling.ts';
-import { system } from '../../common/platform/system.ts';
+import { system, type Timer } from '../../common/platform/system.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
@@ -20,6 +20,8 @@ const pollIntervalMs = 1000;
 /** Inside a server, which learns of changes by gossip, only one poll in this many is always sent. */
 const localPollPeriod = 10;
 const pollTimeoutMs = 1000;
+/** The least time that the other servers get to name a successor, after a majority has answered. */
+const successorWaitMinMs = 50;
 /** Time that a removed connection stays open, so that requests in flight can finish. */
 const closeGraceMs = 5000;
 
@@ -116,7 +118,7 @@ export class ServerDirectory {
    */
   async identify(): Promise<void> {
     if (this.#isClosed) throw closedError();
-    if (this.#clusterIdentity.isKnown) return;
+    if (this.isIdentified) return;
     this.#clusterIdLookup ??= this.#lookUpClusterId().finally(() => {
       this.#clusterIdLookup = undefined;
     });
@@ -125,7 +127,7 @@ export class ServerDirectory {
 
   /** Whether `identify` would resolve at once. */
   get isIdentified(): boolean {
-    return !this.#isClosed && this.#clusterIdentity.isKnown;
+    return !this.#isClosed && this.#clusterIdentity.isKnown && this.#clusterIdLookup === undefined;
   }
 
   /** The newest membership configuration that any server has reported. */
@@ -228,16 +230,20 @@ export class ServerDirectory {
     if (await this.#poll(connection, voters)) this.#failedPollCount = 0;
   }
 
-  /** All known members may have been replaced by servers that only the seeds name. */
+  /** All known members, or their cluster, may have been replaced by servers that only the seeds name. */
   async #pollOtherSeed(): Promise<void> {
     const others = this.#seedServers.filter(({ id }) => this.get(id) === undefined);
     const seed = others[this.#failedPollCount % others.length];
     if (seed === undefined) return;
     const { connection } = this.#connect(seed);
-    const { description } = await connection
+    const { description, refused } = await connection
       .describe(this.#pollTimeout.ms, { isBrief: true })
       .finally(() => connection.close());
-    if (description?.config && !this.#isClosed) this.updateConfig(readConfig(description.config));
+    if (this.#isClosed) return;
+    if (description?.config) this.updateConfig(readConfig(description.config));
+    if (refused?.clusterId === undefined) return;
+    this.#clusterIdentity.record(seed.id, refused.clusterId);
+    this.#updateClusterId(this.voterConnections, false);
   }
 
   /** Asks the voters for the cluster ID, and all servers only if no voter knows it. */
@@ -248,18 +254,25 @@ export class ServerDirectory {
       await this.#pollAll(this.connections);
   }
 
-  /** Polls the servers. Resolves as soon as a majority of them agrees on the cluster ID. */
+  /**
+   * Polls the servers. Once a majority agrees on the cluster ID, the others get as long again: the
+   * majority may be of a cluster that one of them has replaced.
+   */
   #pollAll(servers: readonly ServerConnection[]): Promise<void> {
-    return new Promise(resolve => {
-      const polls = servers.map(connection =>
-        this.#poll(connection, servers).then(() => this.#clusterIdentity.isKnown && resolve()),
-      );
+    const startedAtMs = system.now();
+    let timer: Timer | undefined;
+    return new Promise<void>(resolve => {
+      const awaitOthers = (): void => {
+        const waitMs = Math.max(successorWaitMinMs, system.now() - startedAtMs);
+        if (this.#clusterIdentity.isKnown) timer ??= system.setTimeout(resolve, waitMs);
+      };
+      const polls = servers.map(connection => this.#poll(connection, servers).then(awaitOthers));
       const firstResponse = this.#pollTimeout.run(() => Promise.any(polls));
       Promise.allSettled([...polls, firstResponse]).then(() => {
         this.#updateClusterId(servers, true);
         resolve();
       }, resolve);
-    });
+    }).finally(() => system.clearTimeout(timer));
   }
 
   /** Returns whether the server is a member. A majority of `deciders` determines the cluster ID. */
@@ -281,15 +294,17 @@ export class ServerDirectory {
     const readiness = readReadiness(connection.id, description, config);
     this.nearest.recordPoll(connection, readiness, system.now() - sentAtMs);
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
-    if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);
+    if (clusterId !== undefined)
+      this.#clusterIdentity.record(connection.id, clusterId, config?.members);
     this.#updateClusterId(deciders, false);
     if (config !== undefined) this.updateConfig(config);
     return config !== undefined;
   }
 
   #updateClusterId(deciders: readonly ServerConnection[], isFinal: boolean): void {
-    const servers = deciders.map(({ id }) => id);
-    if (!this.#clusterIdentity.decide(servers, isFinal)) return;
+    const voters = deciders.map(({ id }) => id);
+    const servers = [...this.addresses, ...this.#seedServers].map(({ id }) => id);
+    if (!this.#clusterIdentity.decide(voters, isFinal, servers)) return;
     // The cluster ID changed, so the previous membership no longer applies.
     this.#config = undefined;
     this.#reconnect();

@@ -15,10 +15,13 @@ const forgetAfterMs = 5 * logIntervalMs;
 
 /** Tracks recently seen servers of other clusters, which indicate a misconfigured address. */
 export class ForeignPeerTracker {
+  /** Called for every contact. */
+  onContact: ((peer: ForeignPeer) => void) | undefined;
   readonly #peers = new Map<string, TrackedPeer>();
 
   /** Records contact with a foreign peer and returns whether it should be logged. */
   record(peer: ForeignPeer, nowMs = Date.now()): boolean {
+    this.onContact?.(peer);
     const { server, clusterId, isAnswer } = peer;
     const key = JSON.stringify([server, clusterId, isAnswer]);
     const trackedPeer = this.#peers.get(key);

@@ -25,6 +25,9 @@ export type LoadedState = {
   readonly sizeBytes: number;
   /** For a restored snapshot, identifies the content of the backup that it came from. */
   readonly origin?: string | undefined;
+  readonly clusterId?: string | undefined;
+  /** For a restored snapshot, the ID of the cluster that had the data before. */
+  readonly previousClusterId?: string | undefined;
   /** The snapshot came from another server. */
   readonly isFetched: boolean;
   /** Paths of newer snapshots that were skipped because they are corrupt. */

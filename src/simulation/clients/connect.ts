@@ -6,6 +6,7 @@ import type { SimulatedServer } from '../cluster/server.ts';
 import { clientIds } from '../core/network.ts';
 import { Random } from '../core/random.ts';
 import { SimulatedChannel } from './channel.ts';
+import type { Hop } from './connection.ts';
 
 export type Placement = {
   /** Returns the factor for the network's delay between the client and a server. Defaults to 1. */
@@ -19,7 +20,7 @@ export type ShippedClient = { readonly cluster: ClusterClient; close(): void };
 /** Connects the shipped cluster client to simulated servers. Call it within `withVirtualSystem`. */
 export function connectShippedClient(
   client: NodeId,
-  servers: readonly SimulatedServer[],
+  servers: readonly Hop[],
   env: Environment,
   { getDelayFactor, localId }: Placement = {},
 ): ShippedClient {

@@ -15,10 +15,13 @@ const keepAliveMs = 5000;
 /** TCP resends after this delay, and doubles it each time. */
 const resendFirstMs = 200;
 
+/** What a client's connection sees of a server. */
+export type Hop = Pick<SimulatedServer, 'id' | 'process' | 'refusesConnections'>;
+
 export type Route = {
   readonly client: NodeId;
   /** The relays, and then the server. */
-  readonly hops: readonly SimulatedServer[];
+  readonly hops: readonly Hop[];
   readonly env: Environment;
   readonly random: Random;
   /** The factor for the network's delay on the first hop. */

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
-import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { LogIndex, NodeId } from '../../common/types.ts';
 import { dayMs } from '../../common/units.ts';
+import type { Message } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { firstRetainedSeq, getJournal, readBatches } from '../../host/journal/journal-reader.ts';
 import { beginJournal } from '../../host/journal/journal-transfer.ts';
@@ -18,12 +18,14 @@ import type { Environment } from '../cluster/environment.ts';
 import { offlineHooks } from '../cluster/file-hooks.ts';
 import { SimulatedServer } from '../cluster/server.ts';
 import type { Coverage } from '../core/coverage.ts';
-import { EventQueue } from '../core/event-queue.ts';
-import { assertInvariant } from '../core/failure.ts';
 import { Network } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
+import { Timeline } from './timeline.ts';
 
 export type Backup = SimulatedSnapshot & { readonly journal: readonly ArchivedBatch[] };
+
+/** Lets a cluster run beside others. */
+type Surroundings = { readonly timeline?: Timeline; readonly deliver?: (message: Message) => void };
 
 /** A restore needs clocks that differ by less than the time between two clusters. They differ by up to six days. */
 const generationGapMs = 7 * dayMs;
@@ -39,18 +41,23 @@ export class Generation {
   readonly number: number;
   readonly env: Environment;
   readonly servers: readonly SimulatedServer[];
-  #nowMs = 0;
-  #violation: string | undefined;
+  readonly #timeline: Timeline;
 
-  constructor(number: number, options: SimulationOptions, coverage: Coverage) {
+  constructor(
+    number: number,
+    options: SimulationOptions,
+    coverage: Coverage,
+    { timeline = new Timeline(), deliver }: Surroundings = {},
+  ) {
     this.number = number;
-    const queue = new EventQueue();
-    const now = (): number => this.#nowMs;
+    this.#timeline = timeline;
+    const { queue, now, fail } = timeline;
     const find = (id: NodeId) => this.servers.find(server => server.id === id);
+    const deliverToOwn = (message: Message) => find(message.envelope.to)?.receive(message);
     this.env = {
       options,
       queue,
-      network: new Network(options, queue, message => find(message.envelope.to)?.receive(message)),
+      network: new Network(options, queue, deliver ?? deliverToOwn),
       checker: new InvariantChecker(now, options.clockDrift, options.machines),
       coverage,
       directoryPrefix: '',
@@ -59,9 +66,7 @@ export class Generation {
       misroute: () => undefined,
       powerLost: () => undefined,
       flushPromises: () => undefined,
-      fail: violation => {
-        this.#violation ??= violation;
-      },
+      fail,
       trace: undefined,
     };
     const ids = Array.from({ length: options.serverCount }, (_, index) => `n${index}` as NodeId);
@@ -98,16 +103,7 @@ export class Generation {
     );
   }
 
-  async runFor(durationMs: number, isDone = (): boolean => false): Promise<void> {
-    const endMs = this.#nowMs + durationMs;
-    while (this.#nowMs < endMs && !isDone()) {
-      const event = this.env.queue.pop();
-      if (event === undefined) return;
-      this.#nowMs = Math.max(this.#nowMs, event.atMs);
-      event.run();
-      // The streams and promises of the shipped client can continue after any event.
-      await yieldToEventLoop();
-      assertInvariant(this.#violation === undefined, this.#violation ?? '');
-    }
+  runFor(durationMs: number, isDone?: () => boolean): Promise<void> {
+    return this.#timeline.runFor(durationMs, isDone);
   }
 }

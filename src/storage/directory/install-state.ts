@@ -3,7 +3,7 @@ import { isIndexName } from '../archive/archive-file.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isQuarantineName } from '../fs/quarantine.ts';
 import { isEvidenceName } from './evidence.ts';
-import { isDatabaseFile, isStateFile, metadataName } from './owned-files.ts';
+import { isDatabaseFile, isStateFile, metadataName, replacedMarkerName } from './owned-files.ts';
 
 /*
  * Replaces the state in a data directory without renaming the directory, which may be a mount
@@ -94,6 +94,7 @@ function moveOldState(
     .filter(
       name =>
         isStateFile(name) ||
+        name === replacedMarkerName ||
         isIndexName(name) ||
         isDatabaseFile(name) ||
         isQuarantineName(name) ||

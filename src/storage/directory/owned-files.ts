@@ -8,6 +8,8 @@ import { isSnapshotName } from '../snapshot/snapshot-file.ts';
  */
 
 export const metadataName = 'metadata.json';
+/** Marks a directory whose cluster has been replaced by a recovered or restored one. */
+export const replacedMarkerName = 'cluster-replaced';
 
 const temporaryNames = new Set([
   'metadata.json.new',

@@ -34,6 +34,8 @@ export type SnapshotHeader = {
   readonly position: Position;
   /** Identifies the content that a restored snapshot was built from. Otherwise undefined. */
   readonly origin?: string | undefined;
+  /** In a restored snapshot, the ID of the cluster that had the data before. */
+  readonly previousClusterId?: string | undefined;
   /**
    * The feature level that a server must support to load this snapshot. Defaults to 1 in old files.
    */
@@ -231,6 +233,7 @@ function parseHeader(value: unknown, path: string): SnapshotHeader {
     clusterId,
     position,
     origin,
+    previousClusterId,
     commandLevel = 1,
   } = (value ?? {}) as Partial<SnapshotHeader & { formatVersion: number }>;
   // Snapshots from before release 0.2 store the cluster name under the key `clusterId`.
@@ -246,6 +249,7 @@ function parseHeader(value: unknown, path: string): SnapshotHeader {
     clusterId: clusterName === undefined ? undefined : clusterId,
     position: { term: term as Term, index: index as LogIndex },
     origin,
+    previousClusterId,
     commandLevel,
   };
 }

@@ -1,9 +1,17 @@
 import { runRestores } from '../../../src/simulation/restore/run-restores.ts';
+import { runReturns } from '../../../src/simulation/restore/run-returns.ts';
 import { restoreCases } from '../../machines/runtime/restore-cases.ts';
+import { successorCases } from '../../server/lifecycle/successor-cases.ts';
 import { type Checker, numberedCases } from '../checker.ts';
 
 export const checkers: readonly Checker[] = [
   { name: 'restored counters', focus: 'restore', cases: () => restoreCases },
+  { name: 'successors', focus: 'restore', cases: () => successorCases },
+  {
+    name: 'simulated returns of old servers',
+    focus: 'restore',
+    cases: () => numberedCases('seed', 20, async seed => void (await runReturns(seed))),
+  },
   {
     name: 'simulated restores',
     focus: 'restore',

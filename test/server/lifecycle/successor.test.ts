@@ -1,0 +1,6 @@
+import test from 'ava';
+import { successorCases } from './successor-cases.ts';
+
+for (const { title, run } of successorCases) {
+  test(title, t => t.notThrowsAsync(async () => run()));
+}
