@@ -1,4 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { SecurityMode, SecuritySettings } from '../config/security-settings.ts';
@@ -102,6 +103,15 @@ export function loadHttpsCertificate(files: KeyPairFiles): {
     validityError: error && `${files.cert}: ${error}`,
   };
 }
+
+/** Whether the section was set up for security. `{"mode": "off"}` alone was not. */
+export const hasCredentials = (
+  settings: SecuritySettings | undefined,
+): settings is SecuritySettings =>
+  settings !== undefined &&
+  (settings.mode !== 'off' ||
+    (settings.adminTokenHash ?? settings.adminTokenFile) !== undefined ||
+    existsSync(caFile(settings.tls)));
 
 /** Returns the digest of the first admin token. Throws a StartupError if its file is unusable. */
 export function loadAdminTokenHash(settings: SecuritySettings): string | undefined {

@@ -75,7 +75,7 @@ test.serial(
   async t => {
     const { dir, config } = createWorkspace(t);
     writeFileSync(config, '\ufeff{"nodes": {"n0": "a:1"},\r\n"clusterName": "old"}');
-    await runCli(dir, 'security init');
+    await runCli(dir, 'security init --mode accept');
     await t.throwsAsync(initSecurity({ config }), { message: /already has/ });
     t.throws(() => setSecurityMode('require', { config }), { message: /set "connect"/ });
     await runCli(dir, 'security mode connect');

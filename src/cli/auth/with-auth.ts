@@ -1,6 +1,7 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { SecuritySettings } from '../../config/security-settings.ts';
+import { hasCredentials } from '../../security/credentials.ts';
 import { type ClientOptions, tokenAdvice } from '../support/access.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { Gateway } from '../support/gateway.ts';
@@ -33,6 +34,6 @@ const missingTokenError = (): StartupError =>
 
 export function requireSecurity({ path, security }: LoadedConfiguration): SecuritySettings {
   if (security !== undefined && security.mode !== 'off') return security;
-  const command = security === undefined ? 'security init' : 'security mode accept';
+  const command = hasCredentials(security) ? 'security mode accept' : 'security init';
   throw new StartupError(`security is off in ${path}; enable it with "gossip-raft ${command}"`);
 }

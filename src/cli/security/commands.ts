@@ -29,7 +29,13 @@ function addRolloutCommands(program: Command): void {
   const securityCommand = program.command('security').description('secure an existing cluster');
   securityCommand
     .command('init')
-    .description('create certificates and an admin token, and set the mode to "accept"')
+    .description('create certificates and an admin token for an existing configuration')
+    .addOption(
+      new Option(
+        '--mode <mode>',
+        'first mode (default: accept if a server is running, else require)',
+      ).choices(['accept', 'require']),
+    )
     .addOption(configOption())
     .addOption(certificateHostOption())
     .addOption(caCertOption())

@@ -5,18 +5,19 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { readTextFile } from '../../common/platform/read-file.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { SecuritySettings } from '../../config/security-settings.ts';
+import { hasCredentials } from '../../security/credentials.ts';
 
 export type SecuredConfiguration = LoadedConfiguration & { readonly security: SecuritySettings };
 
 export const configurationFileName = 'cluster-configuration.json';
 
-/** Loads a configuration. Throws a StartupError if it has no `security` section. */
+/** Loads a configuration. Throws a StartupError if it is not set up for security. */
 export function loadSecuredConfiguration(path: string): SecuredConfiguration {
   const configuration = loadConfiguration(resolve(path));
   const { security } = configuration;
-  if (security !== undefined) return { ...configuration, security };
+  if (hasCredentials(security)) return { ...configuration, security };
   throw new StartupError(
-    `${configuration.path} has no "security" section; run "gossip-raft security init" first`,
+    `${configuration.path} has no "security" section with credentials; run "gossip-raft security init" first`,
   );
 }
 
@@ -24,7 +25,7 @@ export function loadSecuredConfiguration(path: string): SecuredConfiguration {
 export function readConfigurationText({ path, ownServer }: LoadedConfiguration): string {
   if (ownServer === undefined) return readTextFile(path);
   throw new StartupError(
-    `${path} is XML, which has no security settings; convert it with "gossip-raft config import"`,
+    `${path} is XML, which cannot enable security; convert it with "gossip-raft config import"`,
   );
 }
 

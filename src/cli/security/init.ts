@@ -1,12 +1,14 @@
-import { dirname, join, relative, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { Endpoint } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { findCaseConflict } from '../../common/server-name.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import {
   type ClusterConfiguration,
   parseConfiguration,
 } from '../../config/cluster-configuration.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
+import { hasCredentials } from '../../security/credentials.ts';
 import type { Identity } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import {
@@ -17,6 +19,7 @@ import {
 } from '../../security/issuing/write-files.ts';
 import { caFile, caKeyFile, readPem } from '../../security/tls-files.ts';
 import { createToken, formatTokenDigest } from '../../security/token.ts';
+import { probeTcp } from '../../transport/grpc/tcp-probe.ts';
 import { print } from '../support/print.ts';
 import {
   buildAllowedHosts,
@@ -81,36 +84,51 @@ export async function initCluster(
   const security = { mode: 'require', tls: './tls', adminTokenHash };
   writeFiles([...files, { path, content: formatConfiguration({ ...document, security }) }]);
   printCopyInstructions(path, parsed.configuration, options);
-  print('Then, in the directory with the files:');
-  print('  gossip-raft server NAME --http 8000                # on each machine');
-  print('  gossip-raft member list --token-file admin.token   # here');
+  printStartInstructions(path);
 }
 
-/** `gossip-raft security init`: the first step of securing a running cluster. */
+/**
+ * `gossip-raft security init`: secures an existing configuration. A running cluster gets the mode
+ * `accept`, the first step of a rolling change, because `require` would cut off its clients.
+ */
 export async function initSecurity(
-  options: InitOptions & { readonly config: string },
+  options: InitOptions & { readonly config: string; readonly mode?: 'accept' | 'require' },
 ): Promise<void> {
   const configuration = loadConfiguration(resolve(options.config));
   const { path } = configuration;
-  if (configuration.security !== undefined) {
+  if (hasCredentials(configuration.security)) {
     throw new StartupError(
       `${path} already has a "security" section; use "security mode" or "tls issue" to change it`,
     );
   }
   const text = readConfigurationText(configuration);
   const { files, adminTokenHash } = await createCredentials(dirname(path), configuration, options);
-  const content = setField(text, ['security'], { mode: 'accept', tls: './tls', adminTokenHash });
+  const mode = options.mode ?? ((await isRunning(configuration)) ? 'accept' : 'require');
+  const content = Object.entries({ mode, tls: './tls', adminTokenHash }).reduce(
+    (edited, [field, value]) => setField(edited, ['security', field], value),
+    text,
+  );
   writeFiles([...files, { path, content }]);
+  if (options.mode === undefined)
+    print(
+      `${mode === 'accept' ? 'A server is running' : 'No server responds'}, so the mode is "${mode}".`,
+    );
   printCopyInstructions(path, configuration, options);
-  print('The mode is "accept": the cluster is not protected until it is "require".');
+  if (mode === 'require') return printStartInstructions(path);
+  print('The cluster is not protected until the mode is "require".');
   print('"gossip-raft security status" shows when the next step is safe.');
+}
+
+async function isRunning({ nodes }: ClusterConfiguration): Promise<boolean> {
+  const results = await Promise.all(Object.values(nodes).map(node => probeTcp(node)));
+  return results.includes('open');
 }
 
 /** Prepares `tls/` and `admin.token` in `directory` without writing them. Throws if any exists. */
 export async function createCredentials(
   directory: string,
   configuration: ClusterConfiguration,
-  options: InitOptions = {},
+  options: InitOptions & { readonly days?: number } = {},
 ): Promise<{ readonly files: readonly OutputFile[]; readonly adminTokenHash: string }> {
   const tlsDirectory = join(directory, 'tls');
   const authority = await chooseAuthority(configuration.clusterName, options);
@@ -129,7 +147,11 @@ export async function createCredentials(
   for (const identity of identities) {
     const hosts = [...listConfiguredHosts(configuration, identity), ...(options.host ?? [])];
     files.push(
-      ...toKeyPairFiles(tlsDirectory, identity, await authority.issue(identity, { hosts })),
+      ...toKeyPairFiles(
+        tlsDirectory,
+        identity,
+        await authority.issue(identity, { hosts, days: options.days }),
+      ),
     );
   }
   assertAbsent(files);
@@ -148,14 +170,25 @@ function printCopyInstructions(
   path: string,
   { nodes }: ClusterConfiguration,
   options: InitOptions,
-) {
-  print(`Wrote the credentials to ${dirname(path)}. Copy them, keeping the layout:`);
-  print(`  every machine: tls/ca.pem ${relative(dirname(path), path)}`);
+): void {
+  print(`Wrote the credentials to ${dirname(path)}.`);
+  print('From that directory, copy the files of each server to its directory DIR:');
+  // The configuration comes last, so that a running server finds the files that it names.
+  const sharedFiles = `tls/ca.pem ${quoteForShell(basename(path))}`;
   for (const [name, { host }] of Object.entries(nodes)) {
-    print(`  ${name} (${host}): tls/servers/${name}.pem tls/servers/${name}.key`);
+    const files = `tls/servers/${name}.pem tls/servers/${name}.key ${sharedFiles}`;
+    print(`  tar -cf - ${files} | ssh ${host} tar -xof - -C DIR`);
   }
-  print('  a standalone gateway: tls/gateway.pem tls/gateway.key');
+  print(`A standalone gateway needs tls/gateway.pem tls/gateway.key ${sharedFiles}.`);
   const secretFileNames =
     options.caKey === undefined ? 'admin.token and tls/ca.key' : 'admin.token';
   print(`Keep ${secretFileNames} private and off the servers.`);
+}
+
+function printStartInstructions(path: string): void {
+  const name = basename(path);
+  const flag = name === configurationFileName ? '' : ` --config ${quoteForShell(name)}`;
+  print('Then start each server in its DIR, and check the cluster from here:');
+  print(`  gossip-raft server NAME --http 8000 --host 0.0.0.0${flag}`);
+  print(`  gossip-raft member list --token-file admin.token${flag}`);
 }

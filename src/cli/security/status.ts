@@ -4,6 +4,7 @@ import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import { type SecurityMode, securityModes } from '../../config/security-settings.ts';
 import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
+import { hasCredentials } from '../../security/credentials.ts';
 import { listExpiryConditions } from '../../security/expiry.ts';
 import { nextCaFile, readPem } from '../../security/tls-files.ts';
 import type { CertificateSummary__Output as CertificateSummary } from '../../transport/generated/gossipraft/CertificateSummary.ts';
@@ -27,7 +28,8 @@ export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
       nextAuthorities: security && tls ? readFingerprints(nextCaFile(security.tls)) : [],
     };
     const { next, blockers } = assessRollout(localSecurity, members);
-    const command = security?.mode === 'off' ? 'security mode accept' : next;
+    const command =
+      hasCredentials(security) && security.mode === 'off' ? 'security mode accept' : next;
     const body = { members: members.map(toMemberBody), next: command ?? null, blockers };
     printResult(options, body, [
       ...members.map(member => formatMember(member).join('\n  ')),
