@@ -79,6 +79,9 @@ export class ClusterDirectory {
         document.security.https[part] = `tls/https.${part}`;
         files[`tls/https.${part}`] = readText(path);
       }
+    } else {
+      // --insecure declares the hosts' network trusted.
+      document.security ??= { mode: 'off' };
     }
     // Written last, so that a running server finds the credentials that it refers to.
     return { ...files, [configurationFile]: formatJson(document) };

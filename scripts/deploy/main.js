@@ -49,7 +49,7 @@ const createCommand = kind =>
     .option('--no-machine', 'stop loading the files of earlier runs')
     .option('--from <dir>', 'deploy this built checkout (default: build the current one)')
     .option('--timeout <seconds>', 'time limit of each health check', integer(86_400), 120)
-    .option('--insecure', 'deploy without TLS and tokens')
+    .option('--insecure', 'deploy without TLS and tokens, on a trusted network')
     .addOption(
       new Option(
         '--restore <file>',

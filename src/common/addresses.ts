@@ -75,9 +75,12 @@ export const canonicalHost = (host: string): string =>
 export const isSameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host);
 
-/** Whether the host is reachable only from this machine. */
+/** Removes the prefix that a dual-stack socket adds to an IPv4 address. */
+export const unmapAddress = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '');
+
+/** Whether the host is reachable only from this machine. Does not resolve names. */
 export const isLoopback = (host: string): boolean =>
-  /^(?:::1|127(?:\.\d{1,3}){3})$/.test(canonicalHost(host));
+  /^(?:::1|127(?:\.\d{1,3}){3})$/.test(unmapAddress(canonicalHost(host)));
 
 /** Whether a listener on this host accepts connections on all interfaces. */
 export const isWildcard = (host: string): boolean =>

@@ -285,7 +285,10 @@ export const configurationSchema = z
       retention: retentionSchema.default(() => retentionSchema.parse({})),
       /** Enables services. If omitted, the servers run none. */
       workloads: workloadsSchema.optional(),
-      /** Enables TLS and tokens. If omitted, anyone who reaches a port has full access. */
+      /**
+       * Enables TLS and tokens, or with `"mode": "off"` declares the network trusted. If omitted,
+       * all ports are on loopback, and only the server's account and root control services.
+       */
       security: securitySchema.optional(),
       /** Host names that gateways accept besides IP addresses and localhost. Defaults to none. */
       allowedHosts: z
@@ -301,7 +304,7 @@ export const configurationSchema = z
   )
   .superRefine(({ workloads, security }, context) => {
     if (workloads === undefined || isLoopback(workloads.gatewayHost)) return;
-    if (workloads.gatewayToken !== undefined || (security?.mode ?? 'off') !== 'off') return;
+    if (workloads.gatewayToken !== undefined || security?.mode !== 'off') return;
     const message = 'required when gatewayHost is not a loopback address';
     context.addIssue({ code: 'custom', path: ['workloads', 'gatewayToken'], message });
   })

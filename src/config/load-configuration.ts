@@ -96,6 +96,7 @@ function loadXml(path: string, text: string): LoadedConfiguration {
   const dataRoot = resolve(dirname(path), configuration.dataDirectory);
   return {
     ...configuration,
+    ...(configuration.security && { security: resolveSecurityPaths(configuration.security, path) }),
     path,
     dataRoot,
     warnings: xmlConfig.warnings,

@@ -122,7 +122,7 @@ export const workloadsSchema = z.strictObject(
     gatewayHost: hostSchema.default('127.0.0.1'),
     /**
      * Secret that must precede each compose file sent over TCP, as the line `token <secret>`.
-     * Required unless `gatewayHost` is a loopback address or security is on. Mode `require` accepts
+     * Required in mode `off` unless `gatewayHost` is a loopback address. Mode `require` accepts
      * only users' tokens.
      */
     gatewayToken: nonEmptyString.min(16, { error: 'expected at least 16 characters' }).optional(),

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { XMLParser, XMLValidator } from 'fast-xml-parser';
 import {
   type Endpoint,
@@ -29,6 +30,8 @@ export type XmlConfiguration = {
   readonly own: Server;
   readonly peers: readonly Server[];
   readonly timing: TimingValues;
+  /** Whether the file has `<Security><Mode>off</Mode></Security>`. */
+  readonly isSecurityOff: boolean;
   /** One warning for each ignored element. */
   readonly warnings: readonly string[];
 };
@@ -41,6 +44,7 @@ const knownRootElements = [
   'ElectionTimeout',
   'HeartbeatTimeout',
   'CommitTimeout',
+  'Security',
 ];
 
 const heartbeatsPerElectionMin = 3;
@@ -80,7 +84,14 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
     if ([ownServer, ...peers].findIndex(server => server.id === id) === index) continue;
     throw reader.problem('Peers', `the ID ${id} appears more than once`);
   }
-  return { file, own: ownServer, peers, timing: reader.timing(), warnings };
+  return {
+    file,
+    own: ownServer,
+    peers,
+    timing: reader.timing(),
+    isSecurityOff: reader.isSecurityOff(),
+    warnings,
+  };
 }
 
 const isSameServer = (server: Server, otherServer: Server): boolean =>
@@ -135,6 +146,17 @@ class ElementReader {
       const id = reader.id(reader.#chooseName('ID', 'PeerID'));
       return { id, ...reader.address(reader.#chooseName('Address', 'PeerAddress')) };
     });
+  }
+
+  /** Reads `<Security>`. The other modes need settings that only the JSON format has. */
+  isSecurityOff(): boolean {
+    const elements = this.#element['Security'];
+    if (elements === undefined) return false;
+    if (isDeepStrictEqual(elements, [{ Mode: ['off'] }])) return true;
+    throw this.problem(
+      'Security',
+      'expected <Mode>off</Mode>, because only the JSON file of "gossip-raft config import" can enable security',
+    );
   }
 
   /**
@@ -211,6 +233,7 @@ class ElementReader {
 export function joinXmlConfigurations(configs: readonly XmlConfiguration[]): {
   readonly nodes: Readonly<Record<string, Endpoint>>;
   readonly timing: TimingValues;
+  readonly security?: { readonly mode: 'off' };
 } {
   const [firstConfig, ...otherConfigs] = configs;
   if (firstConfig === undefined) throw new StartupError('pass one XML file per server');
@@ -235,7 +258,11 @@ export function joinXmlConfigurations(configs: readonly XmlConfiguration[]): {
       nodes.set(id, { host, port });
     }
   }
-  return { nodes: Object.fromEntries(nodes), timing: firstConfig.timing };
+  return {
+    nodes: Object.fromEntries(nodes),
+    timing: firstConfig.timing,
+    ...(configs.every(({ isSecurityOff }) => isSecurityOff) && { security: { mode: 'off' } }),
+  };
 }
 
 /** Validates merged XML settings and fills in the defaults. Throws a StartupError if invalid. */

@@ -5,7 +5,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { type Endpoint, formatAddress, isWildcard } from '../common/addresses.ts';
 import type { EventLevel } from '../common/events/messages.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
-import { extractHostNames, getExposureWarning } from '../gateway/http/guards/host-check.ts';
+import { extractHostNames } from '../gateway/http/guards/host-check.ts';
+import { describeOpenRollout } from '../security/listen-check.ts';
 import { getServerContext } from '../server/core/server-context.ts';
 import { createLocalServer } from '../server/rpc/local-server.ts';
 import type { RunningServer } from '../server/run-server.ts';
@@ -77,9 +78,8 @@ export async function startEtcd(server: RunningServer, options: EtcdOptions): Pr
   });
   void member.publish(formatAddress({ host: advertisedHost, port }));
   server.say('info', `serves the etcd API on ${formatAddress({ host, port })}`);
-  const exposure =
-    context.credentials.current.mode === 'require' ? undefined : getExposureWarning(host);
-  if (exposure !== undefined) warn(`the etcd API ${exposure}`);
+  const warning = describeOpenRollout(context.credentials.current.mode, { host, port });
+  if (warning !== undefined) warn(warning);
   return { port, stop };
 }
 

@@ -29,6 +29,8 @@ import { WaitingFetches } from '../requests/bullmq/waiting-fetches.ts';
 import { CredentialStore } from '../security/credential-store.ts';
 import { DenialLog } from '../security/denial-log.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
+import { checkListenHost, describeOpenRollout } from '../security/listen-check.ts';
+import { findOwnerError } from '../security/owner-check.ts';
 import type { LocalServer } from '../transport/local/local-server.ts';
 import { advertiseGateway } from './advertise.ts';
 import { createApp } from './app.ts';
@@ -36,11 +38,7 @@ import type { FaultInjector } from './console/fault-injector.ts';
 import type { GatewayContext } from './http/context.ts';
 import { FailureTracker } from './http/failure-tracker.ts';
 import { ConcurrencyLimiter } from './http/guards/concurrency-limiter.ts';
-import {
-  extractHostNames,
-  getExposureWarning,
-  parseAllowedHost,
-} from './http/guards/host-check.ts';
+import { extractHostNames, parseAllowedHost } from './http/guards/host-check.ts';
 import { acceptHttps } from './http/https.ts';
 import { reportGatewayLimits } from './http/limit-conditions.ts';
 import { GatewayMetrics } from './http/metrics/metrics.ts';
@@ -57,7 +55,7 @@ import { WatchHub } from './watch/watch-hub.ts';
 export type GatewayOptions = {
   /** The cluster configuration. Its file is watched for changes to the server list. */
   readonly configuration: LoadedConfiguration;
-  /** The host name or IP address to listen on. */
+  /** The host name or IP address to listen on. Only loopback without a `security` section. */
   readonly host: string;
   /** The HTTP port. 0 selects a free port. */
   readonly port: number;
@@ -141,10 +139,11 @@ export async function runInternalGateway(
   keepHeapHeadroom();
   const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
   const host = parseHost(givenHost) ?? givenHost;
+  const listenHost = await checkListenHost(configuration, 'the gateway', host);
   const { limits } = configuration;
   const { credentials, publicClient } = connectAsGateway(options, localServer);
   const client = uncheckedClient(publicClient);
-  const context = createContext({ ...options, host }, client, localServer);
+  const context = createContext({ ...options, host }, client, credentials, localServer);
   const { streams, claims } = context;
   const syncSecurityMode = (): void => {
     const { mode } = credentials.current;
@@ -162,15 +161,17 @@ export async function runInternalGateway(
   );
   reportGatewayLimits(context, server.getUsage);
   const acceptor = acceptHttps(server, credentials, options.onWarning);
-  const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
-    acceptor.close();
-    credentials.close();
-    client.close();
-    throw error;
-  });
+  const address = await listen(server, { host: listenHost, port, backlog: connectionsMax }).catch(
+    error => {
+      acceptor.close();
+      credentials.close();
+      client.close();
+      throw error;
+    },
+  );
   const stopAdvertising = advertiseGateway(context, credentials, { host, port: address.port });
   const warnIfExposed = (): void => {
-    const warning = context.securityMode === 'require' ? undefined : getExposureWarning(host);
+    const warning = describeOpenRollout(credentials.current.mode, { host, port: address.port });
     if (warning !== undefined) options.onWarning?.(warning);
   };
   warnIfExposed();
@@ -254,6 +255,7 @@ function connectAsGateway(
 function createContext(
   options: GatewayOptions,
   client: ClusterClient,
+  credentials: CredentialStore,
   localServer: LocalServer | undefined,
 ): GatewayContext {
   const { configuration, host } = options;
@@ -277,6 +279,7 @@ function createContext(
     client: client.withToken(undefined),
     gatewayClient: client,
     securityMode: 'require',
+    findOwnerError: socket => findOwnerError(credentials, socket),
     conditions: new ConditionMonitor(options.ownServer),
     metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter, slowRequests }),
     failures: new FailureTracker(),

@@ -27,6 +27,8 @@ export type CredentialSource = {
   /** Configuration file to follow. Its `security` section takes precedence over `security`. */
   readonly path?: string | undefined;
   readonly security?: SecuritySettings | undefined;
+  /** Set if the file is the XML file of this server. */
+  readonly ownServer?: string | undefined;
 };
 
 export type CredentialStoreOptions = MaterialOptions &
@@ -49,6 +51,7 @@ export class CredentialStore {
   readonly #listeners = new Set<ChangeListener>();
   readonly #getTrust: () => Trust;
   readonly #stopPolling: () => void;
+  #source: CredentialSource;
   #settings: SecuritySettings;
   #current: Credentials;
   #hasSeenSecuritySection = false;
@@ -57,8 +60,10 @@ export class CredentialStore {
   #lastFailure: { readonly message: string; count: number } | undefined;
 
   /** Throws a StartupError if a required file is missing or invalid. */
-  constructor({ path, security }: CredentialSource, options: CredentialStoreOptions = {}) {
+  constructor(source: CredentialSource, options: CredentialStoreOptions = {}) {
+    const { path, security, ownServer } = source;
     this.#path = path;
+    this.#source = { path, security, ownServer };
     this.#options = options;
     this.#getTrust = followCaFile(options);
     this.#settings = security ?? { mode: options.ca === undefined ? 'off' : 'require', tls: 'tls' };
@@ -74,6 +79,11 @@ export class CredentialStore {
 
   get current(): Credentials {
     return this.#current;
+  }
+
+  /** The configuration file and its latest `security` section, if it has had one. */
+  get source(): CredentialSource {
+    return this.#source;
   }
 
   /** The TLS directory. */
@@ -186,6 +196,7 @@ export class CredentialStore {
       const settings = loadSecuritySettings(this.#path);
       if (settings !== undefined) {
         this.#settings = settings;
+        this.#source = { ...this.#source, security: settings };
         this.#hasSeenSecuritySection = true;
         return undefined;
       }

@@ -5,6 +5,7 @@ const request = 'orchestrator/proxy/agent-request.ts';
 const tokenLine = 'gateway/services/token-line.ts';
 const operations = 'machines/services/access-operations.ts';
 const execServer = 'orchestrator/exec/exec-server.ts';
+const listenCheck = 'security/listen-check.ts';
 const allowLists = 'server/rpc/services/allow-lists.ts';
 
 const mutant = (name: string, file: string, from: string, to: string): Mutant =>
@@ -103,6 +104,26 @@ export const agentAccessMutants: readonly Mutant[] = [
     'void setting',
   ),
   mutant('any server may answer for an agent', request, "'server', name }", "'server' }"),
+  mutant('listener: any address passes', listenCheck, '!isLoopback(address)', 'false'),
+  mutant(
+    'listener: only the first address of a name counts',
+    listenCheck,
+    'addresses.find(',
+    'addresses.slice(0, 1).find(',
+  ),
+  mutant('listener: an empty host is not checked', listenCheck, " || '::'", " || '::1'"),
+  mutant(
+    'listener: a closed socket belongs to root',
+    'common/platform/socket-owner.ts',
+    "inode !== '0'",
+    'true',
+  ),
+  mutant(
+    'listener: the failure branch may deploy',
+    'security/owner-check.ts',
+    'transaction.failure.some(isServiceOperation)',
+    'false',
+  ),
   mutant('gatewayToken deploys under require', tokenLine, "mode !== 'require'", 'true'),
   mutant('a public deployment port needs no token', tokenLine, ' && isLoopback(host)', ''),
   mutant('a remote deployment needs no TLS', tokenLine, 'return isConfidential', 'return true'),

@@ -51,7 +51,12 @@ export function startGossipRaft(
     return [id, { host: serverAddress(firstIndex + index), port: serverPort }] as const;
   });
   const file = join(folder, 'cluster.json');
-  const configuration = { nodes: Object.fromEntries(nodes), dataDirectory: 'data', ...settings };
+  const configuration = {
+    nodes: Object.fromEntries(nodes),
+    dataDirectory: 'data',
+    security: { mode: 'off' },
+    ...settings,
+  };
   writeFileSync(file, JSON.stringify(configuration));
   const args = [...nodeFlags, 'dist/main.js'];
   for (const id of ids) {

@@ -52,7 +52,7 @@ export class RegionalCluster {
     this.network = network;
     this.configurationPath = join(network.folder, 'cluster-configuration.json');
     this.#security = security;
-    this.#settings = { ...settings, security: security?.settings('require') };
+    this.#settings = { ...settings, security: security?.settings('require') ?? { mode: 'off' } };
     this.access = security ? { ca: security.ca, token: security.adminToken } : {};
   }
 

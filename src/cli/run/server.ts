@@ -23,6 +23,7 @@ import { disablePretenuring } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
+import { checkListeners } from './check-listeners.ts';
 import { ConfigReloader, type ReloadableServer } from './config-reloader.ts';
 import { describeFaults, readFaultOptions, withLinkCuts } from './fault-options.ts';
 import type { HttpFlags } from './start-gateway.ts';
@@ -71,7 +72,8 @@ function resolveAddresses(
 }
 
 /** Loads the configuration. For a pod of a StatefulSet, that may wait for Kubernetes. */
-async function loadServerConfiguration({ config, name, dataDir }: ServeOptions) {
+async function loadServerConfiguration(options: ServeOptions) {
+  const { config, name, dataDir } = options;
   const file = loadConfiguration(resolve(config));
   if (file.workloads !== undefined)
     assertPosixPlatform(
@@ -83,19 +85,20 @@ async function loadServerConfiguration({ config, name, dataDir }: ServeOptions) 
   const conflict = findCaseConflict(nodeId, Object.keys(file.nodes));
   if (conflict !== undefined && process.platform !== 'linux')
     throw new StartupError(`${file.path}: ${conflict}`);
+  const settings = readServerSettings(file.path, process.env);
+  await checkListeners(file, nodeId, settings, options);
   const pod =
     file.statefulSet &&
     (await (await import('./pod.ts')).preparePod(file.statefulSet, { nodeId, dataRoot }));
   const configuration = pod === undefined ? file : { ...file, nodes: pod.nodes };
-  return { configuration, nodeId, dataRoot, pod };
+  return { configuration, settings, nodeId, dataRoot, pod };
 }
 
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
 export async function serveRaftServer(options: ServeOptions): Promise<void> {
   surviveHangUp();
   disablePretenuring();
-  const { configuration, nodeId, dataRoot, pod } = await loadServerConfiguration(options);
-  const settings = readServerSettings(configuration.path, process.env);
+  const { configuration, settings, nodeId, dataRoot, pod } = await loadServerConfiguration(options);
   const faults = readFaultOptions(process.env);
   const { own: ownHost, nodes, bind } = resolveAddresses(configuration, nodeId, settings, options);
   const localConfiguration = { ...configuration, localServer: bind && { id: nodeId, bind } };

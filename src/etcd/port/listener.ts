@@ -1,8 +1,9 @@
 import { createServer, type Server } from 'node:http';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
-import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import type { Endpoint } from '../../common/addresses.ts';
 import { ConnectionLimiter } from '../../common/platform/connection-limiter.ts';
+import { checkListenHost } from '../../security/listen-check.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { listenWithRetry } from '../../transport/grpc/listen-retry.ts';
 import { StreamLimiter } from '../../transport/grpc/stream-limiter.ts';
@@ -84,7 +85,9 @@ export class EtcdListener {
   async listen(endpoint: Endpoint): Promise<number> {
     const server = this.#server;
     const { connectionsMax: backlog, warn } = this.#options;
-    const address = { host: resolveLocalhost(endpoint.host), port: endpoint.port, backlog };
+    const { source } = this.#port.api.member.context.credentials;
+    const host = await checkListenHost(source, 'the etcd API', endpoint.host);
+    const address = { host, port: endpoint.port, backlog };
     let done = (_: NodeJS.ErrnoException | undefined): void => undefined;
     server.on('error', error => done(error)).on('listening', () => done(undefined));
     const listen = () =>

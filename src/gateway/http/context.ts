@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ServerDescription } from '../../client/connection/server-description.ts';
 import type { JobClaims } from '../../client/jobs/claims.ts';
@@ -36,6 +37,8 @@ export type RouteContext = {
    * security is off.
    */
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
+  /** Returns why the caller may not change services. Absent outside a gateway. */
+  readonly findOwnerError?: (socket: Socket) => string | undefined;
   /** The gateway's own problems, which it adds to those of the servers. */
   readonly conditions: ConditionMonitor;
   /** Absent outside a gateway, where requests are not concurrent. */

@@ -5,6 +5,8 @@ import { isLoopback } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { scheduler } from '../../common/scheduling/scheduler.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { checkListenHost } from '../../security/listen-check.ts';
+import { findOwnerError } from '../../security/owner-check.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { DocumentBuffer } from './document-buffer.ts';
 import { type Submission, splitTokenLine, tlsRequiredReason } from './token-line.ts';
@@ -73,7 +75,9 @@ export class DeploymentListener {
 
   /** Listens on the first free port. Rejects if there is none. */
   static async open(options: DeploymentListenerOptions): Promise<DeploymentListener> {
-    const listener = new DeploymentListener(options);
+    const { source } = options.credentials;
+    const host = await checkListenHost(source, 'the deployment port', options.host);
+    const listener = new DeploymentListener({ ...options, host });
     const lastPort = options.port + portAttemptsMax - 1;
     for (let port = options.port; !(await listener.#tryListen(port, port === lastPort)); port += 1);
     return listener;
@@ -113,6 +117,9 @@ export class DeploymentListener {
 
   async #serve(socket: Socket): Promise<readonly string[]> {
     if (this.#sockets.size > connectionsMax) return ['rejected: too many connections; try again'];
+    // The account is known only while the sender holds its socket.
+    const ownerError = findOwnerError(this.#options.credentials, socket);
+    if (ownerError !== undefined) return [`rejected: ${ownerError}`];
     const receivedDocument = await this.#receive(socket);
     if (typeof receivedDocument === 'string') return [`rejected: ${receivedDocument}`];
     const submission = await this.#authenticate(socket, receivedDocument.text);
@@ -184,12 +191,7 @@ export class DeploymentListener {
   }
 }
 
-/**
- * Whether the client connected over loopback. The `::ffff:` prefix is stripped, because a
- * dual-stack listener adds it to IPv4 addresses.
- */
-const isLocal = ({ remoteAddress = '' }: Socket): boolean =>
-  isLoopback(remoteAddress.replace(/^::ffff:/, ''));
+const isLocal = ({ remoteAddress = '' }: Socket): boolean => isLoopback(remoteAddress);
 
 function respondAndClose(socket: Socket, lines: readonly string[]): void {
   // Discard further input. Closing with unread data resets the connection and loses the response.

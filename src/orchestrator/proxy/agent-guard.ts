@@ -6,6 +6,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { findOwnerError } from '../../security/owner-check.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 
 /** The agent's credentials, and the checks that it delegates to the servers. */
@@ -101,6 +102,12 @@ export class AgentGuard {
       : 'a server certificate is required';
   }
 
+  /** Like a tunnel, a volume is only for other servers. It holds files of the server's account. */
+  checkVolume(request: IncomingMessage): string | undefined {
+    const { credentials } = this.#security;
+    return this.checkTunnel(request) ?? findOwnerError(credentials, request.socket, 'copy volumes');
+  }
+
   /**
    * Authorizes a request for logs. An admitted response is aborted if its token later loses
    * permission to read services.
@@ -114,8 +121,10 @@ export class AgentGuard {
   }
 
   /** Like `checkLogs`, for a session that runs a command. */
-  checkExec(request: IncomingMessage): Promise<AccessRefusal | Caller> {
-    return this.#admitUser(request, request.socket, this.#security.authorizeExec);
+  async checkExec(request: IncomingMessage): Promise<AccessRefusal | Caller> {
+    const ownerError = findOwnerError(this.#security.credentials, request.socket);
+    if (ownerError !== undefined) return { status: 403, message: ownerError };
+    return await this.#admitUser(request, request.socket, this.#security.authorizeExec);
   }
 
   async #admitUser(

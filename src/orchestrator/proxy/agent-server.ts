@@ -16,6 +16,7 @@ import { pipeline } from 'node:stream/promises';
 import { encodeAddress } from '../../common/addresses.ts';
 import { formatUdpAddress } from '../../machines/services/instance.ts';
 import type { AgentEndpoint } from '../../machines/services/node.ts';
+import { checkListenHost } from '../../security/listen-check.ts';
 import type { InstanceLogs } from '../logs/instance-logs.ts';
 import { streamLogs } from '../logs/stream-logs.ts';
 import { AgentGuard, type AgentSecurity } from './agent-guard.ts';
@@ -84,6 +85,7 @@ export class AgentServer {
   /** Rejects if the server cannot listen on `host`. */
   static async start(options: AgentServerOptions): Promise<AgentServer> {
     const { host, bindHost = host, security, logs, inherited } = options;
+    const listenHost = await checkListenHost(security.credentials.source, 'the agent', bindHost);
     const server = createServer();
     const guard = new AgentGuard(
       security,
@@ -120,7 +122,7 @@ export class AgentServer {
     listener.maxConnections = connectionsMax;
     const parts = { listener, server, guard, fd: inherited?.fd };
     if (inherited !== undefined) return new AgentServer(inherited.endpoint, parts);
-    await listen(listener, bindHost, options.port ?? 0).catch(error => {
+    await listen(listener, listenHost, options.port ?? 0).catch(error => {
       for (const resource of [guard, server]) resource.close();
       throw error;
     });
@@ -201,14 +203,13 @@ async function respondWithExec(
   await serveExec(socket, caller.token);
 }
 
-/** Like a tunnel, a volume is only for other servers. */
 async function respondWithVolume(
   request: IncomingMessage,
   response: ServerResponse,
   guard: AgentGuard,
   { serveVolume }: Pick<AgentServerOptions, 'serveVolume'>,
 ): Promise<void> {
-  const refusal = guard.checkTunnel(request);
+  const refusal = guard.checkVolume(request);
   if (refusal === undefined && serveVolume !== undefined) await serveVolume(request, response);
   else response.writeHead(403).end(`${refusal ?? 'this agent serves no volumes'}\n`);
 }

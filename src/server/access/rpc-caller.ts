@@ -3,6 +3,7 @@ import { type AuthContext, isSameHash, verifyToken } from '../../machines/auth/c
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
 import { type AuthState, getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
 import { backdateMs } from '../../security/certificates.ts';
+import type { CallerConnection } from '../../security/owner-check.ts';
 import { parseToken, type TokenDigest } from '../../security/token.ts';
 import { getCallSecurity } from '../../transport/grpc/call-security.ts';
 import {
@@ -56,6 +57,11 @@ export class RpcCaller {
 
   get address(): string {
     return this.#call.getPeer();
+  }
+
+  /** Undefined for a caller in this process. */
+  get connection(): CallerConnection | undefined {
+    return getCallSecurity(this.#call).socket;
   }
 
   /** The identity that the caller claims; undefined without credentials. See `verify`. */

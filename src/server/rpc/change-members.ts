@@ -3,6 +3,8 @@ import { findCaseConflict } from '../../common/server-name.ts';
 import { type MemberChange, membersMax } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import { findListenError } from '../../security/listen-check.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
 import type { ChangeMembersRequest__Output as ChangeMembersRequest } from '../../transport/generated/gossipraft/ChangeMembersRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -48,6 +50,7 @@ export function changeMembers(
     const error =
       context.findMemberConflict?.(changes) ??
       checkNewNames(host.view(), idsWithType('put')) ??
+      (await checkExposure(context.credentials, changes)) ??
       (await checkLeaderMove(host.view(), changes));
     if (error !== undefined) {
       reply({ refused: createRefusal('REFUSAL_UNSAFE', error) });
@@ -86,6 +89,22 @@ function checkNewNames({ newestConfig }: View, names: readonly string[]): string
     .filter(name => !members.includes(name))
     .map(name => findCaseConflict(name, [...members, ...names]))
     .find(conflict => conflict !== undefined);
+}
+
+/** Refuses a member whose server would fail the check of its listener. */
+async function checkExposure(
+  credentials: CredentialStore,
+  changes: readonly MemberChange[],
+): Promise<string | undefined> {
+  // One edit of the file can add both a member and the `security` section.
+  if (credentials.source.security === undefined) credentials.reload();
+  for (const change of changes) {
+    if (change.type !== 'put') continue;
+    const { host } = parseAddress(change.address);
+    const error = await findListenError(credentials.source, `the server ${change.id}`, host);
+    if (error !== undefined) return error;
+  }
+  return undefined;
 }
 
 /**

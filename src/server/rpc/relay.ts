@@ -2,8 +2,10 @@ import { connect, type Socket } from 'node:net';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
 import { lookup } from '../../common/dns/lookup.ts';
+import { findOwnerError } from '../../security/owner-check.ts';
 import type { RelayReply } from '../../transport/generated/gossipraft/RelayReply.ts';
 import type { RelayRequest__Output as RelayRequest } from '../../transport/generated/gossipraft/RelayRequest.ts';
+import { getCallSecurity } from '../../transport/grpc/call-security.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { resolvePeerAddresses } from '../lifecycle/peer-addresses.ts';
 import type { RefusedReply, StreamHandler } from './handlers.ts';
@@ -22,9 +24,15 @@ const silenceMaxMs = 30_000;
  */
 export function createRelayHandler({
   host,
+  credentials,
 }: ServerContext): (call: Call) => StreamHandler<RelayRequest> {
   let connectionCount = 0;
   const open = (call: Call, to: string): Socket | undefined => {
+    // The other member would take the caller for this server's account.
+    const { socket } = getCallSecurity(call);
+    const ownerError = socket && findOwnerError(credentials, socket, 'connect through a server');
+    if (ownerError !== undefined)
+      return refuse(call, createRefusal('REFUSAL_PERMISSION_DENIED', ownerError));
     const address = resolvePeerAddresses(host.view()).find(({ id }) => id === to);
     if (address === undefined)
       return refuse(

@@ -1,11 +1,5 @@
 import { join } from 'node:path';
-import {
-  type Endpoint,
-  formatAddress,
-  isLoopback,
-  type PeerAddress,
-  parseAddress,
-} from '../../common/addresses.ts';
+import { type Endpoint, type PeerAddress, parseAddress } from '../../common/addresses.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { startPolling } from '../../common/platform/polling.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
@@ -23,6 +17,7 @@ import type { Credentials } from '../../security/credentials.ts';
 import { DenialLog, type DeniedRequest } from '../../security/denial-log.ts';
 import { listCertificatesInUse } from '../../security/expiry.ts';
 import { isSharedIdentity } from '../../security/identity.ts';
+import { describeOpenRollout } from '../../security/listen-check.ts';
 import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
@@ -70,7 +65,11 @@ export class ServerSecurity {
       warn: message => eventLog.log('warn', message),
     });
     this.members = new MemberCertificates(
-      this.credentials,
+      {
+        store: this.credentials,
+        hasToken: false,
+        runsServices: configuration.workloads !== undefined,
+      },
       eventLog,
       resolveOutputRoot(dataRoot, nodeId),
     );
@@ -178,12 +177,7 @@ export class ServerSecurity {
       );
     }
     if (mode !== (previous?.mode ?? 'off')) eventLog.log('info', `the security mode is "${mode}"`);
-    if (mode === previous?.mode || mode === 'require' || isLoopback(this.#endpoint.host)) return;
-    eventLog.log(
-      'warn',
-      `${formatAddress(this.#endpoint)} is not a loopback address and the security mode is ` +
-        `"${mode}": any host that can reach it has full control of the cluster; see ` +
-        'docs/operations/security.md',
-    );
+    const warning = describeOpenRollout(mode, this.#endpoint);
+    if (warning !== undefined && mode !== previous?.mode) eventLog.log('warn', warning);
   }
 }

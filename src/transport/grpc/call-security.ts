@@ -1,14 +1,19 @@
 import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from '@grpc/grpc-js';
+import type { CallerConnection } from '../../security/owner-check.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 
 /** The result of the TLS handshake on a call's connection. `peer` may since have been revoked. */
-export type CallSecurity = Pick<Connection, 'isTls' | 'peer' | 'certificateError'>;
+export type CallSecurity = Pick<Connection, 'isTls' | 'peer' | 'certificateError'> & {
+  /** Undefined for a call from this process. */
+  readonly socket?: CallerConnection;
+};
 
 const plaintextSecurity: CallSecurity = {
   isTls: false,
   peer: undefined,
   certificateError: undefined,
 };
+const closedSecurity: CallSecurity = { ...plaintextSecurity, socket: { destroyed: true } };
 const securityByCall = new WeakMap<Metadata, CallSecurity>();
 
 export const getCallSecurity = ({ metadata }: { readonly metadata: Metadata }): CallSecurity =>
@@ -37,13 +42,11 @@ export class ConnectionIndex {
   /** Must run before any interceptor or handler that uses `getCallSecurity`. */
   readonly interceptor: ServerInterceptor = (_method, call) => {
     const connection = this.#connections.get(endpointsKey(call.getConnectionInfo()));
-    // grpc-js needs only the interface, so plaintext calls avoid the cost of a wrapper.
-    if (!connection?.isTls) return call as ServerInterceptingCall;
     return new ServerInterceptingCall(call, {
       start: listen =>
         listen({
           onReceiveMetadata: (metadata, next) => {
-            securityByCall.set(metadata, connection);
+            securityByCall.set(metadata, connection ?? closedSecurity);
             next(metadata);
           },
         }),

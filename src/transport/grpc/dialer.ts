@@ -11,6 +11,7 @@ import { type CertificateInfo, describeCertificate } from '../../security/certif
 import { clientTlsOptions, shouldDialTls } from '../../security/client-tls.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { getDialMaterial, type TlsMaterial } from '../../security/credentials.ts';
+import { type CallerConnection, findOwnerError } from '../../security/owner-check.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import { channelOptions, clientSilenceMs } from './channel-options.ts';
 import { closeWhenDead } from './dead-connections.ts';
@@ -23,7 +24,12 @@ import { tlsRequiredMessage } from './tls-required.ts';
  * The credentials for outgoing connections. A caller with a token already uses TLS in security mode
  * `accept`, where other callers still use plaintext.
  */
-export type DialCredentials = { readonly store: CredentialStore; readonly hasToken: boolean };
+export type DialCredentials = {
+  readonly store: CredentialStore;
+  readonly hasToken: boolean;
+  /** Set for the peer connections of a server that runs services. */
+  readonly runsServices?: boolean;
+};
 
 const clientOptions = { ...channelOptions, interceptors: [repeatCancel] };
 const lastTlsMaterial = new WeakMap<DialCredentials, TlsMaterial>();
@@ -31,6 +37,18 @@ const lastTlsMaterial = new WeakMap<DialCredentials, TlsMaterial>();
 /** Whether a channel that is created now uses TLS. */
 export const isDialingTls = (dial: DialCredentials | undefined): boolean =>
   selectTls(dial) !== undefined;
+
+/**
+ * Returns why a server does not accept the account at the other end as a peer. A peer can supply
+ * log entries, and so deploy, whichever side has connected.
+ */
+export const findPeerAccountError = (
+  dial: DialCredentials | undefined,
+  connection: CallerConnection,
+): string | undefined =>
+  dial?.runsServices === true
+    ? findOwnerError(dial.store, connection, 'run a peer of a server with services')
+    : undefined;
 
 /**
  * Calls `run` whenever the TLS settings for outgoing connections change, so that channels can be
@@ -60,7 +78,7 @@ export function prepareChannel(
 ): [ChannelCredentials, ClientOptions] {
   const tlsMaterial = selectTls(dial);
   if (tlsMaterial === undefined)
-    return [watchConnections(credentials.createInsecure()), clientOptions];
+    return [watchConnections(credentials.createInsecure(), dial), clientOptions];
   const options = clientTlsOptions(tlsMaterial, { kind: 'server', name: server });
   const tlsCredentials = credentials.createFromSecureContext(options.secureContext, {
     rejectUnauthorized: true,
@@ -73,14 +91,22 @@ export function prepareChannel(
   });
   superviseHandshakes(tlsCredentials);
   return [
-    watchConnections(tlsCredentials),
+    watchConnections(tlsCredentials, dial),
     { ...clientOptions, 'grpc.ssl_target_name_override': options.servername },
   ];
 }
 
-function watchConnections(channelCredentials: ChannelCredentials): ChannelCredentials {
+function watchConnections(
+  channelCredentials: ChannelCredentials,
+  dial: DialCredentials | undefined,
+): ChannelCredentials {
   hookConnections(channelCredentials, () => ({
     async connect(socket, secure) {
+      const accountError = findPeerAccountError(dial, socket);
+      if (accountError !== undefined) {
+        socket.destroy();
+        throw new Error(accountError);
+      }
       const result = await secure(socket);
       closeWhenDead(socket, clientSilenceMs);
       return result;

@@ -51,7 +51,7 @@ export type GrpcServerOptions = {
   readonly admitted?: (connection: Connection) => void;
   /**
    * The certificates and the security mode, which decides whether TLS is accepted or required. By
-   * default the server accepts only plaintext.
+   * default the server accepts only plaintext, and only on loopback.
    */
   readonly credentials?: CredentialStore;
   /** Adds access control to the reflection service, which is public by default. */

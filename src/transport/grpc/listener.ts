@@ -1,8 +1,9 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import type { Endpoint } from '../../common/addresses.ts';
 import { handshakeRecordType } from '../../common/network.ts';
 import { ConnectionLimiter } from '../../common/platform/connection-limiter.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { checkListenHost } from '../../security/listen-check.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { serverSilenceMs } from './channel-options.ts';
 import { closeAtEnd } from './close-at-end.ts';
@@ -17,7 +18,7 @@ export type ListenerOptions = ListenRetryOptions & {
   readonly prefaceTimeoutMs: number;
   /** Called with each HTTP/2 connection. The preface has been pushed back onto the socket. */
   readonly admit: (connection: Connection) => void;
-  /** Without credentials, the listener serves only plaintext. */
+  /** Without credentials, the listener serves only plaintext, and only on loopback. */
   readonly credentials?: CredentialStore;
   readonly refused: (address: string, reason: string) => void;
 };
@@ -58,9 +59,15 @@ export class Listener {
 
   /** Starts listening. Throws a StartupError on failure. */
   static async open(endpoint: Endpoint, options: ListenerOptions): Promise<Listener> {
+    const source = options.credentials?.source ?? {};
+    const host = await checkListenHost(source, 'the server', endpoint.host);
     const listener = new Listener(options);
     try {
-      await listenWithRetry(endpoint, () => listener.#listen(endpoint), options);
+      await listenWithRetry(
+        endpoint,
+        () => listener.#listen({ host, port: endpoint.port }),
+        options,
+      );
     } catch (error) {
       listener.#acceptor?.close();
       throw error;
@@ -80,7 +87,7 @@ export class Listener {
     return new Promise(resolve => {
       server.on('error', resolve);
       server.once('listening', () => resolve(undefined));
-      server.listen(port, resolveLocalhost(host));
+      server.listen(port, host);
     });
   }
 

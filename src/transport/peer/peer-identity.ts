@@ -3,7 +3,7 @@ import type { Envelope } from '../../consensus/state/types.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import { findIdentityError } from '../../security/identity.ts';
 import type { CallSecurity } from '../grpc/call-security.ts';
-import type { DialCredentials } from '../grpc/dialer.ts';
+import { type DialCredentials, findPeerAccountError } from '../grpc/dialer.ts';
 import { tlsRequiredMessage } from '../grpc/tls-required.ts';
 import { MalformedMessage } from '../wire/validate.ts';
 
@@ -30,10 +30,12 @@ export class RevokedPeer extends UnauthenticatedPeer {}
  */
 export function findConnectionError(
   security: PeerSecurity | undefined,
-  { isTls, peer, certificateError }: CallSecurity,
+  { isTls, peer, certificateError, socket }: CallSecurity,
 ): string | undefined {
-  if (!isTls)
-    return security?.dial.store.current.mode === 'require' ? tlsRequiredMessage : undefined;
+  if (!isTls) {
+    if (security?.dial.store.current.mode === 'require') return tlsRequiredMessage;
+    return socket && findPeerAccountError(security?.dial, socket);
+  }
   if (peer === undefined) return certificateError ?? 'peer RPCs need a server certificate';
   return findIdentityError(peer.identity, { kind: 'server' });
 }

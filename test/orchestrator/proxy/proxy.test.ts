@@ -103,7 +103,7 @@ test('a node agent opens a TCP tunnel only to service instances on its own node,
   const isLocalInstance = (address: string): boolean => address === own;
   const failIfCalled = async () => t.fail('security is off');
   const security = {
-    credentials: new CredentialStore({}),
+    credentials: new CredentialStore({ security: { mode: 'off', tls: 'tls' } }),
     authorizeLogs: failIfCalled,
     authorizeExec: failIfCalled,
     listRevokedSerials: failIfCalled,

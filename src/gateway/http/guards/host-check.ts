@@ -1,5 +1,5 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net';
-import { isLoopback, isWildcard, parseGatewayUrl, parseHost } from '../../../common/addresses.ts';
+import { parseGatewayUrl, parseHost } from '../../../common/addresses.ts';
 
 const hostHeaderPattern = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@/\\?#\s]+))(?::\d{1,5})?$/;
 
@@ -18,17 +18,6 @@ export function isAllowedHost(header: string, allowedHosts: readonly string[]): 
 }
 
 const normalizeHost = (name: string): string => name.toLowerCase().replace(/\.$/, '');
-
-/** Returns a security warning if `host` is not a loopback address. */
-export function getExposureWarning(host: string): string | undefined {
-  if (isLoopback(host)) return undefined;
-  const listenTarget = isWildcard(host) ? 'all addresses of this machine' : host;
-  return (
-    `listens on ${listenTarget} without authentication: anyone who can reach the port can read ` +
-    'and change all data and the membership; use a trusted network or 127.0.0.1, or ' +
-    'security mode "require" (see "gossip-raft security init")'
-  );
-}
 
 /** Returns the host names in `hosts`, omitting IP addresses and invalid entries. */
 export const extractHostNames = (hosts: readonly string[]): string[] =>

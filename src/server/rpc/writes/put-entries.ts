@@ -19,6 +19,7 @@ import type { StreamHandler } from '../handlers.ts';
 import type { WorkStreams } from '../jobs/work-streams.ts';
 import { inlineMaxMs, waitToRead } from '../reads/wait-to-read.ts';
 import { createRefusal, notLeaderRefusal } from '../rejections.ts';
+import { refuseOtherAccount } from './owner-access.ts';
 import { proposeInTurn, type ReplyStream } from './propose-writes.ts';
 import { InvalidTransactions, readTransactionsInSteps } from './validate-commands.ts';
 import { WriteBatch } from './write-access.ts';
@@ -181,8 +182,13 @@ function authorize(
   { sender, write }: PutStream,
   unattributed: CommandBatch,
 ): CommandBatch | undefined {
-  if (!context.access.isEnabled) return unattributed;
   const { requestId } = request;
+  if (!context.access.isEnabled) {
+    const refused = refuseOtherAccount(context, sender, unattributed.decodedCommands);
+    if (refused === undefined) return unattributed;
+    write({ requestId, refused });
+    return undefined;
+  }
   const { role, leader } = context.host.view();
   if (role !== 'leader') {
     write({ requestId, refused: notLeaderRefusal(leader) });

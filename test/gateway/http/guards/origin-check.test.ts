@@ -1,6 +1,5 @@
 import { request } from 'node:http';
 import test from 'ava';
-import { getExposureWarning } from '../../../../src/gateway/http/guards/host-check.ts';
 import { TeardownScope } from '../../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../../fixtures/test-cluster.ts';
 import { checkHosts } from './host-checks.ts';
@@ -187,16 +186,4 @@ test('responses set nosniff, and stored HTML is served with a sandbox CSP', asyn
   const { headers } = await send('GET', '/v1/kv/html', {});
   t.is(headers['content-type'], 'text/html');
   t.regex(String(headers['content-security-policy']), /default-src 'none'; sandbox/);
-});
-
-test('getExposureWarning warns about unauthenticated access only when the listen address is not a loopback address', t => {
-  for (const host of ['127.0.0.1', '127.8.8.8', 'localhost', '::1']) {
-    t.is(getExposureWarning(host), undefined, host);
-  }
-  for (const host of ['0.0.0.0', '::', '10.0.0.7', 'raft.example.com']) {
-    t.regex(
-      getExposureWarning(host) ?? '',
-      /anyone who can reach the port can read and change all data/,
-    );
-  }
 });
