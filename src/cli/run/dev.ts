@@ -7,7 +7,7 @@ import { formatHealth } from '../../client/cluster/health.ts';
 import { createGatewayListenError } from '../../common/errors/listen-errors.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
-import { listEnvFileSettings } from '../../config/environment.ts';
+import { listEnvFileSettings, readServerSettings } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { claimPorts, describeOtherClaim } from '../../config/port-claims.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
@@ -25,6 +25,7 @@ import { exitWithError } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { createIgnoredFolder } from '../support/project-folders.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
+import { checkListeners } from './check-listeners.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
 import { formatAccessFlags, formatFirstWrite } from './first-write.ts';
 import { LocalFaults } from './local-faults.ts';
@@ -61,7 +62,7 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   const log = new EventLog({ name: 'client', format: options.logFormat });
   // Report a faulty file once, and not from every server.
   await loadMachines(options.machine);
-  const configuration = await prepareConfiguration(options, text => log.log('info', text));
+  const configuration = await prepareConfiguration(options, log);
   for (const warning of configuration.warnings) log.log('warn', warning);
   const envSettings = listEnvFileSettings(configuration.path, process.env);
   if (envSettings.length > 0) log.log('info', `using ${envSettings.join(', ')} from .env`);
@@ -131,11 +132,18 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
 
 async function prepareConfiguration(
   { config, isConfigGiven, dataDir, secure }: DevOptions,
-  log: (message: string) => void,
+  eventLog: EventLog,
 ): Promise<LoadedConfiguration> {
+  const log = eventLog.log.bind(eventLog);
   const path = resolve(config);
-  if (!isConfigGiven) await ensureConfiguration(path, dataDir, log);
-  return loadConfiguration(secure ? await prepareSecureConfiguration(path, log) : path);
+  if (!isConfigGiven) await ensureConfiguration(path, dataDir, text => log('info', text));
+  const configuration = loadConfiguration(
+    secure ? await prepareSecureConfiguration(path, log) : path,
+  );
+  const settings = readServerSettings(configuration.path, process.env);
+  for (const id of Object.keys(configuration.nodes))
+    await checkListeners(configuration, id, settings);
+  return configuration;
 }
 
 function createDataRoot(path: string): void {
