@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url';
+import { previousRelease } from '../compatibility/release-table.ts';
 import { buildRelease } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -8,8 +9,8 @@ import { formatMedian } from './measure.ts';
 import { deadlineHeaders } from './target.ts';
 
 /*
- * `npm run bench -- machine` compares calls of a custom state machine with release 0.4.0, in which every
- * server runs each command and no call has a time limit. The two clusters take turns.
+ * `npm run bench -- machine` compares calls of a custom state machine with the previous release.
+ * The two clusters take turns.
  */
 
 const rounds = 5;
@@ -87,8 +88,13 @@ async function measureRate(cluster: TestCluster, workload: (typeof workloads)[nu
 
 const scope = new TeardownScope();
 try {
-  const [current, released] = [await start(scope), await start(scope, buildRelease('0.4.0').main)];
-  console.log('| Call | Clients | Per second | 0.4.0 | Ratio |\n|---|--:|--:|--:|--:|');
+  const [current, released] = [
+    await start(scope),
+    await start(scope, buildRelease(previousRelease).main),
+  ];
+  console.log(
+    `| Call | Clients | Per second | ${previousRelease} | Ratio |\n|---|--:|--:|--:|--:|`,
+  );
   for (const workload of workloads) {
     const rates: [current: number, released: number][] = [];
     for (let round = 0; round <= rounds; round += 1) {

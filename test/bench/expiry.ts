@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
+import { previousRelease } from '../compatibility/release-table.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import type { BenchOptions } from './bursts.ts';
@@ -26,9 +27,12 @@ const timeoutMs = 120_000;
 /** Lets many keys expire at one time, and measures the duration and the delay of other writes. */
 export function createExpiryGroup(row: ExpiryRow, bench: BenchOptions): Group {
   // etcd has no TTL per key, so the default baseline is a release of ours.
-  const startBaseline = (servers: number) => startBuild('0.3.0', { release: '0.3.0', servers });
+  const startBaseline = (servers: number) =>
+    startBuild(previousRelease, { release: previousRelease, servers });
   const options =
-    bench.baselineName === 'etcd' ? { ...bench, startBaseline, baselineName: '0.3.0' } : bench;
+    bench.baselineName === 'etcd'
+      ? { ...bench, startBaseline, baselineName: previousRelease }
+      : bench;
   return createFilledGroup({ name: row.name, main: 'expiry' }, options, async ({ build }) => {
     assert.ok(build);
     const deadline = await fillExpiringKeys(build.cluster, row, scaleCount(row.count, bench));

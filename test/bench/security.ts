@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { previousRelease } from '../compatibility/release-table.ts';
 import { buildRelease } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -9,8 +10,8 @@ import { deadlineHeaders, value } from './target.ts';
 
 /*
  * `npm run bench -- security [--seconds N --servers N]` compares the HTTP throughput of a secured
- * cluster, an unsecured one and release 0.3.0. They take turns, so that changes in machine speed
- * affect all three. Each ratio is the median of the ratios within a round.
+ * cluster, an unsecured one and the previous release. They take turns, so that changes in machine
+ * speed affect all three. Each ratio is the median of the ratios within a round.
  */
 
 const clients = 64;
@@ -18,10 +19,10 @@ const firstCount = 5000;
 const warmUpRounds = 6;
 const rounds = 24;
 const workloads = ['PUT', 'GET'] as const;
-const variants = ['secured', 'unsecured', '0.3.0'] as const;
+const variants = ['secured', 'unsecured', 'released'] as const;
 const goals = [
   ['secured', 'unsecured', 0.8],
-  ['unsecured', '0.3.0', 1],
+  ['unsecured', 'released', 1],
 ] as const;
 
 type Variant = (typeof variants)[number];
@@ -46,7 +47,7 @@ if (!(seconds > 0 && Number.isInteger(servers) && servers > 0)) {
 
 async function start(scope: TeardownScope, variant: Variant): Promise<Series[]> {
   const isSecured = variant === 'secured';
-  const program = variant === '0.3.0' ? buildRelease(variant).main : undefined;
+  const program = variant === 'released' ? buildRelease(previousRelease).main : undefined;
   const cluster = await TestCluster.create(scope, {
     count: servers,
     timing: 'default',

@@ -260,7 +260,7 @@ export const suites = {
     type: 'expiry',
     title: 'Mass expiry',
     about:
-      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Scattered keys cost more, because each is in a different B+ tree leaf than the one before. Latencies are those of the puts that succeeded. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is release 0.3.0, unless `--beside` names another build.',
+      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Scattered keys cost more, because each is in a different B+ tree leaf than the one before. Latencies are those of the puts that succeeded. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is the previous release, unless `--beside` names another build.',
     ratios: ['expiry', 'expiryCpu', 'max'],
     tables: [['expiry', 'expiryCpu', 'p50', 'p90', 'max', 'refused']],
     plots: [],

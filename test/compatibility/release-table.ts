@@ -16,8 +16,7 @@ export type Release = keyof typeof releases;
 export const isPastRelease = (version: string): version is Release =>
   Object.hasOwn(releases, version);
 
-/** Oldest first. */
-export const pastReleases: readonly Release[] = Object.keys(releases).filter(isPastRelease);
-
 /** The only release whose programs, clients and servers this version works with. */
-export const previousRelease: Release = pastReleases.reduce((_, next) => next);
+export const previousRelease: Release = Object.keys(releases)
+  .filter(isPastRelease)
+  .reduce((_, next) => next);

@@ -9,16 +9,21 @@ import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
+import { writeBullmq } from './bullmq-scenario.ts';
 import { toExtensionFlags, writeExtensions } from './extension-scenario.ts';
+import { writeJobRules } from './level-13-scenario.ts';
+import { previousRelease, releases } from './release-table.ts';
 import { RecordingClient, writeRound } from './scenario.ts';
 
-const releaseLevel = 8;
+const releaseLevel = releases[previousRelease].featureLevel;
+/** Until this version adds a level, a hold changes nothing and nothing reports it. */
+const hasNewLevel = supportedFeatureLevel > releaseLevel;
 const readLedger = '/v1/machines/ledger/queries/read';
 
-testUnless(missingRelease('0.4.0'))(
-  'an upgrade from 0.4.0 that holds the feature level can be rolled back, and ends when the last hold is lifted',
+testUnless(missingRelease(previousRelease))(
+  `an upgrade from ${previousRelease} that holds the feature level can be rolled back, and ends when the last hold is lifted`,
   async t => {
-    const { main } = buildRelease('0.4.0');
+    const { main } = buildRelease(previousRelease);
     const cluster = await TestCluster.create(t, { limits: { snapshotIntervalBytes: 20_000 } });
     const envFile = join(cluster.folder, '.env');
     const hold = (level: number) => writeFileSync(envFile, `GOSSIP_RAFT_FEATURE_LEVEL=${level}\n`);
@@ -34,6 +39,8 @@ testUnless(missingRelease('0.4.0'))(
     const writeAll = async (round: string): Promise<void> => {
       await writeRound(http, round);
       await writeExtensions(cluster, round);
+      await writeJobRules(cluster, round);
+      await writeBullmq(cluster, round);
     };
     const restart = async (id: string, program?: string): Promise<void> => {
       cluster.signal(id, 'SIGTERM');
@@ -55,9 +62,14 @@ testUnless(missingRelease('0.4.0'))(
     await writeAll('after-snapshot');
     t.deepEqual(await listLevels(), heldLevels);
     const config = ['--config', join(cluster.folder, 'client.json')];
-    const status = await runCli(['status', ...config]);
-    t.regex(status.stdout, /GREEN.*held at level 8 by n0, n1, n2/s);
-    t.regex((await runCli(['doctor', ...config])).stdout, /n1 holds the feature level at 8/);
+    if (hasNewLevel) {
+      const [status, doctor] = [
+        await runCli(['status', ...config]),
+        await runCli(['doctor', ...config]),
+      ];
+      t.regex(status.stdout, new RegExp(`GREEN.*held at level ${releaseLevel} by n0, n1, n2`, 's'));
+      t.regex(doctor.stdout, new RegExp(`n1 holds the feature level at ${releaseLevel}`));
+    }
     const expected = await readAll(cluster, 'n0');
     t.is(expected.notes.length, 3);
 
@@ -80,6 +92,7 @@ testUnless(missingRelease('0.4.0'))(
       (await listLevels()).every(level => level === supportedFeatureLevel),
     );
 
+    if (!hasNewLevel) return;
     // A hold that comes too late is reported, and the server keeps its part in the cluster.
     hold(releaseLevel);
     await restart('n2');

@@ -1,18 +1,16 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { featureLevels } from '../../src/common/feature-levels.ts';
 import { type Processor, Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
-import { until } from '../fixtures/until.ts';
 import { waitUntilSuspended } from '../sdk/jobs/step-fixture.ts';
 
 testUnless(missingRelease('0.6.0'))(
-  'jobs that were suspended on 0.6.0 keep their path after the upgrade, on workers of both versions',
+  'a job that was suspended on 0.6.0 keeps its path after the upgrade',
   async t => {
     const { main } = buildRelease('0.6.0');
-    const released: { Worker: typeof Worker } = await import(
+    const released: { Queue: typeof Queue; Worker: typeof Worker } = await import(
       pathToFileURL(join(main, '../jobs.js')).href
     );
     const cluster = await TestCluster.create(t, { count: 1 });
@@ -33,42 +31,25 @@ testUnless(missingRelease('0.6.0'))(
       return [decision, await receive('end'), await receive('early')];
     };
     await start(main);
-    const pairs = [
-      [released.Worker, Worker],
-      [Worker, released.Worker],
-    ] as const;
-    const jobs = pairs.map(([Before, After], index) => ({
-      Before,
-      After,
-      id: `job-${index}`,
-      queue: new Queue(cluster.url, `queue-${index}`),
-    }));
-    for (const { Before, id, queue } of jobs) {
-      const worker = new Before(cluster.url, queue.name, handler);
-      await queue.pause();
-      await queue.add('order', null, { id });
-      // Version 0.6.0 gives this race to the later message, and the job must stay with that.
-      for (const name of ['early', 'reject', 'approve']) await queue.send(id, name, name);
-      await queue.resume();
-      await waitUntilSuspended(queue, id, 'end');
-      await worker.close();
-    }
+    const oldQueue = new released.Queue(cluster.url, 'orders');
+    const oldWorker = new released.Worker(cluster.url, 'orders', handler);
+    await oldQueue.pause();
+    await oldQueue.add('order', null, { id: 'job' });
+    // Version 0.6.0 gives this race to the later message, and the job must stay with that.
+    for (const name of ['early', 'reject', 'approve']) await oldQueue.send('job', name, name);
+    await oldQueue.resume();
+    await waitUntilSuspended(oldQueue, 'job', 'end');
+    await oldWorker.close();
     for (const id of ['client', 'n0']) {
       cluster.signal(id, 'SIGTERM');
       await cluster.waitForExit(id);
     }
     await start();
-    await until(
-      'the feature level',
-      async () =>
-        ((await cluster.view()).members[0]?.command_level ?? 0) >= featureLevels.stepControl,
-    );
-    for (const { After, id, queue } of jobs) {
-      const worker = new After(cluster.url, queue.name, handler);
-      await queue.send(id, 'end', 'end');
-      t.deepEqual((await queue.finished(id)).result, ['approve', 'end', 'early']);
-      await worker.close();
-    }
-    t.deepEqual(effects, ['job-0', 'job-1']);
+    const queue = new Queue(cluster.url, 'orders');
+    const worker = new Worker(cluster.url, 'orders', handler);
+    await queue.send('job', 'end', 'end');
+    t.deepEqual((await queue.finished('job')).result, ['approve', 'end', 'early']);
+    await worker.close();
+    t.deepEqual(effects, ['job']);
   },
 );

@@ -11,7 +11,6 @@ const timeoutMs = 600_000;
 export async function testAcrossSites(
   fileUrl: string,
   tests: Readonly<Record<string, (t: ExecutionContext) => Promise<void>>>,
-  missing?: string,
 ): Promise<void> {
   const entries = Object.entries(tests);
   if (isIsolated) {
@@ -23,7 +22,7 @@ export async function testAcrossSites(
     return;
   }
   const file = relative('dist', fileURLToPath(fileUrl)).replace(/\.js$/, '.ts');
-  testUnless(missing ?? (await checkNetwork()))('delayed links, in private namespaces', async t => {
+  testUnless(await checkNetwork())('delayed links, in private namespaces', async t => {
     t.timeout(entries.length * timeoutMs);
     const output = await testIsolated(file);
     t.log(output);

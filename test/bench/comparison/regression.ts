@@ -1,4 +1,5 @@
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
+import { previousRelease } from '../../compatibility/release-table.ts';
 import { missingRelease } from '../../fixtures/release-build.ts';
 import { singlePut } from '../bursts.ts';
 import {
@@ -14,14 +15,16 @@ import { createHttpRow, h2loadPutsRow } from './key-rows.ts';
 import { type Group, onceSchedule, withWarmUp } from './row.ts';
 import { parseSelection, runGroups } from './run-groups.ts';
 
-const release = '0.5.0';
 /** V8 needs this long at full load to optimize a new server. A group's first row pays for it. */
 const compilationMs = 20_000;
 
 const largePut = { type: 'put', objects: 100, bytes: 256 } as const;
 
 const keyGroup: Group<EtcdSystem> = {
-  start: async scope => [await startGossipRaft(scope), await startGossipRaft(scope, release)],
+  start: async scope => [
+    await startGossipRaft(scope),
+    await startGossipRaft(scope, previousRelease),
+  ],
   rows: [
     withWarmUp(createHttpRow('/put_all', singlePut), compilationMs),
     createHttpRow('/put_all', singlePut, 256),
@@ -35,7 +38,7 @@ const keyGroup: Group<EtcdSystem> = {
 };
 
 const jobGroup: Group<QueueTarget> = {
-  start: async scope => [await startQueue(scope), await startQueue(scope, release)],
+  start: async scope => [await startQueue(scope), await startQueue(scope, previousRelease)],
   rows: [withWarmUp(createWorkerRow(50), compilationMs), createAddRow(1, 64), createAddRow(100, 8)],
 };
 
@@ -43,7 +46,7 @@ const failoverGroup: Group<FailoverTarget> = {
   start: async scope => {
     const ours = await startFailoverTarget('default');
     scope.teardown(() => ours.stop());
-    const old = await startFailoverTarget('default', release);
+    const old = await startFailoverTarget('default', previousRelease);
     scope.teardown(() => old.stop());
     return [ours, old];
   },
@@ -75,7 +78,7 @@ const runTogether = (group: Group): Group => ({
  */
 export async function benchRegression(...args: string[]): Promise<void> {
   const selection = parseSelection(args, [keyGroup, jobGroup, failoverGroup], ['together']);
-  const problem = missingRelease(release);
+  const problem = missingRelease(previousRelease);
   if (problem !== undefined) throw new StartupError(`${problem}; run git fetch --unshallow`);
   const groups = selection.flags.includes('together')
     ? selection.groups.map(runTogether)

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { mainPath } from '../../../src/launcher/node-command.ts';
-import { pastReleases, type Release } from '../../compatibility/release-table.ts';
+import { previousRelease } from '../../compatibility/release-table.ts';
 import { missingEtcd } from '../../fixtures/installed-programs.ts';
 import { isIsolated, runIsolated } from '../../fixtures/namespaces.ts';
 import { buildRelease } from '../../fixtures/release-build.ts';
@@ -18,10 +18,9 @@ import { type StartSystem, type System, startEtcd, startGossipRaft, startNats } 
 
 /* `npm run bench -- regions [SYSTEM...]`: five servers in three sites, over delayed links. */
 
-const lastRelease = pastReleases.at(-1) as Release;
 const systems: Readonly<Record<string, StartSystem>> = {
   ours: startGossipRaft(mainPath),
-  released: (...args) => startGossipRaft(buildRelease(lastRelease).main)(...args),
+  released: (...args) => startGossipRaft(buildRelease(previousRelease).main)(...args),
   etcd: startEtcd,
   nats: startNats,
 };

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Release } from '../release-table.ts';
-import { extractSources } from './release-project.ts';
+import { cacheRelease, extractRelease } from '../../fixtures/release-build.ts';
+import { previousRelease } from '../release-table.ts';
 
 export type CodeBlock = {
   readonly page: string;
@@ -11,9 +11,11 @@ export type CodeBlock = {
   readonly text: string;
 };
 
-/** Lists the code blocks in the README and the manual of a release. */
-export function listCodeBlocks(release: Release): CodeBlock[] {
-  const root = extractSources(release);
+/** Lists the code blocks in the README and the manual of the previous release. */
+export function listCodeBlocks(): CodeBlock[] {
+  const root = cacheRelease(previousRelease, 'manual', directory =>
+    extractRelease(previousRelease, ['README.md', 'docs'], directory),
+  );
   const names = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' });
   const manual = names.filter(name => name.endsWith('.md')).map(name => `docs/${name}`);
   return ['README.md', ...manual.sort((a, b) => a.localeCompare(b))].flatMap(page => {

@@ -1,39 +1,58 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { buildSync } from 'esbuild';
 import { testUnless } from '../../fixtures/prerequisites.ts';
-import { missingHistory } from '../../fixtures/release-build.ts';
-import { pastReleases, type Release } from '../release-table.ts';
-import { compileTests, toOutputPath } from './compile-tests.ts';
-import { extractSources, ReleaseProject } from './release-project.ts';
-import { addsCoverage } from './test-selection.ts';
+import { buildRelease, cacheRelease, missingRelease } from '../../fixtures/release-build.ts';
+import { previousRelease } from '../release-table.ts';
+import { ReleaseProject } from './release-project.ts';
 
+const test = testUnless(missingRelease(previousRelease));
 const checker = 'test/fixtures/check-examples.ts';
+const bundleOptions = {
+  bundle: true,
+  packages: 'external',
+  platform: 'node',
+  format: 'esm',
+} as const;
 
-function readExamples(release: Release): string[] {
-  const root = extractSources(release);
-  if (!existsSync(join(root, checker))) return [];
-  const names = readdirSync(join(root, 'docs/examples')).filter(name => name.endsWith('.mjs'));
-  const paths = [checker, ...names.map(name => `docs/examples/${name}`)];
-  return paths.map(path => readFileSync(join(root, path), 'utf8'));
-}
+/** The checker gets its servers from `gossip-raft/testing`. */
+const testingModules = { current: () => 'gossip-raft/testing', released: buildReleasedTesting };
 
-const missing = missingHistory();
-const covered = new Set<string>();
-for (const release of pastReleases.toReversed()) {
-  if (missing === undefined && !addsCoverage(covered, readExamples(release))) continue;
-  const title = `the programs in docs/examples of ${release} survive a failover of the current build`;
-  testUnless(missing)(title, async t => {
-    const project = await ReleaseProject.create(t, release);
-    await compileTests(project, [checker], 'current');
-    const run = (program: string) => project.runNode('docs/examples', [program]);
-    t.deepEqual(await run(join(project.root, toOutputPath(checker))), {
+for (const [servers, locateTesting] of Object.entries(testingModules)) {
+  test(`the programs in docs/examples of ${previousRelease} survive a failover of ${servers} servers with the current SDK`, async t => {
+    const project = await ReleaseProject.create(t);
+    const testing = `from '${locateTesting()}'`;
+    project.write(checker, project.read(checker).replace("from 'gossip-raft/testing'", testing));
+    const outfile = join(project.root, 'check-examples.js');
+    buildSync({ ...bundleOptions, entryPoints: [join(project.root, checker)], outfile });
+    t.deepEqual(await project.runNode('docs/examples', [outfile]), {
       isSuccess: true,
       stdout: 'the examples passed\n',
       stderr: '',
     });
-    const { stdout, ...exit } = await run('simulate-bank.mjs');
-    t.deepEqual(exit, { isSuccess: true, stderr: '' });
-    const { transfer } = JSON.parse(stdout).commands;
-    t.true(transfer.succeeded > 0 && transfer.threw > 0);
   });
+}
+
+test(`the simulation in docs/examples of ${previousRelease} runs with the current SDK`, async t => {
+  const project = await ReleaseProject.create(t);
+  const { stdout, ...exit } = await project.runNode('docs/examples', ['simulate-bank.mjs']);
+  t.deepEqual(exit, { isSuccess: true, stderr: '' });
+  const { transfer } = JSON.parse(stdout).commands;
+  t.true(transfer.succeeded > 0 && transfer.threw > 0);
+});
+
+/** Returns the URL of a module with the release's `startCluster`, which runs `dist/main.js`. */
+function buildReleasedTesting(): string {
+  const { root, main } = buildRelease(previousRelease);
+  const built = cacheRelease(previousRelease, 'testing', directory => {
+    const entryPoints = ['test-cluster', 'janitor-process'].map(name =>
+      join(root, `src/testing/${name}.ts`),
+    );
+    buildSync({ ...bundleOptions, entryPoints, outdir: join(directory, 'dist') });
+    for (const name of ['package.json', 'proto'])
+      cpSync(join(root, name), join(directory, name), { recursive: true });
+    writeFileSync(join(directory, 'dist/main.js'), `import '${pathToFileURL(main)}';\n`);
+  });
+  return pathToFileURL(join(built, 'dist/test-cluster.js')).href;
 }

@@ -2,74 +2,71 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { createClient } from '../../../src/sdk/client.ts';
-import { Queue } from '../../../src/sdk/jobs/index.ts';
 import { missingPostgres, startPostgres } from '../../fixtures/postgres.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
-import { missingHistory } from '../../fixtures/release-build.ts';
+import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
-import { pastReleases, type Release } from '../release-table.ts';
+import { previousRelease } from '../release-table.ts';
 import { type CodeBlock, listCodeBlocks } from './code-blocks.ts';
 import { manualOutputs } from './manual-outputs.ts';
 import { ReleaseProject } from './release-project.ts';
-import { addsCoverage } from './test-selection.ts';
 
 const toKey = ({ page, name }: CodeBlock): string => `${page}#${name}`;
 const toDirectory = ({ page }: CodeBlock): string => join('programs', page);
 const toFileName = ({ name }: CodeBlock): string => (name.endsWith('.mjs') ? name : `${name}.mjs`);
 
-const missing = missingHistory();
-const covered = new Set<string>();
-for (const release of pastReleases) {
-  const blocks = missing ? [] : listCodeBlocks(release).filter(({ language }) => language === 'js');
-  const programs = blocks.filter(block => {
-    const texts = [block, ...listMachines(block, blocks)].map(({ text }) => text);
-    return addsCoverage(covered, [texts.join('')]);
-  });
-  if (missing === undefined && programs.length === 0) continue;
-  const needsPostgres = Object.values(manualOutputs[release] ?? {}).includes('read model');
-  testUnless(missing ?? (needsPostgres ? missingPostgres() : undefined))(
-    `the programs that are new in the manual of ${release} run against the current build`,
-    t => checkPrograms(t, release, programs, blocks),
+const missing = missingRelease(previousRelease);
+const allPrograms = missing ? [] : listCodeBlocks().filter(({ language }) => language === 'js');
+
+testUnless(missing)(`each expected output belongs to a program of ${previousRelease}`, t => {
+  const keys = allPrograms.map(toKey);
+  t.deepEqual(
+    Object.keys(manualOutputs).filter(key => !keys.includes(key)),
+    [],
   );
+});
+
+for (const page of new Set(allPrograms.map(({ page }) => page))) {
+  const programs = allPrograms.filter(block => block.page === page);
+  const needsPostgres = programs.some(block => manualOutputs[toKey(block)] === 'read model');
+  const test = testUnless(needsPostgres ? missingPostgres() : undefined);
+  const title = `the programs in ${page} of ${previousRelease} run with the current SDK against`;
+  test(`${title} current servers`, t => checkPage(t, programs));
+  // A program that starts servers gets those of its SDK.
+  const clients = programs.filter(({ text }) => !/runServer|gossip-raft\/testing/.test(text));
+  if (clients.length > 0)
+    test(`${title} released servers`, t =>
+      checkPage(t, clients, buildRelease(previousRelease).main));
 }
 
-/** A program imports its state machines from the named blocks of its page. */
-function listMachines(program: CodeBlock, blocks: readonly CodeBlock[]): CodeBlock[] {
-  return blocks.filter(
-    ({ page, name }) => page === program.page && program.text.includes(`from './${name}'`),
-  );
-}
-
-async function checkPrograms(
+/** Runs a page's programs in order, on a new cluster. `main` replaces the current servers. */
+async function checkPage(
   t: ExecutionContext,
-  release: Release,
   programs: readonly CodeBlock[],
-  blocks: readonly CodeBlock[],
+  main?: string,
 ): Promise<void> {
-  const outputs = manualOutputs[release] ?? {};
-  const unusedKeys = Object.keys(outputs).filter(key => !programs.map(toKey).includes(key));
-  t.deepEqual(unusedKeys, []);
-
-  const project = await ReleaseProject.create(t, release);
+  const project = await ReleaseProject.create(t);
   const cluster = await TestCluster.create(t, { count: 1, timing: 'default' });
   const toPath = (block: CodeBlock): string => join(toDirectory(block), toFileName(block));
-  for (const block of blocks)
+  for (const block of allPrograms)
     project.write(toPath(block), project.redirect(block.text, cluster.url));
-  const machines = new Set(programs.flatMap(program => listMachines(program, blocks)));
-  const flags = [...machines].flatMap(block => ['--machine', join(project.root, toPath(block))]);
+  // A program imports its state machines from the named blocks of its page.
+  const machines = programs.filter(({ name }) =>
+    programs.some(({ text }) => text.includes(`from './${name}'`)),
+  );
+  const flags = machines.flatMap(block => ['--machine', join(project.root, toPath(block))]);
   cluster.extraFlags.set('n0', flags);
-  cluster.startServer('n0');
-  cluster.startGateway();
+  cluster.startServer('n0', [], main);
+  cluster.startGateway(main);
   await cluster.leader();
 
   for (const block of programs) {
-    const output = outputs[toKey(block)];
+    const output = manualOutputs[toKey(block)];
     const target = block.text.includes('runServer') ? await TestCluster.create(t) : cluster;
     const configuration = readFileSync(join(target.folder, 'client.json'), 'utf8');
     project.write(join(toDirectory(block), 'cluster-configuration.json'), configuration);
-    if (output === 'mail worker') await checkWorker(t, project, block, cluster.url);
-    else if (output === 'read model') await checkReadModel(t, project, block, cluster.url);
+    if (output === 'read model') await checkReadModel(t, project, block, cluster.url);
     else await checkProgram(t, project, block, output);
   }
 }
@@ -85,23 +82,6 @@ async function checkProgram(
   if (output !== undefined) t.regex(stdout, output, toKey(block));
 }
 
-async function checkWorker(
-  t: ExecutionContext,
-  project: ReleaseProject,
-  block: CodeBlock,
-  url: string,
-): Promise<void> {
-  const stop = new AbortController();
-  t.teardown(() => stop.abort());
-  const running = project.runNode(toDirectory(block), [toFileName(block)], { signal: stop.signal });
-  const queue = new Queue(url, 'mail');
-  const { id } = await queue.add('welcome', { to: 'ada' });
-  const job = await queue.finished(id, { waitMs: 60_000 });
-  stop.abort();
-  t.is((await running).stderr, '', toKey(block));
-  t.like(job, { state: 'done', result: 'sent to ada' }, toKey(block));
-}
-
 async function checkReadModel(
   t: ExecutionContext,
   project: ReleaseProject,
@@ -109,7 +89,7 @@ async function checkReadModel(
   url: string,
 ): Promise<void> {
   const { pool, variables } = await startPostgres(t);
-  const tables = listCodeBlocks(project.release).find(
+  const tables = listCodeBlocks().find(
     ({ page, language }) => page === block.page && language === 'sql',
   );
   await pool.query(tables?.text ?? '');

@@ -2,20 +2,18 @@ import { execFile } from 'node:child_process';
 import { testUnless } from '../../fixtures/prerequisites.ts';
 import { missingRelease } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
-import { pastReleases } from '../release-table.ts';
+import { previousRelease } from '../release-table.ts';
 import { type CodeBlock, listCodeBlocks } from './code-blocks.ts';
 import { ReleaseProject } from './release-project.ts';
 
-/** The manual of 0.1.0 has this many commands, and the later ones have more. */
 const requestsMin = 17;
 
-// A command can depend on the earlier ones, so those that releases share run for each.
-for (const release of pastReleases) {
-  const title = `the curl commands in the manual of ${release} return the documented fields`;
-  testUnless(missingRelease(release))(title, async t => {
-    const project = await ReleaseProject.create(t, release);
+testUnless(missingRelease(previousRelease))(
+  `the curl commands in the manual of ${previousRelease} return the documented fields`,
+  async t => {
+    const project = await ReleaseProject.create(t);
     const cluster = await TestCluster.start(t);
-    const requests = listRequests(listCodeBlocks(release));
+    const requests = listRequests(listCodeBlocks());
     t.true(requests.length >= requestsMin);
     for (const { command, documented } of requests) {
       const redirected = project.redirect(command, cluster.url);
@@ -28,8 +26,8 @@ for (const release of pastReleases) {
       const missing = Object.keys(JSON.parse(documented)).filter(name => !fields.includes(name));
       t.deepEqual(missing, [], context);
     }
-  });
-}
+  },
+);
 
 /** A JSON block after a shell block documents the response to its last command. */
 function listRequests(blocks: readonly CodeBlock[]) {

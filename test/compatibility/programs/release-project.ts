@@ -12,7 +12,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { freePorts } from '../../fixtures/free-ports.ts';
-import { cacheRelease, extractRelease, type Release } from '../../fixtures/release-build.ts';
+import { extractRelease } from '../../fixtures/release-build.ts';
+import { previousRelease } from '../release-table.ts';
 
 export type Exit = {
   readonly isSuccess: boolean;
@@ -27,47 +28,34 @@ const fixedPortPattern =
 const gatewayUrlPattern = /http:\/\/127\.0\.0\.1:8[01]00/g;
 const runTimeoutMs = 280_000;
 
-/** Returns a shared, read-only directory with the manual and the tests of a release. */
-export const extractSources = (release: Release): string =>
-  cacheRelease(release, 'sources', directory =>
-    extractRelease(release, ['README.md', 'docs', 'test'], directory),
-  );
-
 /**
- * A temporary directory with the manual and the tests of a release, in which the package
+ * A temporary directory with the manual and the tests of the previous release, in which the package
  * `gossip-raft` and the directory `dist` are the current build.
  */
 export class ReleaseProject {
-  readonly release: Release;
   readonly root: string;
   readonly #unusedPort: number;
 
-  private constructor(release: Release, root: string, unusedPort: number) {
-    this.release = release;
+  private constructor(root: string, unusedPort: number) {
     this.root = root;
     this.#unusedPort = unusedPort;
   }
 
-  static async create(t: ExecutionContext, release: Release): Promise<ReleaseProject> {
+  static async create(t: ExecutionContext): Promise<ReleaseProject> {
     const parent = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-release-')));
     t.teardown(() => rm(parent, { recursive: true, force: true, maxRetries: 10 }));
     const root = join(parent, 'project');
     mkdirSync(root);
     mkdirSync(join(parent, 'node_modules'));
 
-    extractRelease(release, ['*.md', 'package.json', 'docs', 'src', 'test'], root);
+    extractRelease(previousRelease, ['docs', 'src', 'test'], root);
     // Node.js finds the dependencies in the project, and the package one level up.
     symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
     symlinkSync(resolve('.'), join(parent, 'node_modules/gossip-raft'));
     symlinkSync(resolve('dist'), join(root, 'dist'));
     const [port = 0] = await freePorts(1);
-    const project = new ReleaseProject(release, root, port);
-    // Tests read the release's entry points here. Without a `name`, no import resolves to them.
-    const { exports } = JSON.parse(project.read('package.json'));
-    // Tests also check the ranges of the optional peers, which must be those of the current build.
-    const { peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
-    const manifest = { type: 'module', exports, peerDependencies, ava: { cache: false } };
-    project.write('package.json', JSON.stringify(manifest));
+    const project = new ReleaseProject(root, port);
+    project.write('package.json', JSON.stringify({ type: 'module', ava: { cache: false } }));
     const nodes = { n0: { host: '127.0.0.1', port } };
     project.write('cluster-configuration.json', JSON.stringify({ nodes }));
     return project;

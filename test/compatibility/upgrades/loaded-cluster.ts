@@ -1,6 +1,5 @@
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 import * as currentSdk from '../../../src/sdk/client.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { buildRelease } from '../../fixtures/release-build.ts';
@@ -10,7 +9,7 @@ import { Writers } from '../../fixtures/writers.ts';
 import { bullmqJobCount, writeBullmq } from '../bullmq-scenario.ts';
 import { toExtensionFlags, writeExtensions } from '../extension-scenario.ts';
 import { ruleJobIds, writeJobRules } from '../level-13-scenario.ts';
-import { type Release, releases } from '../release-table.ts';
+import { previousRelease, type Release, releases } from '../release-table.ts';
 import { RecordingClient, writeRound } from '../scenario.ts';
 import {
   type LoadClient,
@@ -35,17 +34,14 @@ export class LoadedCluster {
   readonly #pace = new Pace();
   readonly #clients: LoadClient[] = [];
   readonly #expected = { keys: 0, jobs: 0, notes: 0 };
+  readonly #journal: StoredJournal;
   #writers: Writers | undefined;
-  #journal: StoredJournal | undefined;
-  /** The reads from the server that started last. They end when it has indexed its journal. */
-  #indexBuild: Promise<unknown> | undefined;
-  /** The level whose features the clients use. */
-  #level = 0;
 
   private constructor(t: ExecutionContext, cluster: TestCluster) {
     this.#t = t;
     this.cluster = cluster;
     this.#http = new RecordingClient(cluster);
+    this.#journal = new StoredJournal(t, cluster, this.#pace);
     t.teardown(() => {
       const lines = [...cluster.ids, 'client'].flatMap(id => cluster.output(id).split('\n'));
       // Each line starts with its time.
@@ -53,18 +49,21 @@ export class LoadedCluster {
     });
   }
 
-  /** Starts every process on a release, writes data, and starts the clients. */
-  static async start(t: ExecutionContext, release: Release): Promise<LoadedCluster> {
-    const hasExtensions = releases[release].featureLevel >= featureLevels.nonVoters;
-    const { main } = buildRelease(release);
+  /**
+   * Starts every process on the previous release, writes data, and starts the clients. The cluster
+   * has a custom machine, the etcd API and a non-voter, n3.
+   */
+  static async start(t: ExecutionContext): Promise<LoadedCluster> {
+    const { main } = buildRelease(previousRelease);
     // Each snapshot ends an archive file.
     const limits = { snapshotIntervalBytes: Math.max(20_000, journalBytes / 256) };
     const cluster = await TestCluster.create(t, {
       timing: 'default',
       limits,
-      ...(hasExtensions && { count: 4, nonVoters: 1 }),
+      count: 4,
+      nonVoters: 1,
     });
-    for (const id of hasExtensions ? cluster.ids : []) {
+    for (const id of cluster.ids) {
       const [etcdPort = 0] = await freePorts(1);
       cluster.extraFlags.set(id, toExtensionFlags(etcdPort));
     }
@@ -72,29 +71,8 @@ export class LoadedCluster {
     cluster.startGateway(main);
     await cluster.waitForHealth('GREEN');
     const loaded = new LoadedCluster(t, cluster);
-    await loaded.#startLoad(release);
+    await loaded.#startLoad(await import(new URL('client.js', pathToFileURL(main)).href));
     return loaded;
-  }
-
-  /** Whether the cluster also runs a custom machine, the etcd API and a non-voter, n3. */
-  get hasExtensions(): boolean {
-    return this.#level >= featureLevels.nonVoters;
-  }
-
-  /** Waits for a release's feature level, and from then on also uses its features and its SDK. */
-  async useRelease(release: Release): Promise<void> {
-    const hadStreams = this.#level >= featureLevels.journalStreams;
-    this.#level = releases[release].featureLevel;
-    await until(`the feature level of ${release}`, () => this.hasLevel(this.#level));
-    const isMachineActive = async () => (await this.#http.attempt(readLedger)).status === 200;
-    if (this.hasExtensions) await until('the machine is active', isMachineActive);
-    const name = `on-${release.replaceAll('.', '-')}`;
-    await this.writeAll(name);
-    this.#expected.jobs += await processJobs(this.#t, this.cluster, name);
-    const sdkUrl = new URL('client.js', pathToFileURL(buildRelease(release).main));
-    this.#startCounter(await import(sdkUrl.href), `sdk-${release}`);
-    if (!hadStreams && this.#level >= featureLevels.journalStreams)
-      this.#clients.push(...startAppends(this.#t, this.cluster, this.#pace));
   }
 
   async hasLevel(level: number): Promise<boolean> {
@@ -106,24 +84,20 @@ export class LoadedCluster {
     await this.#stop(id);
     await this.#expectProgress(`${id} is down`);
     const { length } = this.cluster.output(id);
-    const readDuringBuild = release ? undefined : this.#journal?.watchIndexBuild(id);
     this.cluster.startServer(id, [], release && buildRelease(release).main);
     // A server joins the cluster before it has started its APIs, but handles SIGTERM only after that.
-    const lastMessage = this.hasExtensions ? 'serves the etcd API' : 'listens on';
     await until(
       `${id} to start`,
-      () => this.cluster.output(id).includes(lastMessage, length),
+      () => this.cluster.output(id).includes('serves the etcd API', length),
       startTimeoutMs,
     );
     await this.cluster.waitForHealth('GREEN');
-    await this.#waitForReplay(id);
-    if (readDuringBuild) this.#indexBuild = this.#t.notThrowsAsync(readDuringBuild);
     await this.#expectProgress(`${id} is back`);
   }
 
-  async restartGateway(release?: Release): Promise<void> {
+  async upgradeGateway(): Promise<void> {
     await this.#stop('client');
-    this.cluster.startGateway(release && buildRelease(release).main);
+    this.cluster.startGateway();
     await this.cluster.leader();
   }
 
@@ -140,28 +114,22 @@ export class LoadedCluster {
     const expected = this.#expected;
     return this.#pace.slowDuring(async () => {
       await writeRound(this.#http, round);
-      expected.keys += 6;
-      expected.jobs += 11;
-      if (!this.hasExtensions) return;
       await writeExtensions(this.cluster, round);
-      expected.keys += 2;
-      expected.jobs += 2;
-      expected.notes += 1;
-      if (this.#level < featureLevels.bullmq) return;
       await writeJobRules(this.cluster, round);
       await writeBullmq(this.cluster, round);
-      expected.jobs += ruleJobIds.length + bullmqJobCount;
+      expected.keys += 8;
+      expected.jobs += 13 + ruleJobIds.length + bullmqJobCount;
+      expected.notes += 1;
     });
   }
 
   /** Stops the clients, and checks that every server has every acknowledged write once. */
   async check(): Promise<void> {
-    await this.#indexBuild;
     await this.#writers?.stop();
     for (const client of this.#clients) await client.stop();
     this.#t.log(`calls per client: ${this.#countCalls().join(', ')}`);
-    await this.#journal?.check();
-    await this.#writers?.check(this.#t, this.#journal?.endSeq, this.#journal?.trimmedSeqs);
+    await this.#journal.check();
+    await this.#writers?.check(this.#t, this.#journal.endSeq, this.#journal.trimmedSeqs);
     const { commit_index: index } = await this.cluster.view();
     const queries = this.cluster.ids.map(id => `consistency=local&server=${id}&minIndex=${index}`);
     const [first, ...others] = await Promise.all(queries.map(query => this.#readAll(query)));
@@ -169,7 +137,7 @@ export class LoadedCluster {
       {
         keys: first?.keys.length,
         jobs: first?.jobs.length,
-        notes: first?.ledger?.notes.length ?? 0,
+        notes: first?.ledger.notes.length,
       },
       this.#expected,
     );
@@ -177,18 +145,22 @@ export class LoadedCluster {
     for (const query of queries) await checkStoredKeys(new RecordingClient(this.cluster), query);
   }
 
-  async #startLoad(release: Release): Promise<void> {
+  async #startLoad(releasedSdk: typeof currentSdk): Promise<void> {
+    const [t, cluster, pace] = [this.#t, this.cluster, this.#pace];
+    await until('the feature level', () => this.hasLevel(releases[previousRelease].featureLevel));
+    await until('the machine', async () => (await this.#http.attempt(readLedger)).status === 200);
     await writeStoredKeys(this.#http);
-    if (releases[release].featureLevel >= featureLevels.streamTrims) {
-      await until('retention rules', () => this.hasLevel(releases[release].featureLevel));
-      this.#journal = new StoredJournal(this.#t, this.cluster, this.#pace);
-      await this.#journal.write();
-    }
-    await this.useRelease(release);
-    this.#clients.push(...(this.#journal?.startClients() ?? []));
-    this.#writers = new Writers(this.cluster, 2, this.#pace.pause);
+    await this.#journal.write();
+    await this.writeAll('before');
+    this.#expected.jobs += await processJobs(t, cluster, 'before');
+    this.#startCounter(releasedSdk, 'released-sdk');
     this.#startCounter(currentSdk, 'current-sdk');
-    if (this.hasExtensions) this.#clients.push(startDeposits(this.#t, this.cluster, this.#pace));
+    this.#clients.push(
+      ...startAppends(t, cluster, pace),
+      ...this.#journal.startClients(),
+      startDeposits(t, cluster, pace),
+    );
+    this.#writers = new Writers(cluster, 2, pace.pause);
   }
 
   #startCounter(sdk: typeof currentSdk, key: string): void {
@@ -208,16 +180,7 @@ export class LoadedCluster {
     );
   }
 
-  /** Up to 0.7.0, health is GREEN while a server replays its log, and a leader hands over to it. */
-  async #waitForReplay(id: string): Promise<void> {
-    const { commit_index: index } = await this.cluster.view();
-    const read = `GET /v1/kv?consistency=local&server=${id}&minIndex=${index}&limit=1`;
-    const hasReplayed = async () => (await this.#http.attempt(read)).status === 200;
-    await until(`${id} to replay its log`, hasReplayed, startTimeoutMs);
-  }
-
   async #stop(id: string): Promise<void> {
-    await this.#indexBuild;
     this.cluster.signal(id, 'SIGTERM');
     this.#t.is(await this.cluster.waitForExit(id), 0, this.cluster.output(id));
   }
@@ -225,11 +188,9 @@ export class LoadedCluster {
   async #readAll(query: string) {
     const { keys } = await this.#http.send<{ keys: Rows }>(`GET /v1/kv?${query}&limit=1000`);
     const { jobs } = await this.#http.send<{ jobs: Rows }>(`GET /v1/jobs?${query}&limit=1000`);
-    const ledger = this.hasExtensions
-      ? await this.#http.send<{ result: { notes: string[] } }>(`${readLedger}?${query}`)
-      : undefined;
+    const ledger = await this.#http.send<{ result: { notes: string[] } }>(`${readLedger}?${query}`);
     return {
-      ledger: ledger?.result,
+      ledger: ledger.result,
       keys: keys
         .filter(({ key }) => !String(key).startsWith(storedPrefix))
         .map(({ key, value, version, lease }) => [key, value, version, lease]),

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 import { mebibyte } from '../../../src/common/types.ts';
@@ -11,7 +10,6 @@ import { range } from '../../sdk/client/streams.ts';
 import { centuryMs } from '../level-16-scenario.ts';
 import { RecordingClient } from '../scenario.ts';
 import type { LoadClient, Pace } from './clients.ts';
-import { listUnindexedFiles, needsIndex } from './index-files.ts';
 import { storedPrefix } from './stored-keys.ts';
 
 /* The journal that the upgraded cluster starts with. `UPGRADE_JOURNAL_MIB` sets its size. */
@@ -36,7 +34,6 @@ const toStream = (index: number): string => `stored/${String(index).padStart(2, 
 /** The consumers read the first stream, and new entries under the same prefix. */
 const consumedPrefix = toStream(0);
 
-type ReadOptions = { stream?: string; prefix?: string; from: number; limit: number };
 type Page = { readonly entries: readonly { seq: number; data: Record<string, unknown> }[] };
 
 /** Old entries under retention rules, with a reader, two consumers and appends that a rule trims. */
@@ -77,33 +74,8 @@ export class StoredJournal {
       this.#consumableCount += 3;
       this.trimmedSeqs.add((await log.append([{}], { stream: 'brief/a' })).first);
     };
-    const read = (count: number) => readBatch(count, options => log.read(options));
+    const read = (count: number) => readBatch(count, log);
     return [this.#repeat(append), this.#repeat(read), ...transports.map(this.#consume)];
-  }
-
-  /**
-   * Call it just before a server starts on the current build. Returns a function that reads old
-   * entries from that server until it has built the indexes that it now lacks.
-   */
-  watchIndexBuild(server: string): () => Promise<void> {
-    const files = listUnindexedFiles(join(this.#cluster.folder, 'data', server));
-    const startedAt = performance.now();
-    const read = (options: ReadOptions) => {
-      const query = Object.entries({ ...options, server }).map(pair => pair.join('='));
-      return this.#http.send<Page>(`GET /v1/entries?${query.join('&')}`);
-    };
-    return async () => {
-      const readsMs: number[] = [];
-      const isBuilt = async (): Promise<boolean> => {
-        readsMs.push(await measureMs(() => readBatch(readsMs.length, read)));
-        return !files.some(needsIndex);
-      };
-      await until(`the index of ${server}`, isBuilt, catchUpMaxMs);
-      const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-      this.#t.log(
-        `${server} indexed ${files.length} files within ${seconds} s of its start, and served ${readsMs.length} reads in at most ${Math.max(...readsMs)} ms`,
-      );
-    };
   }
 
   /** Checks that each server has applied the short rule, and has a sample of the old streams whole. */
@@ -185,12 +157,12 @@ export class StoredJournal {
   };
 }
 
-/** Checks one old batch. Consecutive calls land in different files, which are indexed at different times. */
-async function readBatch(count: number, read: (options: ReadOptions) => Promise<Page>) {
+/** Checks one old batch. Consecutive calls land in different files. */
+async function readBatch(count: number, log: Client['log']) {
   const [stream, round] = [1 + (count % (streamCount - 1)), (count * 7919) % roundCount];
   const filter = count % 2 ? { stream: toStream(stream) } : { prefix: toStream(stream) };
   const from = 1 + round * streamCount * batchEntries;
-  assertRounds(await read({ ...filter, from, limit: batchEntries }), stream, [round]);
+  assertRounds(await log.read({ ...filter, from, limit: batchEntries }), stream, [round]);
 }
 
 async function measureMs(call: () => Promise<void>): Promise<number> {

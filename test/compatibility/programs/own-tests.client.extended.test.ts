@@ -1,3 +1,0 @@
-import { testChangedTests } from './own-tests.ts';
-
-testChangedTests('client');

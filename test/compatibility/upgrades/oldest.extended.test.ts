@@ -1,4 +1,0 @@
-import { testRollingUpgrade } from './rolling-upgrade.ts';
-import { oldestRelease } from './upgraded-releases.ts';
-
-testRollingUpgrade(oldestRelease);
