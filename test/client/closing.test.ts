@@ -5,6 +5,7 @@ import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { encodeQueryResult } from '../../src/machines/runtime/query.ts';
 import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../src/transport/grpc/proto-definitions.ts';
+import { serveQueries } from '../fixtures/fake-servers.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 
 const emptyRange = { items: [], next: undefined, isMore: false, count: 0, revision: 0, oldest: 0 };
@@ -12,7 +13,7 @@ const emptyPage = {
   fields: encodeQueryResult('keys.range', emptyRange),
   view: { server: 'n0', term: 1, appliedIndex: 1, knownCommitIndex: 1 },
   consistency: 'CONSISTENCY_LEASE',
-};
+} as const;
 
 type Callback = (error: null, reply: object) => void;
 
@@ -32,7 +33,7 @@ async function startSilentLeader(
       onSubscribed();
     },
     putEntries: (call: ServerDuplexStream<unknown, unknown>) => call.resume(),
-    query: (_: unknown, callback: Callback) => callback(null, { answer: emptyPage }),
+    ...serveQueries(() => ({ answer: emptyPage })),
   };
   const services = [{ definition: ClientToServer.service, implementation }];
   const server = await startGrpcServer({ host: '127.0.0.1', port }, services);

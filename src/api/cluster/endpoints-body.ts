@@ -11,7 +11,7 @@ export const endpointsSchema = z.object({
       voter: z.boolean().optional().describe('False for a non-voter, and otherwise omitted.'),
     }),
   ),
-  election_timeout_ms: z.number().optional(),
+  election_timeout_ms: z.number(),
   // Without this field, the CLI of 0.10.0 refuses to send its service commands over HTTP.
   api_level: z.number().describe('Always 1.'),
   ca: z.string().nullable().describe("The cluster's CAs in PEM format. Null if security is off."),

@@ -78,7 +78,7 @@ export const consumerList = z.object({
       lag: integer.describe('The number of waiting entries. Above 100, it is an upper bound.'),
       age_ms: integer.optional().describe('The age of the first waiting entry.'),
       error: text.optional().describe('The last error at this position.'),
-      stuck: flag.optional().describe('Whether it has had work for a minute without moving.'),
+      stuck: flag.describe('Whether it has had work for a minute without moving.'),
       holder: text.optional().describe('The active process, if there is one.'),
       overtaken: flag.describe('Whether entry `next` has been dropped.'),
       missed: z

@@ -11,8 +11,7 @@ import { DeploymentListener, type DocumentSender } from '../../gateway/services/
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
 import { isParsableDocument } from '../../orchestrator/compose/read-deployment.ts';
-import { collectLoadReports } from '../../requests/services/load-reports.ts';
-import { submitDeployment } from '../../requests/services/submit-deployment.ts';
+import { prepareDeployment } from '../../requests/services/prepare-deployment.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { runOperation } from '../support/run-operation.ts';
@@ -64,12 +63,8 @@ async function deploy(text: Uint8Array, sender: DeployContext): Promise<readonly
   const request = await parseDeploymentInTurn(text, { ...sender, deriveName }, commandTimeoutMs);
   const { desired } = request;
   if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
-  await collectLoadReports(client, workloads, commandTimeoutMs);
-  const target = { client, timeoutMs: commandTimeoutMs };
-  const { result, warnings } = await submitDeployment(request, target, deployment =>
-    runOperation(client, { op: 'services.deploy', ...deployment }),
-  );
-  const { placed, isChanged } = result;
+  const warnings = await prepareDeployment(client, request, workloads, commandTimeoutMs);
+  const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
   const services = listPlacedServices(desired.units, placed);
   const unplacedServices = desired.units
     .flatMap(unit => unit.services)

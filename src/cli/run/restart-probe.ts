@@ -12,7 +12,7 @@ import { getEnabledDrivers, hasWork } from '../../orchestrator/daemon/select-dri
 
 /*
  * Tells a rolling restart when to go on. scripts/deploy/host.js loads this file on a server's machine.
- * The other servers may run an earlier release, so it uses only queries that those have.
+ * The other servers may run the previous release, so it uses only queries that it has.
  */
 
 /** The number of healthy replicas, by `deployment/service`. */

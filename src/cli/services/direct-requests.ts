@@ -1,12 +1,11 @@
 import { getAvailability, toNodeBody } from '../../api/services/deployment-body.ts';
-import type { DeploymentRequest, DesiredDeployment } from '../../api/services/parse-deployment.ts';
+import type { DeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { listPlacedServices } from '../../api/services/placed-services.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { Instance } from '../../machines/services/instance.ts';
-import { collectLoadReports } from '../../requests/services/load-reports.ts';
 import { planDeployment, toPlanBody } from '../../requests/services/plan-deployment.ts';
-import { submitDeployment } from '../../requests/services/submit-deployment.ts';
+import { prepareDeployment } from '../../requests/services/prepare-deployment.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import type { Connected } from '../support/discover-cluster.ts';
 import { runOperation } from '../support/run-operation.ts';
@@ -18,28 +17,34 @@ import type { ListedNode, Placement, Plan, Submitted } from './service-types.ts'
  * local files, and `GET /v1/nodes` needs the grant `services:read`, which the monitor role lacks.
  */
 
-export const plan = (servers: Connected, request: DeploymentRequest): Promise<Submitted<Plan>> =>
-  submit(servers, request, async desired =>
-    toPlanBody(await planDeployment(servers.client, desired, commandTimeoutMs)),
-  );
-
-export const deploy = (
-  servers: Connected,
-  request: DeploymentRequest,
-): Promise<Submitted<Placement>> =>
-  submit(servers, request, async desired => {
-    const answer = await runOperation(servers.client, { op: 'services.deploy', ...desired });
-    const instances = listPlacedServices(desired.units, answer.placed);
-    return { name: desired.name, changed: answer.isChanged, instances };
-  });
-
-async function submit<Result>(
+export async function plan(
   { client, configuration }: Connected,
   request: DeploymentRequest,
-  send: (desired: DesiredDeployment) => Promise<Result>,
-): Promise<Submitted<Result>> {
-  await collectLoadReports(client, configuration.workloads, commandTimeoutMs);
-  return await submitDeployment(request, { client, timeoutMs: commandTimeoutMs }, send);
+): Promise<Submitted<Plan>> {
+  const warnings = await prepareDeployment(
+    client,
+    request,
+    configuration.workloads,
+    commandTimeoutMs,
+  );
+  const result = toPlanBody(await planDeployment(client, request.desired, commandTimeoutMs));
+  return { result, warnings };
+}
+
+export async function deploy(
+  { client, configuration }: Connected,
+  request: DeploymentRequest,
+): Promise<Submitted<Placement>> {
+  const { desired } = request;
+  const warnings = await prepareDeployment(
+    client,
+    request,
+    configuration.workloads,
+    commandTimeoutMs,
+  );
+  const answer = await runOperation(client, { op: 'services.deploy', ...desired });
+  const instances = listPlacedServices(desired.units, answer.placed);
+  return { result: { name: desired.name, changed: answer.isChanged, instances }, warnings };
 }
 
 export async function listNodes(

@@ -2,14 +2,13 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { servicesGroup } from '../../api/routes/services.ts';
 import { toListedInstance } from '../../api/services/deployment-body.ts';
 import { listPlacedServices } from '../../api/services/placed-services.ts';
-import { collectLoadReports } from '../../requests/services/load-reports.ts';
 import { listEmptyMoveWarnings } from '../../requests/services/move-warnings.ts';
 import { planDeployment, toPlanBody } from '../../requests/services/plan-deployment.ts';
+import { prepareDeployment } from '../../requests/services/prepare-deployment.ts';
 import {
   readDeploymentDetails,
   readDeploymentSummaries,
 } from '../../requests/services/read-deployments.ts';
-import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { requireTimeLeftMs } from '../http/request-state.ts';
 import { type Route, route } from '../http/route.ts';
@@ -42,29 +41,15 @@ export const deploymentRoutes: readonly Route[] = [
           deadlineMs,
         );
         const options = { deadlineMs: requireTimeLeftMs(ctx), idempotency };
-        await collectLoadReports(client, workloads, options.deadlineMs);
-        const target = { client, timeoutMs: options.deadlineMs };
+        const { desired } = request;
+        const warnings = await prepareDeployment(client, request, workloads, options.deadlineMs);
         if (plan) {
-          const { result, warnings } = await submitDeployment(
-            request,
-            target,
-            (desired, timeoutMs) => planDeployment(client, desired, timeoutMs),
-          );
-          ctx.body = { ...toPlanBody(result), warnings };
+          const planned = await planDeployment(client, desired, options.deadlineMs);
+          ctx.body = { ...toPlanBody(planned), warnings };
           return;
         }
-        const { result, warnings } = await submitDeployment(
-          request,
-          target,
-          (desired, deadlineMs) =>
-            runOperation(
-              ctx,
-              context,
-              { op: 'services.deploy', ...desired },
-              { deadlineMs, idempotency },
-            ),
-        );
-        const [{ desired }, { answer, leader }] = [request, result];
+        const operation = { op: 'services.deploy', ...desired } as const;
+        const { answer, leader } = await runOperation(ctx, context, operation, options);
         const instances = listPlacedServices(desired.units, answer.placed);
         ctx.body = { name: desired.name, changed: answer.isChanged, instances, warnings, leader };
       },

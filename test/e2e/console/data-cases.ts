@@ -201,7 +201,7 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await api('POST /v1/locks/consumers:billing/acquire', { holder: 'worker', ttl: 600 });
     await tab.row('Consumers', /failing|stuck/).waitFor();
     await tab.review('consumers');
-    await tab.page.goto(tab.page.url().replace(/#.*/, '#/data/streams'));
+    await tab.page.goto(tab.page.url().replace(/#.*/, '#/journal/streams'));
     await tab.row('Streams', markup).waitFor();
     await api('PUT /v1/retention', { prefix: 'orders/', maxAgeMs: 86_400_000, maxBytes: 2 ** 30 });
     await tab.row('Retention', /orders\/.*1 GiB/).waitFor();

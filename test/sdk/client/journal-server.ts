@@ -2,12 +2,10 @@ import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { type QuerySender, selectEntries } from '../../../src/client/read/select-entries.ts';
 import { toTransactResponse } from '../../../src/client/write/transact-response.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts';
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
-import {
-  listConsumers,
-  startContinuation,
-  startSelect,
-} from '../../../src/host/journal/journal-queries.ts';
+import { startContinuation, startSelect } from '../../../src/host/journal/journal-queries.ts';
+import { executeQuery } from '../../../src/machines/runtime/query.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { Client } from '../../../src/sdk/client/client.ts';
 import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
@@ -16,11 +14,19 @@ import type { JournalFixture } from '../../host/journal/journal-fixture.ts';
 
 /** Connects the SDK to the state machines and the journal reads of one server, without a network. */
 export function connectToFixture(server: JournalFixture): Client {
+  const monitor = new ConsumerMonitor({
+    getSources: () => server.sources,
+    now: () => 0,
+    wallNow: () => 0,
+  });
+  const context = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
     'journal.select': fields => startSelect(server.sources, fields)(),
     'journal.selectStreams': fields => startSelect(server.sources, fields)(),
     'journal.continueStream': fields => startContinuation(server.sources, fields)(),
-    'journal.consumers': fields => listConsumers(server.sources, fields),
+    'journal.consumerProgress': fields => monitor.startList(fields)(),
+    'journal.missed': fields =>
+      executeQuery(server.state.states, 'journal.missed', fields, context),
   };
   const query: QuerySender['query'] = async (name, fields) => {
     const run = queries[name];

@@ -1,8 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
-import { readAfter } from '../../../src/sdk/client/transport/bounded-reads.ts';
-import { createHttpTransport } from '../../../src/sdk/client/transport/http-transport.ts';
-import { GatewayPool } from '../../../src/sdk/session/gateway-pool.ts';
 import { until } from '../../fixtures/until.ts';
 import { type MockGateway, respond, withMockGateways } from './mock-gateways.ts';
 
@@ -98,31 +95,5 @@ test('a page that is arriving is not requested again', async t => {
   await withMockGateways([dripping, dripping], async ({ client, requests }) => {
     await client.log.read({ timeoutMs: 60_000 });
     t.is(requests.length, 1);
-  });
-});
-
-test("a gateway that refuses a consumer's bounded reads gets linearizable ones", async t => {
-  const old: MockGateway = ({ url, body }, response) => {
-    const code = body === '' ? 'badParameter' : 'wrongShape';
-    if ((url + body).includes('bounded'))
-      respond(response, { code, detail: '', hint: 'Correct it.' }, 400);
-    else respond(response, { ...page, consumers: [] });
-  };
-  await withMockGateways([old], async ({ endpoints, requests }) => {
-    const attempt = {
-      timeoutMs: 60_000,
-      signal: new AbortController().signal,
-      idempotencyKey: undefined,
-    };
-    const [reader, waiter] = [1, 2].map(() => createHttpTransport(new GatewayPool(endpoints, {})));
-    for (let count = 0; count < 2; count += 1) {
-      await reader?.readEntries({ from: 1, ...readAfter(7) }, attempt);
-      await waiter?.waitForConsumers({ consumers: [], waitMs: 0, ...readAfter(7) }, attempt);
-    }
-    const plain = ['/v1/entries?from=1', '/v1/consumers/wait{"consumers":[],"waitMs":0}'];
-    t.deepEqual(
-      requests.map(({ url, body }) => ((url + body).includes('bounded') ? 'refused' : url + body)),
-      ['refused', plain[0], 'refused', plain[1], ...plain],
-    );
   });
 });

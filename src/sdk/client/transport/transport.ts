@@ -129,7 +129,7 @@ export type ConsumerStatus = StreamFilter & {
   /** The last error at this position. */
   readonly error?: string | undefined;
   /** Whether it has had work for a minute without moving. */
-  readonly stuck?: boolean | undefined;
+  readonly stuck: boolean;
   /** The active process, if there is one. */
   readonly holder?: string | undefined;
   /** Whether entry `next` has been dropped. The consumer then fails until it is moved. */

@@ -82,22 +82,13 @@ export function outcomeFromThrow(thrownValue: unknown): HandlerOutcome<never> {
   }
 }
 
-/** Fails an attempt whose postponement the cluster has refused. The retry keeps the delay. */
-function refusedPostponementOutcome(refusal: Error, delayMs: number): FailedOutcome {
-  const message = toStorableText(`the job cannot be postponed: ${refusal.message}`);
-  return { error: refusal, request: { action: 'fail', error: message, retry: true, delayMs } };
-}
-
-/** Returns the failure to report in place of an outcome that the cluster has refused. */
+/** Returns the failure to report in place of a result that the cluster has refused. */
 export function toFallbackOutcome<Result>(
   outcome: HandlerOutcome<Result>,
   refusal: Error,
 ): FailedOutcome {
-  const { request } = outcome;
-  if (request.action === 'fail') throw refusal;
-  return request.action === 'postpone'
-    ? refusedPostponementOutcome(refusal, request.delayMs)
-    : unstorableResultOutcome(refusal);
+  if (outcome.request.action !== 'complete') throw refusal;
+  return unstorableResultOutcome(refusal);
 }
 
 const finalErrors = new WeakSet<Error>();
