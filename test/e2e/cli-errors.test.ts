@@ -76,7 +76,7 @@ test.serial(
       [/not a regular file/, 'server', 'n0', '--config', '/dev/zero'],
       [/Expected a path/, 'server', 'n0', '--config', ''],
       [/is not JSON/, 'server', 'n0', '--config', write('a.json', '{')],
-      [/is not JSON/, 'server', 'n0', '--config', write('b.json', '\0\u0001')],
+      [/b\.json is binary/, 'server', 'n0', '--config', write('b.json', '\0\u0001')],
       [
         /nodes\.n0\.port: expected/,
         'server',
