@@ -108,14 +108,6 @@ testWithHelm("the manual's parent chart renders, and fullnameOverride keeps a na
   t.deepEqual(objects, expected);
 });
 
-testWithHelm('replicas: null leaves out only that field, also under a parent', async t => {
-  const expected = await render({}, 'shop');
-  delete find(expected, 'StatefulSet')?.['spec'].replicas;
-  t.deepEqual(await render({ replicas: null }, 'shop'), expected);
-  const values = { 'gossip-raft': { replicas: null } };
-  t.deepEqual(await render(values, 'shop', createParent(t, [{}])), expected);
-});
-
 testWithHelm(
   'global.imageRegistry applies to all pods, unless the image names a registry',
   async t => {

@@ -2,8 +2,8 @@
 
 # Under a parent chart, "enabled", "global.imageRegistry" and "global.imagePullSecrets" apply too.
 
-# The number of servers, all of which vote. 0 stops the cluster and keeps its data. null leaves the
-# number to "kubectl scale". Read the manual first: changing to null can shrink the cluster to one.
+# The number of servers, all of which vote. 0 stops the cluster and keeps its data. In an upgrade,
+# null keeps the current number, such as one that "kubectl scale" has set.
 replicas: 3
 
 # Build it with scripts/build_image.sh, and push it to your registry.

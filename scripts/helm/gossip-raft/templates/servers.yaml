@@ -2,6 +2,15 @@
 {{- fail (printf "enabled is false, which only a parent chart can apply; add \"condition: %s.enabled\" to its dependency" .Chart.Name) -}}
 {{- end -}}
 {{- $name := include "gossip-raft.name" . -}}
+{{- $replicas := .Values.replicas -}}
+{{- if kindIs "invalid" $replicas -}}
+{{- /* Kubernetes resets a field that an upgrade drops, which would shrink the cluster to one server. */ -}}
+{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- if not $existing -}}
+{{- fail (printf "replicas is null, which keeps the size of the StatefulSet %s, but Helm finds none; set replicas to a number for an installation or for \"helm template\"" $name) -}}
+{{- end -}}
+{{- $replicas = $existing.spec.replicas -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "gossip-raft.metadata" (list . "") | nindent 2 }}
@@ -9,9 +18,7 @@ metadata: {{- include "gossip-raft.metadata" (list . "") | nindent 2 }}
     gossip-raft/alias: {{ .Chart.Name | quote }}
 spec:
   serviceName: {{ $name }}
-  {{- if not (kindIs "invalid" .Values.replicas) }}
-  replicas: {{ .Values.replicas }}
-  {{- end }}
+  replicas: {{ $replicas }}
   # With the default policy, the first pod would wait forever for a quorum.
   podManagementPolicy: Parallel
   # Gives the other servers time to resolve a restarted one before the next one stops.
