@@ -26,7 +26,7 @@ const inlineMountShape = {
   target: absolutePathSchema,
   /** The content must not be shown to users. */
   isSecret: z.boolean().optional(),
-  /** The container may change its copy. Changes are lost when the instance ends. */
+  /** Only in stored deployments: the container may change its copy, until the instance ends. */
   isWritable: z.boolean().optional(),
 };
 

@@ -220,6 +220,61 @@ test('relative files and read-only folders travel, and a writable folder becomes
   t.regex(warnings, /mounts .\/data, which is empty, as a volume on the servers/);
 });
 
+test('a key whose neglect would lose or expose data is an error that says what to do', t => {
+  const volume = 'volumes: {data: }';
+  const files = { 'app.db': 'rows', 'data/a': 'a' };
+  const db = (keys: string) => `\n  db: {image: web, ${keys}}`;
+  const spread = 'deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}\n    volumes: ';
+  const network = (option: string) => `networks: {default: {driver_opts: {${option}}}}`;
+  for (const [keys, top, error] of [
+    [
+      'volumes: [{type: volume, source: data, target: /d, volume: {subpath: public}}]',
+      volume,
+      /subpath.*a volume of its own/,
+    ],
+    ['volumes: ["./app.db:/app.db"]', '', /mounts .\/app.db for writing.*add ":ro"/],
+    ['volumes: ["./app.db:/app.db:ro"]', '', undefined],
+    ['volumes: ["data:/d:cached,readonly"]', volume, /readonly".*write `ro`/],
+    ['volumes: ["data:/d:cached"]', volume, undefined],
+    [
+      'volumes: [{type: bind, source: /srv, target: /s, bind: {recursive: disabled}}]',
+      '',
+      /recursive.*without submounts/,
+    ],
+    [
+      `volumes: ["./data:/backup:ro"]${db('volumes: ["./data/db:/db"]')}`,
+      '',
+      /never see .* folder db; mount that folder too/,
+    ],
+    [
+      `volumes: ["./data:/backup:ro", "./data/db:/db:ro"]${db('volumes: ["./data/db:/db"]')}`,
+      '',
+      undefined,
+    ],
+    [`volumes_from: [db]${db('init: true')}`, '', /list them under "volumes" of db/],
+    [`volumes_from: [db]${db('volumes: [/db]')}`, '', undefined],
+    [`${spread}["data:/d"]`, volume, /all replicas share \/d on one server/],
+    [`${spread}["/d"]`, '', undefined],
+    ['logging: {driver: none}', '', /logging.*remove `driver: none`/],
+    ['logging: {driver: json-file}', '', undefined],
+    [
+      'init: true',
+      network('com.docker.network.bridge.host_binding_ipv4: 127.0.0.1'),
+      /driver_opts.*an address in `ports`/,
+    ],
+    ['init: true', network('com.docker.network.driver.mtu: 1400'), undefined],
+    [
+      'command: [node]\n    network_mode: none',
+      'x-service-type: Process',
+      /network_mode" is only for containers/,
+    ],
+  ] as const) {
+    const { errors } = readFiles(t, { ...web(keys, top), ...files });
+    if (error === undefined) t.deepEqual(errors, [], keys);
+    else t.regex(errors.join(), error, keys);
+  }
+});
+
 test('a named volume that binds a relative folder is treated like that folder', t => {
   const top = 'volumes: {rows: {driver_opts: {type: none, o: bind, device: ./data}}}';
   const { units } = readFiles(t, web('volumes: ["rows:/data"]', top));

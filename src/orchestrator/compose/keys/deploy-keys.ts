@@ -69,7 +69,9 @@ export const deploySchema = composeObject({
         'labels, `node.id`; `==` and `!=`',
       ),
       preferences: ignoredKey('instances are spread across nodes automatically'),
-      max_replicas_per_node: ignoredKey('instances are spread across nodes automatically'),
+      max_replicas_per_node: ignoredKey(
+        'instances are spread across nodes automatically, unless they share a volume',
+      ),
     }).optional(),
   ),
   update_config: supportedKey(updateConfigSchema.optional()),

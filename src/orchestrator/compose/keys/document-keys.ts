@@ -9,7 +9,15 @@ import {
   scalarTextSchema,
 } from './scalars.ts';
 import { serviceSchema } from './service-keys.ts';
-import { composeObject, ignoredKey, optInKey, refusedKey, supportedKey } from './support.ts';
+import {
+  composeObject,
+  guardedKey,
+  ignoredKey,
+  isObject,
+  optInKey,
+  refusedKey,
+  supportedKey,
+} from './support.ts';
 
 const engineDefaultsNote = "the container engine's defaults apply";
 const externalNameNote = 'only if `external`; other names are generated per deployment';
@@ -30,12 +38,20 @@ const volumeSchema = composeObject({
   labels: ignoredKey('volumes have only the labels of the cluster'),
 });
 
+const protectiveOptionPattern =
+  /encrypted|isolate|enable_icc|host_binding|ip_masquerade|gateway_mode/;
+
 const networkSchema = composeObject({
   driver: supportedKey(
     optionalTextSchema,
     '`bridge` or `overlay`; create any other on the servers and declare it `external`',
   ),
-  driver_opts: ignoredKey(engineDefaultsNote),
+  driver_opts: guardedKey(engineDefaultsNote, {
+    isHarmful: value =>
+      isObject(value) && Object.keys(value).some(name => protectiveOptionPattern.test(name)),
+    refusal:
+      'remove the options that encrypt or confine traffic, and use `internal` or an address in `ports`',
+  }),
   external: optInKey(externalSchema.default(false), 'externalNetworks'),
   name: supportedKey(optionalTextSchema, externalNameNote),
   internal: supportedKey(booleanSchema.default(false)),

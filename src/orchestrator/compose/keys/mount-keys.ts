@@ -11,12 +11,13 @@ import {
   optionalTextSchema,
   textSchema,
 } from './scalars.ts';
-import { composeObject, ignoredKey, supportedKey } from './support.ts';
+import { composeObject, guardedKey, ignoredKey, refusedKey, supportedKey } from './support.ts';
 
 const propagations = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'] as const;
 const shortSyntaxPattern =
   /^(?:(?<source>(?:[A-Za-z]:\\)?[^:]+):)?(?<target>[^:]+)(?::(?<flags>[^:]+))?$/;
 const knownFlags: readonly string[] = ['ro', 'rw', 'nocopy', 'z', 'Z', ...propagations];
+const consistencyModes: readonly unknown[] = ['cached', 'delegated', 'consistent'];
 
 /** Expands the short syntax `data:/var/lib/data:ro`. A path as the source makes a bind mount. */
 export function expandMount(shortSyntax: string): { readonly target: string } | undefined {
@@ -25,6 +26,7 @@ export function expandMount(shortSyntax: string): { readonly target: string } | 
   const flags = flagText?.split(',') ?? [];
   const findFlag = (...names: readonly string[]): string | null =>
     flags.findLast(flag => names.includes(flag)) ?? null;
+  const otherFlags = flags.filter(flag => !knownFlags.includes(flag));
   const mount = {
     type: /^[./~]|\\/.test(source ?? '') ? 'bind' : 'volume',
     source,
@@ -32,7 +34,7 @@ export function expandMount(shortSyntax: string): { readonly target: string } | 
     read_only: findFlag('ro', 'rw') === 'ro',
     volume: { nocopy: flags.includes('nocopy') },
     bind: { propagation: findFlag(...propagations), selinux: findFlag('z', 'Z') },
-    consistency: flags.find(flag => !knownFlags.includes(flag)) ?? null,
+    consistency: otherFlags.find(flag => !consistencyModes.includes(flag)) ?? otherFlags[0] ?? null,
   };
   return mount;
 }
@@ -50,11 +52,18 @@ export const mountsSchema = shortOrLongList(
     source: supportedKey(optionalTextSchema, 'for a path, see [Files](#files)'),
     target: supportedKey(targetSchema),
     read_only: supportedKey(booleanSchema.default(false)),
-    consistency: ignoredKey('this mount option has no effect on Linux'),
+    consistency: guardedKey('this mount option has no effect on Linux', {
+      // The short syntax puts an unknown flag here, such as a misspelled "ro".
+      isHarmful: value => !consistencyModes.includes(value),
+      refusal:
+        'remove any other value than `cached`, `delegated` or `consistent`, and write `ro` for a read-only mount',
+    }),
     volume: supportedKey(
       composeObject({
         nocopy: supportedKey(booleanSchema.optional()),
-        subpath: ignoredKey('the whole volume is mounted'),
+        subpath: refusedKey(
+          'the service would see the whole volume; give that folder a volume of its own',
+        ),
         labels: ignoredKey('volumes have only the labels of the cluster'),
       }).optional(),
     ),
@@ -65,7 +74,10 @@ export const mountsSchema = shortOrLongList(
           'shared propagation needs `allow.privileged`',
         ),
         create_host_path: ignoredKey('paths on the servers are never created', false),
-        recursive: ignoredKey("the container engine's defaults apply"),
+        recursive: guardedKey("the container engine's defaults apply", {
+          isHarmful: value => value === 'disabled' || value === 'readonly',
+          refusal: 'remove `disabled` or `readonly`, and mount a path without submounts',
+        }),
         selinux: ignoredKey('paths on the servers are never relabelled'),
       }).optional(),
     ),

@@ -25,7 +25,14 @@ import {
   scalarTextSchema,
   textSchema,
 } from './scalars.ts';
-import { composeObject, ignoredKey, refusedKey, supportedKey } from './support.ts';
+import {
+  composeObject,
+  guardedKey,
+  ignoredKey,
+  isObject,
+  refusedKey,
+  supportedKey,
+} from './support.ts';
 
 const signalError = 'expected a signal such as "SIGTERM"';
 const signalSchema = scalarTextSchema
@@ -150,7 +157,10 @@ const keysWith = (createSchema: (note: string) => z.ZodType, note: string, ...na
 const unsupportedKeys: object = {
   annotations: ignoredKey('use `labels`'),
   attach: ignoredKey('use `service logs` to see the output'),
-  logging: ignoredKey('the server stores the logs'),
+  logging: guardedKey('the server stores the logs', {
+    isHarmful: value => isObject(value) && value['driver'] === 'none',
+    refusal: 'remove `driver: none`, and redirect any output that must not be stored',
+  }),
   develop: ignoredKey('files are not watched'),
   pull_refresh_after: ignoredKey('images are not pulled periodically'),
   external_links: ignoredKey('join an external network to reach other containers'),

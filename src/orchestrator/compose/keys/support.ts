@@ -57,6 +57,18 @@ export const refusedKey = (reason: string) =>
     .optional()
     .register(supportRegistry, { status: 'refused', note: reason });
 
+/** Like `ignoredKey`, but refuses the values that would lose or expose data if they were ignored. */
+export const guardedKey = (
+  reason: string,
+  { isHarmful, refusal }: { isHarmful(value: unknown): boolean; readonly refusal: string },
+) =>
+  z
+    .unknown()
+    .refine(value => !isHarmful(value), { error: `which is not supported: ${refusal}` })
+    .transform((): unknown => new IgnoredKey(reason))
+    .optional()
+    .register(supportRegistry, { status: 'ignored', note: `${reason}; ${refusal}` });
+
 export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 

@@ -97,6 +97,7 @@ export class StorageTranslator {
       if (countInlineBytes(storage) > driverConfigMaxBytes) break;
       this.#addFile(storage, name, key, reference);
     }
+    this.#checkSpreadReplicas(name, service, storage);
     return storage;
   }
 
@@ -125,10 +126,10 @@ export class StorageTranslator {
     if (visited.has(name)) return [];
     visited.add(name);
     const inherited = (getService(this.#project, name)?.volumes_from ?? []).flatMap(item => {
-      const problem = 'shares only the mounts in this file, not the volumes of the image';
-      this.#project.report.warn(['services', name, 'volumes_from'], problem);
+      const lender = getReferencedService(item);
+      this.#checkLender(name, lender);
       const isReadOnly = item.endsWith(':ro');
-      return this.#listMounts(getReferencedService(item), visited).map(mount =>
+      return this.#listMounts(lender, visited).map(mount =>
         isReadOnly && !mount.read_only ? { ...mount, read_only: true } : mount,
       );
     });
@@ -140,6 +141,35 @@ export class StorageTranslator {
       'invalid',
       this.#project.report.locate(['services', name, 'volumes_from']),
       `"services.${name}" has ${mounts.length} mounts with "volumes_from": expected at most ${mountsPerUnitMax}`,
+    );
+  }
+
+  #checkLender(borrower: string, lender: string): void {
+    const { report } = this.#project;
+    const path = ['services', borrower, 'volumes_from'];
+    const problem = 'shares only the mounts in this file, not the volumes of the image';
+    const service = getService(this.#project, lender);
+    if (service?.volumes.length === 0 && service.volumes_from.length === 0)
+      report.error(path, `${problem}; list them under "volumes" of ${lender}`);
+    else report.warn(path, problem);
+  }
+
+  /** Swarm gives each node its own volume. Here, all replicas would write to the same files. */
+  #checkSpreadReplicas(
+    name: string,
+    { deploy, scale }: ComposeService,
+    { mounts }: ServiceStorage,
+  ): void {
+    const { dialect, report } = this.#project;
+    const isSpread =
+      deploy?.placement?.max_replicas_per_node !== undefined && (deploy.replicas ?? scale ?? 1) > 1;
+    const shared = mounts.find(
+      ({ source, isReadOnly }) => !isReadOnly && !this.privateVolumes.has(source),
+    );
+    if (!isSpread || shared === undefined || dialect.sharingScope === 'unit') return;
+    report.error(
+      ['services', name, 'deploy', 'placement', 'max_replicas_per_node'],
+      `cannot apply, because all replicas share ${shared.target} on one server; remove the key, or use an anonymous volume`,
     );
   }
 
@@ -178,20 +208,14 @@ export class StorageTranslator {
     if (content === undefined) return;
     if (content.kind === 'file') {
       const { data, mode } = content;
-      storage.inlineFiles.push({ target, data, mode, ...(!isReadOnly && { isWritable: true }) });
-      if (!isReadOnly)
-        warn(' as a copy: changes are lost when the instance ends; add ":ro" if it has none');
+      if (isReadOnly) storage.inlineFiles.push({ target, data, mode });
+      else
+        this.#project.report.error(path, `mounts ${source} for writing, but changes to a file are lost when the instance ends; add ":ro", or mount its folder`);
       return;
     }
     const entries = content.kind === 'folder' ? content.entries : [];
     const localPath = this.#resolveLocalPath(source, path);
-    const writablePaths = [...this.#writablePaths];
-    if (
-      writablePaths.some(
-        other => localPath.startsWith(`${other}/`) || other.startsWith(`${localPath}/`),
-      )
-    )
-      warn(' separately from an overlapping mount: neither sees what is written to the other');
+    this.#checkOverlap(mount, localPath);
     if (!this.#writablePaths.has(localPath)) {
       storage.inlineFiles.push({ target, entries });
       if (content.kind === 'missing') warn(', which does not exist, as an empty folder');
@@ -214,6 +238,24 @@ export class StorageTranslator {
     storage.inlineFiles.push({ target, entries, isSeed: true });
     warn(
       ' as a volume on the servers, which starts with your files; later deploys replace only those that the service has not changed; add ":ro" if the service only reads',
+    );
+  }
+
+  #checkOverlap({ owner, source, path, read_only: isReadOnly }: DeclaredMount, localPath: string): void {
+    const { report } = this.#project;
+    const writablePaths = [...this.#writablePaths];
+    const innerPaths = writablePaths.filter(other => other.startsWith(`${localPath}/`));
+    // A service that backs up `./data` would save nothing of what another writes to `./data/db`.
+    const missed = isReadOnly && innerPaths.find(inner => !this.#isMountedBy(owner, inner));
+    if (missed)
+      report.error(path, `mounts ${source}, but would never see what is written to its folder ${relative(localPath, missed)}; mount that folder too, or move it elsewhere`);
+    else if (innerPaths.length > 0 || writablePaths.some(other => localPath.startsWith(`${other}/`)))
+      report.warn(path, `mounts ${source} separately from an overlapping mount: neither sees what is written to the other`);
+  }
+
+  #isMountedBy(service: string, localPath: string): boolean {
+    return (this.#ownMounts.get(service) ?? []).some(
+      ({ type, source = '', path }) => type === 'bind' && this.#resolveLocalPath(source, path) === localPath,
     );
   }
 
