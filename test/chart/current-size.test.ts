@@ -7,18 +7,30 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { chart, renderText, testWithHelm } from './render.ts';
+import { chart, render, renderText, testWithHelm } from './render.ts';
 
 /** Renders the chart with `replicas: null`, against an API server whose StatefulSet has `replicas`. */
 async function renderWithLookup(t: ExecutionContext, replicas: number): Promise<string> {
+  const objects = await render();
+  const groupVersions = [...new Set<string>(objects.map(({ apiVersion }) => apiVersion))];
+  const listResources = (groupVersion: string) => ({
+    groupVersion,
+    resources: objects
+      .filter(({ apiVersion }) => apiVersion === groupVersion)
+      .map(({ kind }) => ({ kind, name: `${kind.toLowerCase()}s`, namespaced: true })),
+  });
+  const groups = groupVersions
+    .filter(name => name !== 'v1')
+    .map(groupVersion => {
+      const [name, version] = groupVersion.split('/');
+      return { name, versions: [{ groupVersion, version }] };
+    });
   const bodies: Record<string, object> = {
     '/version': { major: '1', minor: '34', gitVersion: 'v1.34.0' },
-    '/api': { versions: [] },
-    '/apis': { groups: [{ name: 'apps', versions: [{ groupVersion: 'apps/v1', version: 'v1' }] }] },
-    '/apis/apps/v1': {
-      groupVersion: 'apps/v1',
-      resources: [{ name: 'statefulsets', kind: 'StatefulSet', namespaced: true }],
-    },
+    '/api': { versions: ['v1'] },
+    '/api/v1': listResources('v1'),
+    '/apis': { groups },
+    ...Object.fromEntries(groupVersions.map(name => [`/apis/${name}`, listResources(name)])),
     '/apis/apps/v1/namespaces/shop/statefulsets/gossip-raft': {
       apiVersion: 'apps/v1',
       kind: 'StatefulSet',
@@ -48,8 +60,9 @@ async function renderWithLookup(t: ExecutionContext, replicas: number): Promise<
     { mode: 0o600 },
   );
   const args = ['template', 'gossip-raft', chart, '--namespace=shop', '--set=replicas=null'];
+  const flags = ['--dry-run=server', '--is-upgrade', '--disable-openapi-validation'];
   const env = { ...process.env, KUBECONFIG: kubeconfig, KUBECACHEDIR: folder };
-  return (await promisify(execFile)('helm', [...args, '--dry-run=server'], { env })).stdout;
+  return (await promisify(execFile)('helm', [...args, ...flags], { env })).stdout;
 }
 
 testWithHelm('replicas: null keeps the size that the StatefulSet has', async t => {

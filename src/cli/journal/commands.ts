@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseAgeMs } from '../auth/arguments.ts';
+import { yesOption } from '../support/accept-loss.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
 /** Registers `put`, `log`, `trim`, `retention`, `stream` and `consumer`. */
@@ -91,6 +92,9 @@ function addTrimCommands(program: Command): void {
         .argParser(parseAgeMs)
         .conflicts('before'),
     )
+    .addOption(
+      yesOption('it deletes entries of other names, or ones that a rule keeps or a consumer needs'),
+    )
     .addOption(configOption())
     .action(async options => (await import('./trim.ts')).trimJournal(options));
   const retention = program.command('retention').description('keep streams for a limited time');
@@ -105,7 +109,7 @@ function addTrimCommands(program: Command): void {
     .argument('<prefix>', 'the start of the names, such as logs/')
     .argument('<age>', 'a duration, such as 7d', parseAgeMs)
     .option('--max-size <size>', 'also delete the oldest entries beyond this size, such as 10G')
-    .option('--yes', 'accept that existing entries are deleted at once')
+    .addOption(yesOption('existing entries are deleted at once, or that other names match'))
     .addOption(configOption())
     .action(async (prefix: string, ageMs: number, options) =>
       (await import('./retention.ts')).setRule(prefix, ageMs, options),
@@ -114,6 +118,7 @@ function addTrimCommands(program: Command): void {
     .command('remove')
     .description('remove a rule; one for a shorter prefix or a limit then applies')
     .argument('<prefix>', 'the prefix of the rule')
+    .addOption(yesOption('the limit that then applies deletes entries at once'))
     .addOption(configOption())
     .action(async (prefix: string, options) =>
       (await import('./retention.ts')).removeRule(prefix, options),

@@ -1,6 +1,7 @@
 import { Argument, type Command, Option } from 'commander';
 import { securityModes } from '../../config/security-settings.ts';
 import { identityKinds } from '../../security/identity.ts';
+import { yesOption } from '../support/accept-loss.ts';
 import { addClusterOptions } from '../support/cluster-options.ts';
 import { configOption, integerParser } from '../support/options.ts';
 import { caCertOption, caKeyOption, certificateHostOption, parseHostPattern } from './options.ts';
@@ -79,6 +80,7 @@ function addTlsCommands(program: Command): void {
     .addOption(certificateHostOption(parseHostPattern))
     .addOption(daysOption())
     .option('--out <dir>', 'write a separate TLS directory (default: the configured one)')
+    .addOption(yesOption('it replaces the ca.pem of another CA in that directory'))
     .addOption(caKeyOption())
     .addOption(configOption())
     .action(async (kind, name: string, options) => {

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterConfiguration } from '../../config/cluster-configuration.ts';
 import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
+import { readCaBundle } from '../../security/credentials.ts';
 import {
   formatIdentity,
   type Identity,
@@ -13,12 +14,13 @@ import { CertificateAuthority } from '../../security/issuing/certificate-authori
 import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { readRevocations } from '../../security/revocation-file.ts';
 import { caFile, caKeyFile, identityFiles, readPem } from '../../security/tls-files.ts';
+import { type LossOptions, requireAcceptance } from '../support/accept-loss.ts';
 import { print, printNotice } from '../support/print.ts';
 import { loadSecuredConfiguration } from './configuration-file.ts';
 import { readLocalChain } from './local-certificates.ts';
 import { assertValidName } from './server-argument.ts';
 
-type IssueOptions = {
+type IssueOptions = LossOptions & {
   readonly config: string;
   readonly host?: readonly string[];
   readonly days?: number;
@@ -35,6 +37,7 @@ export async function issueCertificate(identity: Identity, options: IssueOptions
   const configuration = loadSecuredConfiguration(options.config);
   const { tls } = configuration.security;
   const directory = resolve(options.out ?? tls);
+  requireAcceptance([describeOtherAuthority(directory, tls)], options);
   const authority = await loadAuthority(tls, options.caKey);
   const hosts = [
     ...listConfiguredHosts(configuration, identity),
@@ -51,6 +54,15 @@ export async function issueCertificate(identity: Identity, options: IssueOptions
   );
   for (const { path } of files) print(`  ${path}`);
   if (notice !== undefined) printNotice(notice);
+}
+
+/** The directory may be that of another cluster, whose servers would then distrust each other. */
+function describeOtherAuthority(directory: string, tls: string): string | undefined {
+  if (directory === tls || !existsSync(caFile(directory))) return undefined;
+  const own = readCaBundle(tls).map(({ fingerprint256 }) => fingerprint256);
+  if (readCaBundle(directory).some(({ fingerprint256 }) => own.includes(fingerprint256)))
+    return undefined;
+  return `this replaces ${caFile(directory)}, which belongs to another CA`;
 }
 
 /** Describes the certificate that a renewal overwrites, whose serial number is then lost. */

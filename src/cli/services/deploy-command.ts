@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { yesOption } from '../support/accept-loss.ts';
 import { collect, configOption } from '../support/options.ts';
 import { addWaitOptions } from './wait-options.ts';
 
@@ -24,6 +25,11 @@ export function addDeployCommand(program: Command): void {
       '--overwrite <path>',
       'replace the files at this container path with yours, even if the service has changed them; can be repeated',
       collect,
+    )
+    .addOption(
+      yesOption(
+        'it replaces all services of a deployment, or removes those of an inactive profile',
+      ),
     )
     .option('--plan', 'print the planned changes without applying them')
     .addOption(

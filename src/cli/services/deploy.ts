@@ -1,25 +1,24 @@
-import {
-  type DesiredDeployment,
-  toDeploymentRequest,
-} from '../../api/services/parse-deployment.ts';
+import { toDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { formatPlacement } from '../../api/services/placed-services.ts';
-import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatDiagnostic } from '../../orchestrator/compose/bad-deployment.ts';
 import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
+import { type LossOptions, requireAcceptance } from '../support/accept-loss.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { checkDeployment, countOf, formatDiagnostics } from './check-deployment.ts';
 import { createLocalWorkspace } from './local-workspace.ts';
 import { withOverwrites } from './overwrite-files.ts';
-import { deployProject, fetchDeployment, getRules, planProject } from './requests.ts';
+import { listDeployLosses } from './replaced-services.ts';
+import { deployProject, getRules, planProject } from './requests.ts';
 import type { Placement, Plan, ProjectRequest, Submitted } from './service-types.ts';
 import { getUserName } from './user-name.ts';
 import { type WaitOptions, waitIfRequested } from './wait.ts';
 import { withServices } from './with-services.ts';
 
 type DeployOptions = ClientOptions &
+  LossOptions &
   WaitOptions & {
     readonly file?: readonly string[];
     readonly name?: string;
@@ -62,9 +61,10 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
       toDeploymentRequest(deployment, { by: getUserName() }),
       options.overwrite,
     );
-    const replacementWarnings = await warnOfReplacedProject(api, request.desired);
+    const losses = await listDeployLosses(api, request.desired.name, deployment);
+    if (options.plan !== true) requireAcceptance(losses, options);
     const output = await submit(api, { ...request, input }, options);
-    const clusterWarnings = [...replacementWarnings, ...output.warnings];
+    const clusterWarnings = [...losses, ...output.warnings];
     for (const warning of clusterWarnings) printNotice(`warning: ${warning}`);
     const allWarnings = [...warnings.map(({ message }) => message), ...clusterWarnings];
     printResult(options, { ...output.result, warnings: allWarnings }, output.lines);
@@ -79,25 +79,6 @@ async function submit(api: Api, request: ProjectRequest, { plan }: DeployOptions
   }
   const deployed = await deployProject(api, request);
   return { ...deployed, lines: formatInstances(deployed.result) };
-}
-
-/** Names come from files and folders, so two unrelated projects can have the same one. */
-async function warnOfReplacedProject(
-  api: Api,
-  { name, units }: DesiredDeployment,
-): Promise<readonly string[]> {
-  const deployment = await fetchDeployment(api, name).catch((error): undefined => {
-    // A user may be allowed to deploy but not to read.
-    if (!isAccessError(error)) throw error;
-  });
-  const deployed = deployment?.services.map(service => service.name) ?? [];
-  const isRelated = units.some(({ services }) =>
-    services.some(service => deployed.includes(service)),
-  );
-  if (deployed.length === 0 || isRelated) return [];
-  return [
-    `this replaces the deployment "${name}", whose services are all different (${deployed.join(', ')}); to keep both, give them different names`,
-  ];
 }
 
 const formatPlan = ({ decisions, ends, whole, changes }: Plan): readonly string[] => [

@@ -105,7 +105,7 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
   t.teardown(() => client.close());
   t.regex((await cli.run('log', '--stream', 'a/')).text, /^no entry matches.*--prefix\n$/);
   const message = /consumer "late" .*"gossip-raft consumer move late oldest"/;
-  const trim = async () => t.regex((await cli.run('trim', '--before', '7')).text, message);
+  const trim = async () => t.regex((await cli.run('trim', '--before', '7', '--yes')).text, message);
   // A consumer is overtaken in the middle of its backlog, and then again when it starts.
   await t.throwsAsync(
     client.log.consume('late', (_, { commit }) => commit().then(trim), { limit: 1 }),

@@ -26,7 +26,7 @@ test.serial('each command says which rule will delete what', async t => {
   const { cluster, log, print } = await start(t, { retention: { entriesMaxHours: 168 } });
   for (const stream of ['log/web', 'logistics/7', 'mail/legal/3'])
     await log.append(lines(1500), { stream });
-  t.regex(await print('retention set log 7d'), /such as "logistics\/7".*write "log\/"/);
+  t.regex(await print('retention set log 7d'), /such as "logistics\/7".*write "log\/".*--yes/);
   t.regex(await print('retention set mail/ 9d --max-size 1M'), /up to 47\d.* KiB .*pass --yes/);
   t.notRegex(await print('retention set mail/ 9d --max-size 2M'), /warning|--yes/);
   t.regex(await print('retention set mail/legal/ 9d'), /do not count toward .* "mail\/"/);
@@ -82,7 +82,10 @@ test.serial(
     await until('the rest', () => count === 601 && errors.length > 0);
     t.like(errors, [{ code: 'forgotten' }, undefined]);
 
-    t.regex(await print('trim --before 1803 --dry-run'), /trim 601 entries.*rules keep: "logs\/"/s);
+    t.regex(
+      await print('trim --before 1803 --dry-run'),
+      /trim 601 entries.*rule for "logs\/" keeps/s,
+    );
     t.regex(
       await print('consumer list'),
       /index +logs\/ \(prefix\) .* missed entries from 2 to 1202/,

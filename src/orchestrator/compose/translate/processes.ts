@@ -32,7 +32,10 @@ export function checkProcess(
     }
   }
   if (/^none$|:/.test(service.network_mode ?? ''))
-    report.error(pathTo('network_mode'), "is only for containers: a process uses its server's network; remove the key");
+    report.error(
+      pathTo('network_mode'),
+      "is only for containers: a process uses its server's network; remove the key",
+    );
   if (!command[0])
     report.error(pathTo('command'), 'is missing, expected the program and its arguments');
   for (const variable of Object.keys(environment).filter(key => unsafeVariablePattern.test(key)))

@@ -210,7 +210,10 @@ export class StorageTranslator {
       const { data, mode } = content;
       if (isReadOnly) storage.inlineFiles.push({ target, data, mode });
       else
-        this.#project.report.error(path, `mounts ${source} for writing, but changes to a file are lost when the instance ends; add ":ro", or mount its folder`);
+        this.#project.report.error(
+          path,
+          `mounts ${source} for writing, but changes to a file are lost when the instance ends; add ":ro", or mount its folder`,
+        );
       return;
     }
     const entries = content.kind === 'folder' ? content.entries : [];
@@ -241,21 +244,34 @@ export class StorageTranslator {
     );
   }
 
-  #checkOverlap({ owner, source, path, read_only: isReadOnly }: DeclaredMount, localPath: string): void {
+  #checkOverlap(
+    { owner, source, path, read_only: isReadOnly }: DeclaredMount,
+    localPath: string,
+  ): void {
     const { report } = this.#project;
     const writablePaths = [...this.#writablePaths];
     const innerPaths = writablePaths.filter(other => other.startsWith(`${localPath}/`));
     // A service that backs up `./data` would save nothing of what another writes to `./data/db`.
     const missed = isReadOnly && innerPaths.find(inner => !this.#isMountedBy(owner, inner));
     if (missed)
-      report.error(path, `mounts ${source}, but would never see what is written to its folder ${relative(localPath, missed)}; mount that folder too, or move it elsewhere`);
-    else if (innerPaths.length > 0 || writablePaths.some(other => localPath.startsWith(`${other}/`)))
-      report.warn(path, `mounts ${source} separately from an overlapping mount: neither sees what is written to the other`);
+      report.error(
+        path,
+        `mounts ${source}, but would never see what is written to its folder ${relative(localPath, missed)}; mount that folder too, or move it elsewhere`,
+      );
+    else if (
+      innerPaths.length > 0 ||
+      writablePaths.some(other => localPath.startsWith(`${other}/`))
+    )
+      report.warn(
+        path,
+        `mounts ${source} separately from an overlapping mount: neither sees what is written to the other`,
+      );
   }
 
   #isMountedBy(service: string, localPath: string): boolean {
     return (this.#ownMounts.get(service) ?? []).some(
-      ({ type, source = '', path }) => type === 'bind' && this.#resolveLocalPath(source, path) === localPath,
+      ({ type, source = '', path }) =>
+        type === 'bind' && this.#resolveLocalPath(source, path) === localPath,
     );
   }
 
