@@ -10,7 +10,7 @@ const logFilesMax = 5;
 const backlogMaxBytes = mebibyte;
 
 /**
- * A rotating log file: `n0.log`, then `n01.log` to `n04.log`. Lines that cannot be written, as on a
+ * A rotating log file: `n0.log`, then `n0.1.log` to `n0.4.log`. Lines that cannot be written, as on a
  * full disk, are dropped and counted, and writing resumes by itself. Winston's file transport stops
  * for good after one failed write, and then blocks the terminal's output too.
  */
@@ -64,7 +64,9 @@ export class LogFile extends Writable {
   async #rotateIfFull(): Promise<void> {
     if ((await stat(this.#path)).size < fileMaxBytes) return;
     const { dir, name, ext } = parse(this.#path);
-    const getPath = (age: number): string => format({ dir, name: `${name}${age || ''}`, ext });
+    // Without the dot, the server n1 would replace the log of n11.
+    const getPath = (age: number): string =>
+      format({ dir, name: age === 0 ? name : `${name}.${age}`, ext });
     for (let age = logFilesMax - 1; age > 0; age -= 1) {
       // The older files do not exist before the first rotations.
       await rename(getPath(age - 1), getPath(age)).catch(() => undefined);

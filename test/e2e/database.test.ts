@@ -85,10 +85,8 @@ test('a server rebuilds its SQLite copy of the state (raft.db) at startup when t
   const cluster = await TestCluster.start(t, { count: 1, hasDatabase: true });
   await addJobs(cluster, 2500);
   await cluster.kill('n0');
-  writeFileSync(
-    databasePath(cluster, 'n0'),
-    'no database at all, but long enough to look like one'.repeat(99),
-  );
+  // A power failure can leave this.
+  writeFileSync(databasePath(cluster, 'n0'), Buffer.alloc(8192));
   cluster.startServer('n0');
   const sql = 'SELECT count(*), min(payload), max(state) FROM jobs';
   await until('the jobs table to be rebuilt', () => {

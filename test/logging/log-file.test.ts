@@ -38,6 +38,12 @@ test('a log file rotates at 10 MiB and keeps four older files', async t => {
     truncateSync(path, 10 * mebibyte);
     await write('last');
   }
-  t.deepEqual(readdirSync(folder).sort(), ['n0.log', 'n01.log', 'n02.log', 'n03.log', 'n04.log']);
-  t.true(readFileSync(join(folder, 'n04.log'), 'utf8').startsWith('file 3\n'));
+  t.deepEqual(readdirSync(folder).sort(), [
+    'n0.1.log',
+    'n0.2.log',
+    'n0.3.log',
+    'n0.4.log',
+    'n0.log',
+  ]);
+  t.true(readFileSync(join(folder, 'n0.4.log'), 'utf8').startsWith('file 3\n'));
 });

@@ -47,6 +47,10 @@ export const textFileMutants: readonly Mutant[] = [
   ),
   textFileMutant(
     'the text log files are world-readable',
-    inFile(textMirror, 'const fileMode = 0o600;', 'const fileMode = 0o644;'),
+    inFile(
+      'common/platform/private-files.ts',
+      'privateFileMode = 0o600;',
+      'privateFileMode = 0o644;',
+    ),
   ),
 ];

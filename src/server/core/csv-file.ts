@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { assertOwnFile } from '../../common/platform/foreign-files.ts';
 import { createPrivateFolder } from '../../common/platform/private-files.ts';
 import { rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -17,11 +18,14 @@ export class CsvFile {
   #rows: string[] = [];
   #pendingWrite: Promise<void> = Promise.resolve();
 
+  /** Throws a StartupError if another program has written the file. */
   constructor(path: string, header: readonly string[]) {
     this.#path = path;
     this.#header = `${header.join()}\n`;
+    for (const file of [path, `${path}.1`])
+      assertOwnFile(file, new RegExp(`^${this.#header}`), 'a timing file of this server');
     createPrivateFolder(dirname(path), { isShared: true });
-    this.#timer = setInterval(() => this.#flush(), flushIntervalMs);
+    this.#timer = setInterval(() => this.#flush(), flushIntervalMs).unref();
   }
 
   add(...values: readonly (string | number)[]): void {

@@ -1,11 +1,18 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { assertOwnFile } from '../../common/platform/foreign-files.ts';
 import { rm } from '../../common/platform/held-files.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import { isDatabaseFile } from '../../storage/directory/owned-files.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { ServerOptions } from '../core/server-options.ts';
 import { SqliteMirror } from '../mirrors/sqlite-mirror.ts';
+
+/**
+ * A SQLite file whose first page lists our tables. Until the first checkpoint, that page lists none:
+ * the count at byte 103 is zero.
+ */
+const ownPattern = /^SQLite format 3\0(?:.*raft_meta|.{87}\0\0)/s;
 
 /** Owns `raft.db`: runs the SQLite mirror if it is enabled, and replaces the file for an erasure. */
 export class DatabaseFile {
@@ -27,7 +34,7 @@ export class DatabaseFile {
     if (!this.#isEnabled) return;
     const onFailure = (problem: string): void =>
       this.#eventLog.log('warn', `stopped writing raft.db: ${problem}`);
-    const path = join(this.#directory, 'raft.db');
+    const path = this.#requireOwnPath();
     const sources = { applyLoop, log, repair, view: host.view() };
     this.#openMirror = () =>
       SqliteMirror.open({ path, sources, onFailure }).catch((error: Error) => {
@@ -45,6 +52,7 @@ export class DatabaseFile {
    */
   erase(): Promise<void> {
     return this.#restart(async () => {
+      this.#requireOwnPath();
       const names = (await readdir(this.#directory)).filter(isDatabaseFile);
       for (const name of names) await rm(join(this.#directory, name), { force: true });
     });
@@ -54,6 +62,13 @@ export class DatabaseFile {
   close(): Promise<void> {
     this.#openMirror = undefined;
     return this.#restart(() => Promise.resolve());
+  }
+
+  /** Other Raft libraries give their databases the same name. */
+  #requireOwnPath(): string {
+    const path = join(this.#directory, 'raft.db');
+    assertOwnFile(path, ownPattern, 'the SQLite mirror of a server');
+    return path;
   }
 
   #restart(whileClosed: () => Promise<void>): Promise<void> {

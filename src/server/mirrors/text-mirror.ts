@@ -11,6 +11,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import { DumpFormatter, getNodeNumber } from '../../common/events/dump-messages.ts';
+import { assertOwnFile, isForeignFile } from '../../common/platform/foreign-files.ts';
 import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
 import { createPrivateFolder, privateFileMode } from '../../common/platform/private-files.ts';
@@ -33,6 +34,9 @@ const dumpMaxBytes = 10 * mebibyte;
 
 /** Size at which logs.txt is rotated, because every start scans it. */
 const logMaxBytes = 256 * mebibyte;
+
+/** Each line of logs.txt ends with a term. The first line may be longer than what is read. */
+const ownLogPattern = /^[^\n]*(?: \d+\n|$)/;
 
 /** First word of a logs.txt line that replaces entries covered by a snapshot or a rotated file. */
 export const snapshotMarker = 'SNAPSHOT';
@@ -171,20 +175,23 @@ export class TextMirror {
   #prepareFiles(lineCount: number, isNew: boolean): string | undefined {
     try {
       createPrivateFolder(this.#directory);
+      assertOwnFile(this.#resolvePath('metadata.txt'), /^Current Term: /, 'a text record');
       // Existing files may have looser permissions, and they contain client data too.
       for (const name of readdirSync(this.#directory)) {
         if (name.endsWith('.txt')) chmodSync(this.#resolvePath(name), privateFileMode);
       }
+      const path = this.#resolvePath('logs.txt');
+      const isOtherLog = (isNew && fileSize(path) > 0) || isForeignFile(path, ownLogPattern);
+      const preservedPath = isOtherLog ? this.#preserveOldLog() : undefined;
       if (this.#rotateIfFull('logs', logMaxBytes)) {
         this.#startNewLog({ index: lineCount, term: this.#readMetadata().term });
       }
-      const path = this.#resolvePath('logs.txt');
-      const preservedPath = isNew && fileSize(path) > 0 ? this.#preserveOldLog() : undefined;
       this.#append('logs.txt', []);
       truncateSync(path, measureLogPrefix(path, lineCount, snapshotMarker));
       this.#append('dump.txt', []);
       return preservedPath;
     } catch (error) {
+      if (error instanceof StartupError) throw error;
       // The server must start on a full disk, or it could not help to free space.
       if (isOutOfSpaceCode(error)) {
         this.#fail(error as Error);

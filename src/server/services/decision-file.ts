@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { assertOwnFile } from '../../common/platform/foreign-files.ts';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { type Decision, type ServicesState, toSortableKey } from '../../machines/services/state.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
@@ -14,6 +15,7 @@ const writeIntervalMs = 500;
 const retryDelayMs = 60_000;
 /** Lines formatted per write. The event loop runs between writes. */
 const linesPerChunk = 250;
+const ownPattern = /^\{\s*(?:\}\s*$|"[\da-f]{64}":\s*\{\s*"Term")/;
 
 /** Returns `path`, or `<path>/<server>.json` if `path` is a directory. */
 export function resolveDecisionPath(path: string, server: string): string {
@@ -84,6 +86,7 @@ export class DecisionFile {
   async #write(state: ServicesState): Promise<void> {
     const { path, server, written } = this.#options;
     const startedAtMs = performance.now();
+    assertOwnFile(path, ownPattern, 'a log of placement decisions');
     makeDirectories(dirname(path));
     // Include the server's name, because servers on one machine may share the path.
     const tempPath = `${path}.${server}.new`;

@@ -72,6 +72,14 @@ export const textMirrorChecks: readonly Check[] = [
     expected: ['logs.before.txt', existingLog, ''],
   },
   {
+    title: "a restart preserves another program's logs.txt",
+    run: records => {
+      records.write('logs.txt', 'order 17 was paid\n');
+      return [records.startAndStop(false), records.read('logs.before.txt')];
+    },
+    expected: ['logs.before.txt', 'order 17 was paid\n'],
+  },
+  {
     title: 'a preserved text log is never overwritten',
     run: records => {
       records.startAndStop(true);
