@@ -13,9 +13,10 @@ import { requireText } from '../common/platform/decode-text.ts';
 import { mebibyte } from '../common/types.ts';
 import type { BindAddress } from './bind-address.ts';
 import { type ClusterConfiguration, parseConfiguration } from './cluster-configuration.ts';
-import { applyClientEnvFile, findEnvWarnings, withEnvironment } from './environment.ts';
+import { applyClientEnvFile, withEnvironment } from './environment.ts';
 import { type JsonDocument, readJsonDocument, type TextPosition } from './json-document.ts';
 import { resolveSecurityPaths, type SecuritySettings } from './security-settings.ts';
+import { SettingSources } from './setting-sources.ts';
 import {
   completeConfiguration,
   isXml,
@@ -49,7 +50,8 @@ export const loadConfiguration = (
   assertArgument('loadConfiguration', 'path', stringSchema, path);
   assertArgument('loadConfiguration', 'environment', z.object({}), environment);
   const configuration = withEnvironment(loadFile(path), path, environment);
-  return { ...configuration, warnings: [...configuration.warnings, ...findEnvWarnings(path)] };
+  const warnings = new SettingSources(path, environment).listWarnings();
+  return { ...configuration, warnings: [...configuration.warnings, ...warnings] };
 };
 
 /** Loads the configuration for `connect()`, ignoring `.env` lines that a client does not use. */

@@ -1,5 +1,6 @@
 import {
   existsSync,
+  lstatSync,
   readdirSync,
   readFileSync,
   realpathSync,
@@ -7,115 +8,138 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import { z } from 'zod';
-import { formatAddress, isLoopback } from '../common/addresses.ts';
+import { type Endpoint, formatAddress, isLoopback } from '../common/addresses.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { rmSync } from '../common/platform/held-files.ts';
+import { makeDirectories } from '../common/platform/make-directory.ts';
 import type { LoadedConfiguration } from './load-configuration.ts';
 
 /*
- * Two projects can have the same cluster name and ports, so that their servers cannot tell their
- * clients apart. A running `dev` therefore notes its project in the temporary directory, in one
- * file for each port. Without a readable claim, clients connect as usual.
+ * Two checkouts of a project have the same cluster name and ports, so that their servers cannot tell
+ * their clients apart. A server on a loopback port therefore notes its folder in the temporary
+ * directory. Without a readable claim, clients connect as usual.
  */
 
 const claimSchema = z.object({
   pid: z.int().positive(),
   clusterName: z.string(),
+  /** The configuration file. */
   path: z.string(),
-  project: z.string(),
-  dataRoot: z.string(),
+  /** Identify the configuration's folder and the data root, also after a move or through a link. */
+  folderIds: z.array(z.string()),
 });
 type Claim = z.infer<typeof claimSchema>;
 
-const toClaimPath = (port: number): string => join(tmpdir(), `gossip-raft-dev-${port}.json`);
+/** Windows reports the owner 0 for every file. */
+const userId = process.geteuid?.() ?? 0;
+const getClaimsFolder = (): string => join(tmpdir(), `gossip-raft-ports-${userId}`);
+/** Another user may have created the folder first. */
+const isOwned = (folder: string): boolean => lstatSync(folder).uid === userId;
 
-const listLocalServers = ({ nodes }: LoadedConfiguration) =>
-  Object.entries(nodes).filter(([, { host }]) => isLoopback(host));
-
-/** Claims the loopback ports of the configured servers until this process exits. */
-export function claimPorts(configuration: LoadedConfiguration): void {
-  const paths = listLocalServers(configuration).map(([, { port }]) => toClaimPath(port));
-  const removeClaims = (): void => {
-    for (const path of paths) if (readClaim(path)?.pid === process.pid) rmSync(path);
-  };
-  process.once('exit', removeClaims);
+/** Claims the port of a server that listens on loopback. Returns a function that ends the claim. */
+export function claimPort(
+  { clusterName, path }: LoadedConfiguration,
+  dataRoot: string,
+  { host, port }: Endpoint,
+): () => void {
+  if (!isLoopback(host)) return () => undefined;
+  const folder = getClaimsFolder();
+  const claimPath = join(folder, String(port));
   try {
-    const claim: Claim = { pid: process.pid, ...describeProject(configuration) };
-    for (const path of paths) {
-      rmSync(path, { force: true });
-      writeFileSync(path, JSON.stringify(claim), { flag: 'wx', mode: 0o600 });
-    }
+    makeDirectories(folder);
+    if (!isOwned(folder)) return () => undefined;
+    for (const name of readdirSync(folder))
+      if (hasEnded(readClaim(name))) rmSync(join(folder, name), { force: true });
+    const folderIds = identifyFolders(dirname(path), dataRoot);
+    const claim: Claim = {
+      pid: process.pid,
+      clusterName,
+      path: realpathSync.native(path),
+      folderIds,
+    };
+    writeFileSync(claimPath, JSON.stringify(claim), { mode: 0o600 });
   } catch {
-    // The directory is read-only, or the file belongs to another user.
+    // The temporary directory is read-only or full.
   }
+  return () => {
+    if (readClaim(String(port))?.pid === process.pid) rmSync(claimPath, { force: true });
+  };
 }
 
 /**
- * Throws a StartupError if `dev` of another project has one of the configured ports. A project
- * without data of its own may have copied the configuration to use that cluster, so it passes.
+ * Throws a StartupError if a configured port belongs to a server of the same cluster name that runs
+ * from another folder. A file that the user has named may be a client's copy, so with `isNamed`,
+ * this applies only if the folder has its own data for that server.
  */
-export function assertOwnPorts(configuration: LoadedConfiguration): void {
-  for (const [id, node] of listLocalServers(configuration)) {
-    if (!existsSync(join(configuration.dataRoot, id, 'metadata.json'))) continue;
-    const claim = readClaim(toClaimPath(node.port));
-    // The servers themselves refuse a client with another name.
-    if (claim?.clusterName !== configuration.clusterName || !isInForce(claim)) continue;
-    const { project, dataRoot } = describeProject(configuration);
-    if (claim.project === project || claim.dataRoot === dataRoot) continue;
-    throw new StartupError(
-      `${formatAddress(node)}, the address of ${id}, serves the cluster of ${claim.project} ` +
-        `("dev", process ${claim.pid}), and not the data in ${dataRoot}; stop that cluster, ` +
-        `change the ports in ${configuration.path}, or use that project's configuration`,
-    );
-  }
+export function assertOwnPorts(
+  configuration: LoadedConfiguration,
+  { isNamed }: { readonly isNamed: boolean },
+): void {
+  // The servers themselves refuse a client with another name.
+  const claims = listClaims(configuration).filter(
+    ({ clusterName }) => clusterName === configuration.clusterName,
+  );
+  const foreignClaims = claims.filter(claim => !isFromFolder(claim, configuration));
+  // Each server of one cluster can have its own folder, as after `join --dir`.
+  const mayBeSameCluster = isNamed || foreignClaims.length < claims.length;
+  const conflict = foreignClaims.find(
+    ({ id }) => !mayBeSameCluster || existsSync(join(configuration.dataRoot, id, 'metadata.json')),
+  );
+  if (conflict !== undefined) throw new StartupError(describeClaim(conflict, configuration));
 }
 
-/**
- * Describes the `dev` that has one of the configured ports, unless it runs with this configuration.
- * A client would be refused there, or would use that cluster's data.
- */
+/** Describes a server that has one of the configured ports, unless it runs with this file. */
 export function describeOtherClaim(configuration: LoadedConfiguration): string | undefined {
-  for (const [id, node] of listLocalServers(configuration)) {
-    const claim = readClaim(toClaimPath(node.port));
-    if (claim === undefined || !isInForce(claim)) continue;
-    if (claim.path === realpathSync.native(configuration.path)) continue;
-    return (
-      `${formatAddress(node)}, the address of ${id}, serves the cluster of ${claim.path} ("dev", ` +
-      `process ${claim.pid}); pass that file to --config, or change the ports in ${configuration.path}`
-    );
-  }
-  return undefined;
+  const ownPath = realpathSync.native(configuration.path);
+  const claim = listClaims(configuration).find(({ path }) => path !== ownPath);
+  return claim && describeClaim(claim, configuration);
 }
 
-const describeProject = ({
-  clusterName,
-  path,
-  dataRoot,
-}: LoadedConfiguration): Omit<Claim, 'pid'> => ({
-  clusterName,
-  path: realpathSync.native(path),
-  project: realpathSync.native(dirname(path)),
-  dataRoot: realpathSync.native(dataRoot),
-});
+type ServerClaim = Claim & { readonly id: string; readonly address: string };
 
-function readClaim(path: string): Claim | undefined {
+const describeClaim = ({ address, id, path, pid }: ServerClaim, own: LoadedConfiguration): string =>
+  `${address}, the address of ${id}, serves the cluster of ${path} (process ${pid}); to use that ` +
+  `cluster, pass its file to --config; otherwise stop it, or change the ports in ${own.path}`;
+
+const listClaims = ({ nodes }: LoadedConfiguration): ServerClaim[] =>
+  Object.entries(nodes).flatMap(([id, node]) => {
+    const claim = isLoopback(node.host) ? readClaim(String(node.port)) : undefined;
+    return claim === undefined || hasEnded(claim)
+      ? []
+      : { ...claim, id, address: formatAddress(node) };
+  });
+
+function isFromFolder(claim: Claim, { path, dataRoot }: LoadedConfiguration): boolean {
+  const ownIds = identifyFolders(dirname(path), dirname(realpathSync.native(path)), dataRoot);
+  if (claim.folderIds.some(id => ownIds.includes(id))) return true;
+  // `scripts/run.sh` keeps its configuration inside the data root.
+  return existsSync(dataRoot) && claim.path.startsWith(`${realpathSync.native(dataRoot)}${sep}`);
+}
+
+const identifyFolders = (...folders: readonly string[]): string[] =>
+  folders.filter(existsSync).map(folder => {
+    const { dev, ino } = statSync(folder, { bigint: true });
+    return `${dev}:${ino}`;
+  });
+
+function readClaim(port: string): Claim | undefined {
   try {
-    // Other users can write to the directory. Windows reports the owner 0 for every file.
-    if (statSync(path).uid !== (process.geteuid?.() ?? 0)) return undefined;
-    return claimSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+    const folder = getClaimsFolder();
+    if (!isOwned(folder)) return undefined;
+    return claimSchema.parse(JSON.parse(readFileSync(join(folder, port), 'utf8')));
   } catch {
     return undefined;
   }
 }
 
-/** A killed `dev` leaves its claim, and another process may get its ID. Its servers then hold no lock. */
-function isInForce({ pid, dataRoot }: Claim): boolean {
+/** A killed server leaves its claim. */
+function hasEnded(claim: Claim | undefined): boolean {
   try {
-    process.kill(pid, 0);
-    return readdirSync(dataRoot).some(name => existsSync(join(dataRoot, name, 'lock')));
-  } catch {
+    if (claim !== undefined) process.kill(claim.pid, 0);
     return false;
+  } catch {
+    return true;
   }
 }

@@ -36,9 +36,9 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   }
   assertSecrets('connect', 'options', options);
   assertArgument('connect', 'options', connectSchema, options);
-  const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
-  const configuration = loadClientConfiguration(resolve(config));
-  assertOwnPorts(configuration);
+  const { config = process.env['GOSSIP_RAFT_CONFIG'] } = options;
+  const configuration = loadClientConfiguration(resolve(config ?? 'cluster-configuration.json'));
+  assertOwnPorts(configuration, { isNamed: config !== undefined });
   const { ca } = options;
   // Use GOSSIP_RAFT_TOKEN only for a secured cluster. With an unsecured one, the variable is
   // probably meant for another cluster.

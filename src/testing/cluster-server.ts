@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { settingNames } from '../config/environment.ts';
+import { shortNames } from '../config/setting-sources.ts';
 import { buildServerArguments } from '../launcher/server-arguments.ts';
 import { ServerProcess } from '../launcher/server-process.ts';
 import type { ResolvedClusterOptions } from './cluster-options.ts';
@@ -65,4 +65,4 @@ export class ClusterServer {
 
 /** The settings in the test's environment are meant for another cluster, or another program. */
 const isSetting = (name: string): boolean =>
-  /^(?:GOSSIP_)?RAFT_/.test(name) || settingNames.some(setting => setting === name);
+  /^(?:GOSSIP_)?RAFT_/.test(name) || shortNames.some(setting => setting === name);

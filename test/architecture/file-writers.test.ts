@@ -31,7 +31,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'cli/tools/evaluation/': 'measurements of generated load',
   'common/platform/flock.ts': 'an empty lock file',
   'common/platform/git-ignore.ts': '.gitignore',
-  'config/port-claims.ts': 'the path of a project',
+  'config/port-claims.ts': 'the path of a configuration',
   'launcher/server-process.ts': 'the log of a test or a trial',
   'orchestrator/discovery/relay-container.ts': "the relay's program",
   'orchestrator/drivers/container/inline-files.ts':

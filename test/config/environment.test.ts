@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { readServerSettings } from '../../src/config/environment.ts';
-import { loadConfiguration } from '../../src/config/load-configuration.ts';
+import { loadClientConfiguration, loadConfiguration } from '../../src/config/load-configuration.ts';
 
 const node = (port: number, host = 'localhost') => ({ host, port });
 
@@ -128,6 +128,51 @@ test('loadConfiguration warns about a misspelled variable, an invalid DEBUG valu
   t.regex(warnings('LOG_PATH=$HOME/log'), /not expanded/);
   t.is(warnings('NAME=shop\nHOME=/srv\nTIME=1'), '');
 });
+
+test("in an application's folder, only the names with the prefix are settings", t => {
+  const own =
+    'LOG_PATH=app.log\nGATEWAY_PORT=4000\nTIME=12:00\nDEBUG=true\nRPC_PORT="1\nNET_IFACE=a b\n';
+  for (const manifest of ['package.json', 'go.mod']) {
+    const path = writeConfig(t, `${own}GOSSIP_RAFT_TIME=1\nGOSSIP_RAFT_RPC_PORT=5000`);
+    writeFileSync(join(path, '..', manifest), '{"name":"shop"}');
+    const { nodes, workloads, warnings } = loadConfiguration(path, {});
+    t.deepEqual([nodes['n0']?.port, workloads], [5000, undefined]);
+    t.deepEqual(readServerSettings(path, {}), {
+      logPath: undefined,
+      ownHost: undefined,
+      hasTimes: true,
+      isDebug: false,
+    });
+    t.regex(warnings.join(), /rename it to GOSSIP_RAFT_LOG_PATH/);
+    t.notRegex(warnings.join(), /TIME|DEBUG/);
+    t.is(loadClientConfiguration(path).nodes['n0']?.port, 5000);
+  }
+});
+
+test.serial(
+  "the short names in an application's process environment apply only to a checkout",
+  t => {
+    const path = writeConfig(t, '');
+    process.env['GATEWAY_PORT'] = '4000';
+    t.teardown(() => delete process.env['GATEWAY_PORT']);
+    const readPort = (environment?: NodeJS.Dict<string>) =>
+      loadConfiguration(path, environment).workloads?.gatewayPort;
+    writeFileSync(join(path, '../package.json'), '{"name":"gossip-raft"}');
+    t.is(readPort(), 4000);
+    writeFileSync(join(path, '../package.json'), '{"name":"shop"}');
+    t.is(readPort(), undefined);
+    t.is(
+      readPort({ GATEWAY_PORT: '5000' }),
+      5000,
+      "a caller's own object is meant for the cluster",
+    );
+    t.is(
+      readPort({ GOSSIP_RAFT_GATEWAY_PORT: 'tcp://10.0.0.1:8000' }),
+      undefined,
+      'a link to a Service',
+    );
+  },
+);
 
 test('a directory named .env is ignored', t => {
   const path = writeConfig(t, '');

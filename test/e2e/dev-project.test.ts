@@ -2,7 +2,6 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
-import { connect } from '../../src/sdk/connect.ts';
 import { probeTcp } from '../../src/transport/grpc/tcp-probe.ts';
 import { DevProject } from '../fixtures/dev-project.ts';
 import { reservePortBlock } from '../fixtures/free-ports.ts';
@@ -88,44 +87,12 @@ test.serial(
   },
 );
 
-test.serial(
-  "the CLI, the gateway and connect() refuse another project's dev with the same cluster name",
-  async t => {
-    const create = (name: string): DevProject => {
-      const project = new DevProject(t, name, firstPort);
-      project.write(
-        file,
-        JSON.stringify({ nodes: { n0: { host: 'localhost', port: firstPort } } }),
-      );
-      return project;
-    };
-    const [shop, blog, script] = [create('shop'), create('blog'), create('script')];
-    await blog.runDev();
-    await shop.runDev();
-    const dev = await shop.startDev('--data-dir', 'other');
-    await dev.waitFor(/Ctrl-C/);
-    await shop.cli('kv', 'SET', 'user', 'Ada');
-    const refusal = {
-      message: /serves the cluster of \S+shop .* not the data in \S+blog.data; stop/,
-    };
-    await t.throwsAsync(blog.cli('kv', 'DEL', 'user'), refusal);
-    await t.throwsAsync(blog.cli('client', `${dev.port}`), refusal);
-    t.throws(() => connect({ config: join(blog.folder, file) }), refusal);
-    t.regex(await script.cli('kv', 'GET', 'user'), /Ada/, 'a project without data is a client');
-    await script.start('status').waitFor(/note: .* serves the cluster of \S+shop.cluster-conf/);
-
-    await dev.stop('SIGTERM');
-    await (await blog.startDev()).waitFor(/Ctrl-C/);
-    await blog.cli('kv', 'SET', 'post', 'Hello');
-  },
-);
-
 test.serial('dev names the settings from .env, and the flags for a secured cluster', async t => {
   const project = new DevProject(t, 'shop', firstPort);
   project.write(file, plainConfiguration);
-  project.write('.env', 'LOG_PATH=app.log\nMAIL=1\n');
+  project.write('.env', 'GOSSIP_RAFT_LOG_PATH=decisions.json\nMAIL=1\n');
   const dev = await project.startDev('--secure');
-  await dev.waitFor(/using LOG_PATH from \.env/);
+  await dev.waitFor(/using GOSSIP_RAFT_LOG_PATH from \.env/);
   await dev.waitFor(/CLI +--config \S+secure\.json --token-file secure.admin\.token/);
   await project.start('status').waitFor(/serves the cluster of \S+secure\.json/);
   const flags = ['--config', secureFile, '--token-file', 'secure/admin.token'];

@@ -15,7 +15,7 @@ for (const manager of ['npm', 'pnpm', 'yarn'] as const) {
     const [port] = await freePorts(1);
     const dev = startProgram(t, project.toCommand('gossip-raft', 'dev', '--port', `${port}`), {
       cwd: project.folder,
-      env: { ...project.env, RPC_PORT: `${await reservePortBlock()}` },
+      env: { ...project.env, GOSSIP_RAFT_RPC_PORT: `${await reservePortBlock()}` },
       detached: true,
     });
     // Like Ctrl-C, this reaches `dev` behind the package manager.

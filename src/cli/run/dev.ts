@@ -7,9 +7,10 @@ import { formatHealth } from '../../client/cluster/health.ts';
 import { createGatewayListenError } from '../../common/errors/listen-errors.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
-import { listEnvFileSettings, readServerSettings } from '../../config/environment.ts';
+import { readServerSettings } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import { claimPorts, describeOtherClaim } from '../../config/port-claims.ts';
+import { describeOtherClaim } from '../../config/port-claims.ts';
+import { SettingSources } from '../../config/setting-sources.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import type { FaultInjector } from '../../gateway/console/fault-injector.ts';
 import {
@@ -64,7 +65,7 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   await loadMachines(options.machine);
   const configuration = await prepareConfiguration(options, log);
   for (const warning of configuration.warnings) log.log('warn', warning);
-  const envSettings = listEnvFileSettings(configuration.path, process.env);
+  const envSettings = new SettingSources(configuration.path, process.env).listFileSettings();
   if (envSettings.length > 0) log.log('info', `using ${envSettings.join(', ')} from .env`);
   const local = { ...configuration, dataRoot: resolve(options.dataDir ?? configuration.dataRoot) };
   if (options.isPortGiven) await requireFreePort(options.port);
@@ -109,7 +110,6 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   try {
     await waitForOwnServers(local, servers, isCancelled);
     if (isStopping) return;
-    claimPorts(local);
     gateway = await startGateway(configuration, options, log, faults);
   } catch (error) {
     await stop();

@@ -1,8 +1,11 @@
-import { resolve } from 'node:path';
+import { realpathSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { packageRoot } from '../../common/platform/package.ts';
 import { surviveHangUp } from '../../common/platform/signals.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { assertOwnPorts } from '../../config/port-claims.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
+import { isNamedConfiguration } from '../support/options.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { type HttpFlags, startGateway } from './start-gateway.ts';
 
@@ -16,7 +19,9 @@ export async function serveGateway(
 ): Promise<void> {
   surviveHangUp();
   const configuration = loadConfiguration(resolve(options.config));
-  assertOwnPorts(configuration);
+  assertOwnPorts(configuration, {
+    isNamed: isNamedConfiguration(options.config) && !isScriptDefault(options.config),
+  });
   const log = new EventLog({ name: 'client', format: options.logFormat });
   for (const warning of configuration.warnings) log.log('warn', warning);
   const { port } = options;
@@ -27,3 +32,8 @@ export async function serveGateway(
     await log.close('stopped');
   });
 }
+
+/** start-client.sh passes its default, the file beside it, in the environment. */
+const isScriptDefault = (config: string): boolean =>
+  config === process.env['GOSSIP_RAFT_CONFIG'] &&
+  realpathSync(dirname(config)) === realpathSync(packageRoot);

@@ -9,11 +9,16 @@ import {
 
 /* Options and argument parsers shared by several commands. */
 
+const defaultConfiguration = 'cluster-configuration.json';
+
+/** Whether the user has named the file of `configOption`. Its parser never returns the default. */
+export const isNamedConfiguration = (config: string): boolean => config !== defaultConfiguration;
+
 export const configOption = (): Option =>
   new Option('-c, --config <file>', 'cluster configuration file')
     .env('GOSSIP_RAFT_CONFIG')
-    .argParser(parseNonEmptyPath)
-    .default('cluster-configuration.json');
+    .argParser(text => (text === defaultConfiguration ? `./${text}` : parseNonEmptyPath(text)))
+    .default(defaultConfiguration);
 export const dataDirOption = (): Option =>
   new Option(
     '-d, --data-dir <dir>',
@@ -64,23 +69,23 @@ export function addAccessOptions(command: Command, ca: () => Option = caOption):
 const settingFlags = [
   [
     '--rpc-port <port>',
-    'RPC_PORT',
+    'GOSSIP_RAFT_RPC_PORT',
     'gRPC port of the first server on each host, counting up for the others; overrides the ' +
       'configured ports',
   ],
   [
     '--gateway-port <port>',
-    'GATEWAY_PORT',
+    'GOSSIP_RAFT_GATEWAY_PORT',
     'TCP port that accepts compose files, 9093 by default; enables services',
   ],
   [
     '--log-path <path>',
-    'LOG_PATH',
+    'GOSSIP_RAFT_LOG_PATH',
     'file or directory for a JSON log of service placement decisions',
   ],
   [
     '--net-iface <address>',
-    'NET_IFACE',
+    'GOSSIP_RAFT_NET_IFACE',
     'address or network interface to listen on and announce; overrides the configured host',
   ],
   [
@@ -93,8 +98,8 @@ const settingFlags = [
     'GOSSIP_RAFT_WORKLOADS',
     'enable services, and default capabilities for containers; unless "workloads" is configured, only node, sleep and python3 may run',
   ],
-  ['--debug', 'DEBUG', 'log every protocol event'],
-  ['--time', 'TIME', 'record the duration of each phase of a deployment request'],
+  ['--debug', 'GOSSIP_RAFT_DEBUG', 'log every protocol event'],
+  ['--time', 'GOSSIP_RAFT_TIME', 'record the duration of each phase of a deployment request'],
 ] as const;
 
 /**

@@ -12,6 +12,7 @@ import type { Identity } from '../../security/identity.ts';
 import { type ClientOptions, readAccessOptions, tokenAdvice } from './access.ts';
 import { type Connected, discoverCluster } from './discover-cluster.ts';
 import { Gateway } from './gateway.ts';
+import { isNamedConfiguration } from './options.ts';
 import { printNotice } from './print.ts';
 
 type Certificate = { readonly identity: Identity };
@@ -35,8 +36,10 @@ export async function openClient(
     );
   }
   const configuration = loadConfiguration(path);
-  assertOwnPorts(configuration);
-  const otherClaim = describeOtherClaim(configuration);
+  assertOwnPorts(configuration, { isNamed: isNamedConfiguration(options.config) });
+  // `dev --secure` runs with a copy of the file.
+  const hasSecureCopy = existsSync(`${path.replace(/\.json$/, '')}.secure.json`);
+  const otherClaim = hasSecureCopy ? describeOtherClaim(configuration) : undefined;
   if (otherClaim !== undefined) printNotice(`note: ${otherClaim}`);
   const access = certificate ?? readAccessOptions(options);
   const client = createClusterClient(configuration, { connectsAtOnce: false, ...access });

@@ -384,7 +384,7 @@ groups:
           severity: warning
         annotations:
           summary: The idempotency table is nearly full{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. From feature level 9, the current SDK needs no key of its own.
+          description: Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. The SDK needs no key of its own.
       - alert: GossipRaftIdempotencyFull
         expr: max by (job, server) (gossip_raft_condition{code="idempotencyFull"}) == 1
         for: 2m
@@ -392,7 +392,7 @@ groups:
           severity: critical
         annotations:
           summary: Writes with a new idempotency key are refused{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. From feature level 9, the current SDK needs no key of its own.
+          description: Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. The SDK needs no key of its own.
       - alert: GossipRaftRetryWindowShort
         expr: max by (job, server) (gossip_raft_condition{code="retryWindowShort"}) == 1
         for: 5m

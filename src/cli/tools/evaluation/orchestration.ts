@@ -76,7 +76,7 @@ async function runRollout(
   const servers = await TrialServers.start({
     folder: trialDirectory,
     count: serverCount,
-    environment: { TIME: '1', LOG_PATH: `${dataDirectory}/decisions/` },
+    environment: { GOSSIP_RAFT_TIME: '1', GOSSIP_RAFT_LOG_PATH: `${dataDirectory}/decisions/` },
     settings: { workloads: { allow: { commands: ['sleep'] } } },
     hasHttp: true,
   });
