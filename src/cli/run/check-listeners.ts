@@ -7,8 +7,8 @@ import { checkListenHost } from '../../security/listen-check.ts';
 type ListenerFlags = { readonly host?: string; readonly http?: number; readonly etcd?: number };
 
 /**
- * Throws a StartupError if a listener of the server would fail its check. They open one after
- * another, and the server would by then have written its data directory.
+ * Throws a StartupError if a listener of the server would fail its check. The listeners open last,
+ * when the server has already written its data directory.
  */
 export async function checkListeners(
   configuration: LoadedConfiguration,
