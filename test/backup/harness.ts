@@ -322,7 +322,7 @@ export class BackedUpLog extends LogHarness implements Source {
 
   async record(maxAgeMs: number | undefined): Promise<void> {
     this.recordCount += 1;
-    this.tick([{ op: 'auth.recordBackup', maxAgeMs }]);
+    this.tick([{ op: 'auth.recordBackupKind', kind: 'follow', maxAgeMs }]);
   }
 
   close = (): void => undefined;

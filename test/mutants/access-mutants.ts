@@ -120,4 +120,12 @@ export const accessMutants: readonly Mutant[] = [
       'JSON.stringify(source.filter)',
     ),
   ),
+  accessMutant(
+    'backup age: one kind of backup resets the age of another',
+    inFile(
+      'machines/auth/last-backup.ts',
+      'backups.with(kind, { kind,',
+      "backups.with('file', { kind,",
+    ),
+  ),
 ];

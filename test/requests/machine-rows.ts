@@ -90,6 +90,7 @@ export const operationRows: OperationRows = {
   'auth.recover': load('accounts', {}, serversOnly),
   'auth.record': load('accounts', {}, serversOnly),
   'auth.recordBackup': load('accounts', {}, serversOnly),
+  'auth.recordBackupKind': load('accounts', { kind: 'file' }, serversOnly),
   'auth.recordTokenUse': load(
     'accounts',
     { uses: times(500, index => ({ id: `token-${index}` })) },

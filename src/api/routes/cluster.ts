@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { findAddressError } from '../../common/addresses.ts';
+import { backupKinds } from '../../common/backup-kinds.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { counterMax, type NodeId } from '../../common/types.ts';
 import { diagnosticsSchema } from '../cluster/diagnostics-body.ts';
@@ -50,6 +51,7 @@ const replaceSchema = z
 const snapshotSchema = z.strictObject({ erase: z.boolean().optional() });
 
 const backupRecordSchema = z.strictObject({
+  kind: z.enum(backupKinds).optional(),
   maxAgeMs: z.int({ error: 'expected a number of milliseconds' }).min(0).max(counterMax).optional(),
 });
 
@@ -164,6 +166,7 @@ export const clusterGroup = {
       body: jsonBody(backupRecordSchema, '{"maxAgeMs":93600000}', { isOptional: true }),
       retryHint: 'The request is safe to repeat.',
       inputs: {
+        kind: 'Each kind has its own age and limit. The backups without one share another.',
         maxAgeMs:
           'The age at which the backup is overdue, or 0 for never. Defaults to the last setting.',
       },

@@ -2,11 +2,18 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import type { LogPage } from '../../formats/log-page.ts';
 import type { ClockStep } from '../../machines/runtime/apply/log-clock.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 
 export type StoredEntry = LogPage['entries'][number];
 
 /** A `setClock` command is a code and two numbers, so larger entries need not be decoded. */
 const clockStepMaxBytes = 32;
+
+const bookkeepingOps: ReadonlySet<Operation['op'] | undefined> = new Set([
+  'auth.recordBackup',
+  'auth.recordBackupKind',
+  'auth.recordTokenUse',
+] as const);
 
 /** Returns the step of the leader's wall clock that an entry records, if any. */
 export function readClockStep(entry: StoredEntry): ClockStep | undefined {
@@ -19,9 +26,7 @@ export function isBookkeeping(entry: StoredEntry): boolean {
   if (entry.kind === 'noop') return true;
   const command = readCommand(entry);
   const [only, ...others] = command?.type === 'tick' ? command.operations : [];
-  return (
-    others.length === 0 && (only?.op === 'auth.recordBackup' || only?.op === 'auth.recordTokenUse')
-  );
+  return others.length === 0 && bookkeepingOps.has(only?.op);
 }
 
 /** Compares two entries of one index. A cluster that is rolled back repeats its terms too. */

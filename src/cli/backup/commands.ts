@@ -28,7 +28,7 @@ function addBackupCommand(program: Command): void {
     )
     .option(
       '--max-age <duration>',
-      'report the backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h; with --follow, 5m)',
+      'report this kind of backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h; with --follow, 5m)',
       text => (text === 'off' ? 0 : parseAgeMs(text)),
     )
     .addOption(configOption())

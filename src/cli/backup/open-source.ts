@@ -15,14 +15,17 @@ import { recordAtGateway, requireBinary, withBackupSource } from './backup-sourc
 const pageIdleTimeoutMs = 10_000;
 
 /** Connects to the gateway if `--url` is set, and otherwise to the servers. */
-export async function openSource(options: ClientOptions): Promise<Source> {
+export async function openSource(
+  options: ClientOptions & { readonly follow?: boolean },
+): Promise<Source> {
+  const kind = options.follow === true ? 'follow' : 'target';
   const readBase: Source['readBase'] = (fromSeq, save) => withBackupSource(options, save, fromSeq);
   if (options.url !== undefined) {
     const gateway = new Gateway(options.url, options);
     return {
       readBase,
       readLog: after => downloadPage(gateway, after),
-      record: maxAgeMs => recordAtGateway(gateway, maxAgeMs),
+      record: maxAgeMs => recordAtGateway(gateway, { kind, maxAgeMs }),
       close: () => undefined,
     };
   }
@@ -32,7 +35,7 @@ export async function openSource(options: ClientOptions): Promise<Source> {
     readBase,
     readLog: async after =>
       decode(logPageCodec, await readBackupLog(link, after, commandTimeoutMs)),
-    record: maxAgeMs => recordBackup(link, maxAgeMs, commandTimeoutMs),
+    record: maxAgeMs => recordBackup(link, { kind, maxAgeMs }, commandTimeoutMs),
     close: () => client.close(),
   };
 }

@@ -13,10 +13,10 @@ export const timeConditions = {
   backupOverdue: {
     check: 'backups',
     severity: 'warning',
-    summary: 'The last backup is older than its limit',
+    summary: 'The last backup of one kind is older than its limit',
     remedy:
-      'Check the job that makes backups, and run "gossip-raft backup FILE". Add --max-age to ' +
-      'change the limit, or "--max-age off" if backups are not scheduled.',
+      'Check the job that makes the backups of that kind. Its --max-age changes the limit, and ' +
+      '"--max-age off" ends the check.',
     isAdvisory: true,
     alert: 'GossipRaftBackupOverdue',
   },

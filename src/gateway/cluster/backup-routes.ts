@@ -52,7 +52,7 @@ export const backupRoutes: readonly Route[] = [
     },
   ),
   route(clusterGroup, 'POST /v1/backup/record', async (ctx, { client }, { body, deadlineMs }) => {
-    await recordBackup(client[linkKey], body.maxAgeMs, deadlineMs);
+    await recordBackup(client[linkKey], body, deadlineMs);
     ctx.body = { recorded: true };
   }),
 ];

@@ -8,7 +8,7 @@ import { auditKey, recordAuditAction, recordRestore } from './audit.ts';
 import { registerCertificate, revokeCertificate } from './certificates.ts';
 import { addRole, purgeRole, setKeyAccess } from './etcd-roles.ts';
 import { createInvitation, invitationExpiry, removeInvitation } from './invitations.ts';
-import { recordBackup } from './last-backup.ts';
+import { recordBackup, recordBackupKind } from './last-backup.ts';
 import { authMemoryBytes } from './memory.ts';
 import { setPassword } from './passwords.ts';
 import { authQueries } from './queries.ts';
@@ -17,6 +17,7 @@ import {
   type AuthState,
   auditRecordCodec,
   authSlot,
+  backupRecordCodec,
   certificateCodec,
   invitationCodec,
   lastBackupCodec,
@@ -60,6 +61,7 @@ export const auth = machine(authSlot, {
     record: recordAuditAction,
     recordTokenUse,
     recordBackup,
+    recordBackupKind,
     setPassword,
     addRole,
     setKeyAccess,
@@ -94,6 +96,7 @@ export const auth = machine(authSlot, {
       restore: rows => rows[0],
     }),
     passwords: persistedMap(passwordCodec, ({ user }) => user),
+    backups: persistedMap(backupRecordCodec, ({ kind }) => kind),
   },
   /** Watchers receive only the new revision number, and then query the state they need. */
   changes: changeFeed({

@@ -1,7 +1,9 @@
+import { backupKinds } from '../../common/backup-kinds.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
+  enumeration,
   fields,
   flag,
   list,
@@ -81,6 +83,12 @@ export const tokenUseCodec = fields({ id: tokenIdCodec, atMs: count() });
 
 /** The wall-clock time of the last backup, and the age at which it is overdue (0 for never). */
 export const lastBackupCodec = fields({ atMs: count(), maxAgeMs: count() });
+export const backupKindCodec = enumeration(...backupKinds);
+export const backupRecordCodec = fields({
+  kind: backupKindCodec,
+  atMs: count(),
+  maxAgeMs: count(),
+});
 
 export const certificateFields = {
   /** The certificate's serial number, in lower-case hexadecimal. */
@@ -147,8 +155,10 @@ export type AuthState = {
   readonly revision: number;
   /** Whether the admin token from the configuration has been installed. */
   readonly isBootstrapped: boolean;
-  /** Undefined below feature level 9. */
+  /** The last backup that was recorded without a kind, as all are below feature level 19. */
   readonly lastBackup: ValueOf<typeof lastBackupCodec> | undefined;
+  /** The last backup of each kind. */
+  readonly backups: PersistentMap<ValueOf<typeof backupRecordCodec>>;
 };
 
 export const authSlot: Slot<AuthState, 'auth'> = {
@@ -166,6 +176,7 @@ export const authSlot: Slot<AuthState, 'auth'> = {
     revision: 0,
     isBootstrapped: false,
     lastBackup: undefined,
+    backups: PersistentMap.empty(),
   }),
 };
 

@@ -39,7 +39,7 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('GET /v1/backup');
   await api.call('GET /v1/backup', { query: 'from=2' });
   await api.call('GET /v1/backup/log', { query: 'after=0' });
-  await api.call('POST /v1/backup/record', { body: { maxAgeMs: 0 } });
+  await api.call('POST /v1/backup/record', { body: { kind: 'file', maxAgeMs: 0 } });
 }
 
 export async function tourKeys(api: CheckedGateway): Promise<void> {

@@ -59,7 +59,7 @@ export const permissionTable = {
     row('auth.registerCertificate auth.revokeCertificate', 'admin server'),
     row('auth.removeInvitation', 'admin server'),
     row('auth.bootstrap auth.recover auth.record auth.recordTokenUse', 'server'),
-    row('auth.recordBackup', 'server'),
+    row('auth.recordBackup auth.recordBackupKind', 'server'),
     row('keys.put keys.delete', writers, ['keys:write:app/']),
     row('keys.put keys.delete', writers, readWrite, { wantsPrevious: true }),
     row('keys.add', writers, readWrite),

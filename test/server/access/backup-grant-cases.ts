@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import type { BackupKind } from '../../../src/common/backup-kinds.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { hourMs } from '../../../src/common/units.ts';
 import { listBackupConditions, listBackupFigures } from '../../../src/host/time/backup-age.ts';
@@ -17,6 +18,21 @@ import { grants, SecuredLog } from '../../machines/auth/secured-log.ts';
 
 const contains = (records: Iterable<Uint8Array>, text: string): boolean =>
   Buffer.concat([...records]).includes(text);
+
+/** Lists the overdue backups after some hours, without their ages. */
+const listOverdue = (log: SecuredLog, hours: number): string[] =>
+  listBackupConditions({
+    applyLoop: log,
+    host: { wallNow: () => log.wallMs + hours * hourMs, view: () => ({ role: 'leader' }) },
+  } as never).map(({ cause }) => cause.replace(/ is .* old, and the limit is/, ':'));
+
+function createLogWithKinds() {
+  const log = new SecuredLog();
+  log.run({ type: 'raiseLevel', level: featureLevels.backupKinds });
+  const record = (kind: BackupKind, hours?: number) =>
+    log.tick([{ op: 'auth.recordBackupKind', kind, maxAgeMs: hours && hours * hourMs }]);
+  return { log, record };
+}
 
 export const backupGrantCases: readonly Case[] = [
   {
@@ -64,6 +80,45 @@ export const backupGrantCases: readonly Case[] = [
       assert.equal(listBackupConditions(after(27)).length, 1);
       assert.equal(listBackupConditions(after(27, 'follower')).length, 0);
       assert.equal(listBackupFigures(after(-1))[0]?.value, 0);
+    },
+  },
+  {
+    title: 'each kind of backup keeps its own age and limit, also through a restart',
+    run: () => {
+      const { log, record } = createLogWithKinds();
+      record('follow', 1);
+      log.wallMs += 2 * hourMs;
+      record('file');
+      record('target');
+      log.restart();
+      assert.deepEqual(listOverdue(log, 0), ['the continuous backup: 1 h']);
+      record('follow', 0);
+      record('target', 3);
+      record('target');
+      assert.deepEqual(listOverdue(log, 27), [
+        'the last backup to a file: 26 h',
+        'the last backup to a target without --follow: 3 h',
+      ]);
+    },
+  },
+  {
+    title: 'one update of a target beside a following backup never becomes overdue',
+    run: () => {
+      const { log, record } = createLogWithKinds();
+      record('follow', 0);
+      record('target');
+      assert.deepEqual(listOverdue(log, 99), []);
+    },
+  },
+  {
+    title: 'the record from before an upgrade stays until a backup with its limit replaces it',
+    run: () => {
+      const { log, record } = createLogWithKinds();
+      log.tick([{ op: 'auth.recordBackup', maxAgeMs: hourMs }]);
+      record('file', 26);
+      assert.deepEqual(listOverdue(log, 2), ['the last backup: 1 h']);
+      record('target');
+      assert.deepEqual(listOverdue(log, 2), ['the last backup to a target without --follow: 1 h']);
     },
   },
 ];

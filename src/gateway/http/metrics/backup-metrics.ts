@@ -1,26 +1,52 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
+import { recordedKinds } from '../../../common/backup-kinds.ts';
 
-/** The Prometheus metric for the age of the last backup. */
+/** The Prometheus metrics for the ages of backups. */
 export class BackupMetrics {
   readonly #age: Gauge;
+  readonly #kindAge: Gauge<'kind'>;
+  readonly #kindLimit: Gauge<'kind'>;
 
   constructor(registry: Registry) {
+    const registers = [registry];
     this.#age = new Gauge({
       name: 'gossip_raft_backup_age_seconds',
-      help: 'Time since the last completed backup; absent if none is recorded',
-      registers: [registry],
+      help: 'Time since the last completed backup of any kind; absent if none is recorded',
+      registers,
     });
     this.#age.remove();
+    this.#kindAge = new Gauge({
+      name: 'gossip_raft_backup_kind_age_seconds',
+      help: 'Time since the last completed backup of one kind: file, target, follow or other',
+      labelNames: ['kind'],
+      registers,
+    });
+    this.#kindLimit = new Gauge({
+      name: 'gossip_raft_backup_kind_limit_seconds',
+      help: 'The age at which a kind of backup is overdue, or 0 for never',
+      labelNames: ['kind'],
+      registers,
+    });
   }
 
   observe(members: readonly MemberView[]): void {
-    const ages = members
-      .flatMap(({ figures }) => figures)
-      .filter(({ machine, name }) => machine === 'backup' && name === 'ageSeconds')
-      .map(({ value }) => value);
-    // A server that lags knows only an older backup.
-    if (ages.length > 0) this.#age.set(Math.min(...ages));
-    else this.#age.remove();
+    this.#age.remove();
+    this.#kindAge.reset();
+    this.#kindLimit.reset();
+    // A server that lags knows only older backups.
+    const [newest] = members
+      .map(({ figures }) => figures.filter(({ machine }) => machine === 'backup'))
+      .map(figures => new Map(figures.map(({ name, value }) => [name, value])))
+      .filter(figures => figures.size > 0)
+      .sort((a, b) => (a.get('ageSeconds') ?? 0) - (b.get('ageSeconds') ?? 0));
+    if (newest === undefined) return;
+    this.#age.set(newest.get('ageSeconds') ?? 0);
+    for (const kind of recordedKinds) {
+      const ageSeconds = newest.get(`${kind}AgeSeconds`);
+      if (ageSeconds === undefined) continue;
+      this.#kindAge.set({ kind }, ageSeconds);
+      this.#kindLimit.set({ kind }, newest.get(`${kind}LimitSeconds`) ?? 0);
+    }
   }
 }

@@ -224,6 +224,7 @@ export const authModel: MachineModel<'auth'> = {
     },
     'auth.record': () => ({}),
     'auth.recordBackup': () => ({}),
+    'auth.recordBackupKind': () => ({}),
     'auth.recordTokenUse': (draft, { uses }) => {
       const { wallMs } = draft.at;
       for (const { id, ageMs } of uses.filter(use => getTable(draft, 'tokens').has(use.id))) {
