@@ -7,6 +7,8 @@ import { type ArchiveFile, listArchiveFiles } from '../../storage/archive/archiv
 import { salvageArchiveFile } from '../../storage/archive/salvage-file.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 
+type Gap = Extract<JournalChunk, { type: 'gap' }>;
+
 /**
  * Yields all batches of a stopped server that are intact, and a gap for each range between them. A
  * server stops reading an archive file at its first damaged frame, but this continues after it.
@@ -18,14 +20,22 @@ export async function* salvageJournal(
   const journal = getJournalState(sources.state);
   const files = listArchiveFiles(nodeFileSystem, directory);
   const lastSeq = Math.max(journal.lastSeq, sources.archive.lastSeq);
+  // A scan can report each batch of a damaged file on its own, and a salvage reads the whole file.
+  let gap: Gap | undefined;
   for await (const chunk of scanJournal(sources, lastSeq)) {
-    if (chunk.type === 'batch') yield chunk;
-    else yield* salvageGap(chunk, files, journal);
+    if (chunk.type === 'gap') {
+      gap = { ...(gap ?? chunk), to: chunk.to };
+      continue;
+    }
+    if (gap !== undefined) yield* salvageGap(gap, files, journal);
+    gap = undefined;
+    yield chunk;
   }
+  if (gap !== undefined) yield* salvageGap(gap, files, journal);
 }
 
 async function* salvageGap(
-  gap: Extract<JournalChunk, { type: 'gap' }>,
+  gap: Gap,
   files: readonly ArchiveFile[],
   journal: JournalState,
 ): AsyncGenerator<JournalChunk> {

@@ -7,6 +7,7 @@ import { inspectDirectory } from '../../../src/cli/backup/inspect-directory.ts';
 import { salvageJournal } from '../../../src/cli/backup/salvage-journal.ts';
 import type { LogIndex, Term } from '../../../src/common/types.ts';
 import { estimateFrameBytes } from '../../../src/formats/journal-batch.ts';
+import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { journalSlot } from '../../../src/machines/journal/state.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { archiveMagic } from '../../../src/storage/archive/archive-file.ts';
@@ -97,6 +98,19 @@ test('each damaged range of a file is named, and the frames between them are sav
     damage(edit);
     t.is(await listMissing(t, directory), expected);
   }
+});
+
+test('a range is named once, although the state still has the position of each batch', async t => {
+  const { directory, damage } = await createDirectory(t);
+  damage(bytes => flip(flip(bytes, findFrame(10) + 60), findFrame(11) + 60));
+  const { sources } = await inspectDirectory(directory);
+  const { places } = getJournalState(sources.state);
+  for (let index = 1; index <= batchCount; index += 1)
+    places.add({ first: (index - 1) * batchEntries + 1, index, item: 0, isOfFailure: false });
+  const gaps: string[] = [];
+  for await (const chunk of salvageJournal(directory, sources))
+    if (chunk.type === 'gap') gaps.push(`${chunk.from}-${chunk.to}`);
+  t.deepEqual(gaps, ['101-120']);
 });
 
 test('export saves 990 of 1,000 entries after a flipped bit, names the rest, and fails', async t => {
