@@ -5,9 +5,9 @@ import { isApplicationFolder } from './application-folder.ts';
 import { readEnvFile } from './env-file.ts';
 
 /*
- * Finds the settings in the environment and in the `.env` file next to the configuration file. Each
- * is named `GOSSIP_RAFT_` plus its name here. Some also have that short name alone, except in an
- * application's folder, where a name such as `LOG_PATH` means something else.
+ * Finds the settings in the environment and in the `.env` file next to the configuration file. Some
+ * also have a short name without the prefix, except in an application's folder, where a name such
+ * as `LOG_PATH` means something else.
  */
 
 export type Environment = NodeJS.Dict<string>;
@@ -20,11 +20,15 @@ export const shortNames = [
   'RPC_PORT',
   'GATEWAY_PORT',
 ] as const;
-const settingNames = [...shortNames, 'BIND', 'WORKLOADS', 'FEATURE_LEVEL', 'ZONE'] as const;
-export type SettingName = (typeof settingNames)[number];
-
 const prefix = 'GOSSIP_RAFT_';
-const isShortName = (name: string): boolean => shortNames.some(short => short === name);
+const settingNames = [
+  ...shortNames.map(name => `${prefix}${name}` as const),
+  'GOSSIP_RAFT_BIND',
+  'GOSSIP_RAFT_WORKLOADS',
+  'GOSSIP_RAFT_FEATURE_LEVEL',
+  'GOSSIP_RAFT_ZONE',
+] as const;
+type SettingName = (typeof settingNames)[number];
 
 type Source = {
   /** The source's name in messages. */
@@ -107,7 +111,7 @@ export class SettingSources {
   #describeIgnored(): string[] {
     // Nearly every application has `DEBUG`, and ignoring it changes only the log.
     return shortNames
-      .filter(name => name !== 'DEBUG' && this.#find(name) === undefined)
+      .filter(name => name !== 'DEBUG' && this.#find(`${prefix}${name}`) === undefined)
       .flatMap(name => {
         const source = [this.#environment, this.#file].find(
           ({ variables, hasShortNames }) => !hasShortNames && variables.get(name),
@@ -135,8 +139,8 @@ export const parseBoolean = (text: string): boolean | undefined =>
   /^(?:1|true)$/i.test(text) || (/^(?:0|false)$/i.test(text) ? false : undefined);
 
 const listVariables = (name: SettingName, hasShortNames: boolean): string[] => [
-  `${prefix}${name}`,
-  ...(hasShortNames && isShortName(name) ? [name] : []),
+  name,
+  ...shortNames.filter(short => hasShortNames && name === `${prefix}${short}`),
 ];
 
 /** Kubernetes sets `GOSSIP_RAFT_GATEWAY_PORT` to such a URL if a Service is named `gossip-raft-gateway`. */

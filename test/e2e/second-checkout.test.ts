@@ -6,10 +6,11 @@ import test, { type ExecutionContext } from 'ava';
 import { connect } from '../../src/sdk/connect.ts';
 import { DevProject } from '../fixtures/dev-project.ts';
 import { freePorts, reservePortBlock } from '../fixtures/free-ports.ts';
-import { testOnPosix } from '../fixtures/prerequisites.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
 
 /* Tests that a command in one checkout of a project does not reach the servers of another. */
 
+const testOnPosix = testUnless(process.platform === 'win32' ? 'needs Linux or macOS' : undefined);
 const file = 'cluster-configuration.json';
 const firstPort = await reservePortBlock();
 const refusal = {
@@ -63,24 +64,21 @@ test.serial('the CLI reaches a cluster whose servers each run from their own fol
   await t.notThrowsAsync(second.cli('kv', 'SET', 'user', 'Ada'));
 });
 
-testOnPosix('moves an open folder')(
-  'a link to the folder of a server and its new name are the same checkout',
-  async t => {
-    const [shop, linked, moved] = [
-      createCheckout(t, 'shop'),
-      new DevProject(t, 'linked', firstPort),
-      new DevProject(t, 'moved', firstPort),
-    ];
-    await serve(shop, '--data-dir', '../data');
-    symlinkSync(join(shop.folder, file), join(linked.folder, file));
-    await linked.cli('kv', 'SET', 'user', 'Ada');
-    renameSync(moved.folder, `${moved.folder}.old`);
-    renameSync(shop.folder, moved.folder);
-    t.regex(await moved.cli('kv', 'GET', 'user'), /Ada/);
-  },
-);
+testOnPosix('a link to the folder of a server and its new name are the same checkout', async t => {
+  const [shop, linked, moved] = [
+    createCheckout(t, 'shop'),
+    new DevProject(t, 'linked', firstPort),
+    new DevProject(t, 'moved', firstPort),
+  ];
+  await serve(shop, '--data-dir', '../data');
+  symlinkSync(join(shop.folder, file), join(linked.folder, file));
+  await linked.cli('kv', 'SET', 'user', 'Ada');
+  renameSync(moved.folder, `${moved.folder}.old`);
+  renameSync(shop.folder, moved.folder);
+  t.regex(await moved.cli('kv', 'GET', 'user'), /Ada/);
+});
 
-testOnPosix('shell scripts')('start-client.sh refuses the server of another checkout', async t => {
+testOnPosix('start-client.sh refuses the server of another checkout', async t => {
   await serve(createCheckout(t, 'shop'));
   const [port] = await freePorts(1);
   const options = { env: { ...process.env, RPC_PORT: `${firstPort}` }, timeout: 60_000 };
