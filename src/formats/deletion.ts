@@ -11,7 +11,7 @@ declare const permission: unique symbol;
 export type JournalFloor = {
   readonly [permission]: true;
   readonly before: number;
-  /** False below feature level 16, where each server applies its limits without a record. */
+  /** False for a peer's snapshot from below feature level 16, whose log recorded no expiry. */
   readonly isCommitted: boolean;
 };
 

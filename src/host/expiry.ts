@@ -1,5 +1,4 @@
 import { getState } from '../machines/contract/draft.ts';
-import { jobs } from '../machines/jobs/machine.ts';
 import { jobsSlot } from '../machines/jobs/state.ts';
 import { type KeysState, keysSlot } from '../machines/kv/state.ts';
 import { encodeCommand } from '../machines/runtime/command.ts';
@@ -72,9 +71,7 @@ export class ExpiryTicker {
   #scheduleTick(): void {
     if (this.#isProposalInFlight) return;
     const { term, role } = this.#context.host.view();
-    // State in the 0.1 format must not change until it is upgraded.
-    const isUpgraded = this.#context.applyLoop.state.legacy === undefined;
-    const dueAtMs = role === 'leader' && isUpgraded ? this.#nextTickAtMs() : undefined;
+    const dueAtMs = role === 'leader' ? this.#nextTickAtMs() : undefined;
     if (this.#timer?.dueMs === dueAtMs && this.#timer?.term === term) return;
     this.#cancelTimer();
     if (dueAtMs === undefined) return;
@@ -97,7 +94,7 @@ export class ExpiryTicker {
 
   /** Returns the operations that bring the replicated limits in line with the configured ones. */
   #pendingLimitUpdates(): readonly Operation[] {
-    const { level, states } = this.#context.applyLoop.state;
+    const { states } = this.#context.applyLoop.state;
     const { history, jobsMaxBytes } = this.#settings;
     const { limits } = getState(states, keysSlot);
     const { bytesMax } = getState(states, jobsSlot);
@@ -106,7 +103,7 @@ export class ExpiryTicker {
       limits.bytesMax === history.bytesMax &&
       limits.ageMs === history.ageMs;
     const operations: Operation[] = historyMatches ? [] : [{ op: 'keys.limit', ...history }];
-    if (bytesMax !== jobsMaxBytes && level >= jobs.since) {
+    if (bytesMax !== jobsMaxBytes) {
       operations.push({ op: 'jobs.limit', bytesMax: jobsMaxBytes });
     }
     return operations;

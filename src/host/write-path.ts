@@ -23,7 +23,7 @@ import { appendClaims } from './jobs/commands.ts';
 import type { JobDispatcher } from './jobs/dispatcher.ts';
 import type { UnappliedEnds } from './leases/unapplied-ends.ts';
 
-type AppendContext = Pick<HostContext, 'requests' | 'applyLoop'> & {
+type AppendContext = Pick<HostContext, 'requests'> & {
   readonly dispatcher: Pick<JobDispatcher, 'takeClaims' | 'onProposed'>;
   readonly unappliedEnds: UnappliedEnds;
 };
@@ -52,20 +52,20 @@ export function proposeWrites(
 
 /** Claims that join the commands need no entry and no replication round of their own. */
 export function appendWrites(
-  { requests, applyLoop, dispatcher, unappliedEnds }: AppendContext,
+  { requests, dispatcher, unappliedEnds }: AppendContext,
   payloads: readonly Uint8Array[],
   commands: readonly Command[],
   callback: (result: RequestResult) => void,
 ): void {
   const claims = dispatcher.takeClaims(commands);
   const hasClaims = claims.length > 0;
-  const entries = hasClaims ? appendClaims(payloads, claims, applyLoop.state.level) : payloads;
+  const entries = hasClaims ? appendClaims(payloads, claims) : payloads;
   let resultCount = 0;
   requests.propose(entries, result => {
     resultCount += 1;
-    if (resultCount === payloads.length && result.type === 'appended')
-      unappliedEnds.add(commands, result.position.index);
-    if (resultCount <= payloads.length) callback(result);
-    if (hasClaims && resultCount === entries.length) dispatcher.onProposed(claims, result);
+    const isLast = resultCount === payloads.length;
+    if (isLast && result.type === 'appended') unappliedEnds.add(commands, result.position.index);
+    callback(result);
+    if (isLast && hasClaims) dispatcher.onProposed(claims, result);
   });
 }

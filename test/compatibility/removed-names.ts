@@ -15,6 +15,16 @@ export type Removal = {
  */
 export const removals: readonly Removal[] = [
   {
+    reason: 'Clients used them only with servers before 0.10.0.',
+    names: [
+      'journal.entries',
+      'journal.firstWithin',
+      'journal.rules',
+      'journal.consumers',
+      'BackupLogRequest.accepts_follower',
+    ],
+  },
+  {
     reason: 'They were deprecated spellings of other names.',
     names: [
       'utf8BytesOf',

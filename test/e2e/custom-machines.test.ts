@@ -5,6 +5,8 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { createCliRunner } from '../fixtures/cli-runner.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
+import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -275,40 +277,35 @@ test.serial('backup, restore, recover and export keep the state, and need no cod
   t.true(readFileSync(exported, 'utf8').includes(`"name":"bank","version":2,"state":${state}`));
 });
 
-test.serial('below feature level 10, divergence is reported and replay needs the code', async t => {
-  cluster = await TestCluster.create(t, { count: 2 });
-  const holdLevel = "data:text/javascript,process.env.GOSSIP_RAFT_FEATURE_LEVEL='9'";
-  const startHeld = (id: string, ...files: string[]): void => {
-    cluster.extraFlags.set(id, toFlags(...files));
-    cluster.startServer(id, ['--import', holdLevel]);
-  };
-  for (const id of cluster.ids) startHeld(id, 'bank.mjs', 'dice.mjs');
-  cluster.startGateway();
-  await cluster.waitForHealth('GREEN');
-  t.like(await post('/v1/machines/dice/commands/roll'), { status: 200 });
-  await waitForReason(/n0 has diverged from n1 in the state machine "dice"/);
-  await until('the log', () =>
-    /"dice" has diverged from n0 at index \d+/.test(cluster.output('n1')),
-  );
-  await until('the metric', async () =>
-    /machine="custom",figure="diverged"} 1/.test((await cluster.send('GET', '/metrics')).body),
-  );
-  t.is((await cluster.send('DELETE', '/v1/machines/dice')).status, 200);
-  await cluster.waitForHealth('GREEN');
-  await until('a snapshot after the removal', () =>
-    /"dice" was removed.*saved a snapshot/s.test(cluster.output('n0')),
-  );
+testUnless(missingRelease('0.4.0'))(
+  'the log of 0.4.0 needs the code of its state machine for the upgrade',
+  async t => {
+    cluster = await TestCluster.create(t, { count: 1 });
+    const { main } = buildRelease('0.4.0');
+    const start = (files: string[], program?: string): void => {
+      cluster.extraFlags.set('n0', toFlags(...files));
+      cluster.startServer('n0', [], program);
+    };
+    start(['bank.mjs'], main);
+    cluster.startGateway(main);
+    await cluster.waitForHealth('GREEN');
+    await deposit(7);
+    const balance = await getBalance();
+    await cluster.kill('n0', 'client');
 
-  const { index } = await deposit(7);
-  await getBalance(`?consistency=local&server=n0&minIndex=${index}`);
-  await cluster.kill('n0', 'n1');
-  const missing = /"bank", which is not loaded here; pass it with --machine/;
-  startHeld('n1');
-  t.is(await cluster.waitForExit('n1'), 1);
-  t.regex(cluster.output('n1'), missing);
-  const directory = join(cluster.folder, 'data', 'n0');
-  const refused = await cli.run('recover', directory, '--yes');
-  t.is(refused.code, 1);
-  t.regex(refused.text, missing);
-  t.like(await cli.run('recover', directory, '--yes', ...toFlags('bank.mjs')), { code: 0 });
-});
+    const missing = /"bank", which is not loaded here; pass it with --machine/;
+    start([]);
+    t.is(await cluster.waitForExit('n0'), 1);
+    t.regex(cluster.output('n0'), missing);
+    const directory = cluster.directoryOf('n0');
+    const refused = await cli.run('recover', directory, '--yes');
+    t.is(refused.code, 1);
+    t.regex(refused.text, missing);
+
+    start(['bank.mjs']);
+    cluster.startGateway();
+    await until('a snapshot', () => /is upgraded.*saved a snapshot/s.test(cluster.output('n0')));
+    await cluster.waitForHealth('GREEN');
+    t.deepEqual(await getBalance(), balance);
+  },
+);

@@ -131,15 +131,3 @@ test('trim removes entries from the log of every server, including one that was 
   for (const entries of await cluster.entriesPerServer())
     t.like(entries, [{ seq: 2, data: { text: 'keep-me' } }]);
 });
-
-test('snapshot --erase changes nothing below feature level 9, and a plain snapshot works', async t => {
-  const cluster = await TestCluster.create(t, { count: 1 });
-  const holdLevel = "data:text/javascript,process.env.GOSSIP_RAFT_FEATURE_LEVEL='8'";
-  cluster.startServer('n0', [`--import=${holdLevel}`]);
-  cluster.startGateway();
-  await cluster.leader();
-  t.like(await cli(cluster, 'snapshot'), { code: 0 });
-  const { code, stderr } = await cli(cluster, 'snapshot', '--erase');
-  t.is(code, 1);
-  t.regex(stderr, /needs feature level 9/);
-});

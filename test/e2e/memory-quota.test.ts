@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { type Answer, ClusterError, connect, type Operation } from '../../src/sdk/client.ts';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
+import { call } from '../fixtures/cluster-operations.ts';
 import { putKey, txn } from '../fixtures/commands.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
@@ -149,22 +150,16 @@ test.serial(
 );
 
 testUnless(missingRelease('0.3.0'))(
-  'a cluster that exceeded the memory quota while a member ran 0.3.0 still starts and processes jobs',
+  'a cluster that exceeded the memory quota on release 0.3.0 still starts and processes jobs',
   async t => {
-    const cluster = await TestCluster.create(t, { count: 2, timing: 'default' });
-    cluster.startServer('n0', smallHeap);
-    cluster.startServer('n1', [], buildRelease('0.3.0').main);
-    cluster.startGateway();
-    await cluster.waitForHealth('GREEN');
-    await until('n0 to lead', async () => {
-      await cluster.send('POST', '/v1/leader/transfer', '{"to":"n0"}');
-      return (await cluster.leader()) === 'n0';
-    });
+    const cluster = await TestCluster.start(t, { count: 1 }, buildRelease('0.3.0').main);
     for (let count = 0; count < 80; count += 1) t.true((await put(cluster, `k${count}`)) < 300);
-    await new Queue(cluster.url, 'q').add('t', 1);
+    await call(cluster, 'POST', '/v1/jobs', [{ queue: 'q', type: 't', payload: 1 }]);
 
-    await cluster.kill('n1');
-    cluster.startServer('n1', smallHeap);
+    await cluster.kill('n0', 'client');
+    cluster.startServer('n0', smallHeap);
+    cluster.startGateway();
+    await cluster.leader();
     await waitForMetric(cluster, 'quota_warning', 1);
     await assertAllInterfacesReject(t, cluster);
     t.is((await cluster.send('GET', '/v1/kv/k79')).body, largeValue);

@@ -1,5 +1,4 @@
-import { testUnless } from '../fixtures/prerequisites.ts';
-import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
+import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
@@ -20,37 +19,33 @@ const waitForTree = (cluster: TestCluster, deadCount: number): Promise<string> =
     return areAllFed && hasFullFanOut && leader !== null ? leader : undefined;
   });
 
-testUnless(missingRelease('0.3.0'))(
-  '7 servers upgraded from 0.3.0 under load form a replication tree, fail over and lose no write',
-  async t => {
-    const { main } = buildRelease('0.3.0');
-    const cluster = await TestCluster.create(t, { count: 7, timing: 'default' });
-    for (const id of cluster.ids) cluster.startServer(id, [], main);
-    cluster.startGateway();
-    await cluster.waitForHealth('GREEN');
-    const writers = new Writers(cluster, 2);
-    const waitForWrites = (): Promise<unknown> => {
-      const count = writers.ackedCount;
-      return until('more acknowledged writes', () => writers.ackedCount > count + 20);
-    };
-    for (const id of cluster.ids) {
-      cluster.signal(id, 'SIGTERM');
-      await cluster.waitForExit(id);
-      cluster.startServer(id);
-      await until(`${id} to follow`, async () => {
-        const { members } = await cluster.view();
-        return members.some(member => member.id === id && member.reachable && member.following);
-      });
-      await waitForWrites();
-    }
-
-    const leader = await waitForTree(cluster, 0);
-    await cluster.kill(leader);
-    t.not(await waitForTree(cluster, 1), leader);
+test('7 servers that restart one by one under load form a replication tree, fail over and lose no write', async t => {
+  const cluster = await TestCluster.create(t, { count: 7, timing: 'default' });
+  for (const id of cluster.ids) cluster.startServer(id);
+  cluster.startGateway();
+  await cluster.waitForHealth('GREEN');
+  const writers = new Writers(cluster, 2);
+  const waitForWrites = (): Promise<unknown> => {
+    const count = writers.ackedCount;
+    return until('more acknowledged writes', () => writers.ackedCount > count + 20);
+  };
+  for (const id of cluster.ids) {
+    cluster.signal(id, 'SIGTERM');
+    await cluster.waitForExit(id);
+    cluster.startServer(id);
+    await until(`${id} to follow`, async () => {
+      const { members } = await cluster.view();
+      return members.some(member => member.id === id && member.reachable && member.following);
+    });
     await waitForWrites();
-    cluster.startServer(leader);
-    await waitForTree(cluster, 0);
-    await writers.stop();
-    await writers.check(t);
-  },
-);
+  }
+
+  const leader = await waitForTree(cluster, 0);
+  await cluster.kill(leader);
+  t.not(await waitForTree(cluster, 1), leader);
+  await waitForWrites();
+  cluster.startServer(leader);
+  await waitForTree(cluster, 0);
+  await writers.stop();
+  await writers.check(t);
+});

@@ -74,11 +74,3 @@ test('a custom role named root keeps its own grants instead of standing for admi
   t.regex(await runCommand('user list'), /^ann\tann root\t/m);
   t.deepEqual((await servers.client.call('Auth/UserGet', { name: 'admin' })).roles, ['admin']);
 });
-
-test('below feature level 12, setting a password is refused with the level that it needs', async t => {
-  const held = await EtcdServers.start(scope, { count: 1, security: 'require' }, 11);
-  const request = { name: 'dan', password: 'secret' };
-  t.regex(await outcome(held.client.call('Auth/UserAdd', request)), /level 12/);
-  await held.client.call('Auth/UserAdd', { name: 'dan', options: { no_password: true } });
-  t.deepEqual((await held.client.call('Auth/UserList')).users, ['admin', 'dan']);
-});

@@ -32,17 +32,12 @@ export class EtcdServers {
     this.clients = ports.map((_, index) => this.connect(index, options));
   }
 
-  static async start(
-    scope: TeardownScope,
-    options: ClusterOptions,
-    heldLevel?: number,
-  ): Promise<EtcdServers> {
+  static async start(scope: TeardownScope, options: ClusterOptions): Promise<EtcdServers> {
     const cluster = await TestCluster.create(scope, { timing: 'fast', ...options });
     const ports = await freePorts(cluster.ids.length);
-    const holdLevel = `data:text/javascript,process.env.GOSSIP_RAFT_FEATURE_LEVEL='${heldLevel}'`;
     for (const [index, id] of cluster.ids.entries()) {
       cluster.extraFlags.set(id, ['--etcd', String(ports[index])]);
-      cluster.startServer(id, heldLevel === undefined ? [] : ['--import', holdLevel], program);
+      cluster.startServer(id, [], program);
     }
     await until(
       'the etcd ports',

@@ -65,7 +65,7 @@ class Leader {
       clock,
       timers: { ...timers, after: () => () => undefined },
     });
-    this.#requests = new PendingRequests(this.#host, timers);
+    this.#requests = new PendingRequests(this.#host, timers, () => true);
     const context = { host: this.#host, requests: this.#requests, timers };
     const applyLoop = { state: this.state };
     this.expiry = new ExpiryTicker({ ...context, applyLoop } as unknown as HostContext, {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { servedLevelMin } from '../../src/common/feature-levels.ts';
 import { QueryExecutor } from '../../src/host/queries.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import {
@@ -13,6 +14,7 @@ const byQuorum = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as co
 /** Returns a state in which lease 1 is granted and has not ended. */
 function withLease(): ReplicatedState {
   const state = createReplicatedState();
+  state.level = servedLevelMin;
   const commands = [
     { type: 'openSession', nonce: 'n' } as const,
     transactCommand({ session: 1, sequence: 1 }, txn({ op: 'leases.grant', ttlMs: 500 })),

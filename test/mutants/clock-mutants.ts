@@ -88,11 +88,7 @@ export const clockMutants: readonly Mutant[] = [
   ),
   mutant(
     'every long stall restarts the node leases',
-    inFile(
-      'host/services/node-monitor.ts',
-      'featureLevels.clockSteps && instances.size > 0',
-      'featureLevels.clockSteps && instances.size < 0',
-    ),
+    inFile('host/services/node-monitor.ts', 'if (instances.size > 0) return false;', ''),
   ),
   mutant(
     'log time does not advance without client writes',

@@ -70,14 +70,6 @@ export const credentialMutants: readonly Mutant[] = [
     inFile('security/denial-log.ts', 'this.#lineCount >= linesPerIntervalMax', 'false'),
   ),
   mutant(
-    'token use: it is proposed below its feature level',
-    inFile(
-      'host/auth/propose-record.ts',
-      'applyLoop.state.level < featureLevels.usageRecords',
-      'false',
-    ),
-  ),
-  mutant(
     'token use: a late report moves it back',
     inFile('machines/auth/tokens.ts', 'Math.max(recordedAtMs, wallMs - ageMs)', 'wallMs - ageMs'),
   ),

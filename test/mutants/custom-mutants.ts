@@ -82,10 +82,6 @@ export const customMutants: readonly Mutant[] = [
     inFile(rollout, 'report.hasTrialFailed ?', 'report.hash < 0 ?'),
   ),
   mutant(
-    'custom: the leader does not try a migration on its current state',
-    inFile(manager, '!this.#trials.run(record)', 'version < 0'),
-  ),
-  mutant(
     'custom: a leader activates a version while it replays its log',
     inFile(
       manager,

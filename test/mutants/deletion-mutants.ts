@@ -5,21 +5,15 @@ const retentionMutant = withFocus('retention');
 const archive = 'storage/archive/journal-archive.ts';
 const deletions = 'host/journal/deletions.ts';
 const journalStart = 'host/journal/journal-start.ts';
-const localLimits = 'host/retention/local-limits.ts';
 
 /** Each lets an entry disappear although no committed state hides it, or keeps one that must go. */
 export const deletionMutants: readonly Mutant[] = [
   storageMutant(
-    'deletion: a member without a state applies its own limits',
-    inFile(localLimits, 'isReplayed && !isDownloading ?', 'true ?'),
-    inFile(deletions, 'getJournal(state).lastSeq + 1, false', 'Infinity, false'),
-  ),
-  storageMutant(
     'deletion: a full disk applies its own limits',
     inFile(
       'host/retention/journal-retention.ts',
-      'return this.#options.findLocalFloor() ??',
-      'if (this.#options.isDiskFull()) return { before: Infinity, isCommitted: false };\nreturn this.#options.findLocalFloor() ??',
+      'return getCommittedFloor(',
+      'if (this.#options.isDiskFull()) return { before: Infinity, isCommitted: false };\nreturn getCommittedFloor(',
     ),
   ),
   storageMutant(
@@ -66,7 +60,7 @@ export const deletionMutants: readonly Mutant[] = [
   storageMutant(
     'deletion: the leader commits its own start',
     inFile(journalStart, 'Math.min(ownSeq, this.#findLowestPeer()?.seq ?? ownSeq)', 'ownSeq'),
-    inFile(journalStart, '!this.isUndecided || ', ''),
+    inFile(journalStart, '!this.#isUndecided || ', ''),
   ),
   storageMutant(
     'deletion: the leader commits a start before all voters have reported theirs',
@@ -79,7 +73,7 @@ export const deletionMutants: readonly Mutant[] = [
   ),
   storageMutant(
     'deletion: the leader never commits the start that all voters share',
-    inFile(journalStart, 'if (this.#isCurrentLeader) void', 'if (false) void'),
+    inFile(journalStart, 'if (isCurrentLeader(this.#context)) void', 'if (false) void'),
   ),
   storageMutant(
     'deletion: a recovered archive is ahead of its state',
@@ -109,14 +103,6 @@ export const deletionMutants: readonly Mutant[] = [
   retentionMutant(
     'deletion: a start keeps a corrupt file and deletes its restored copy',
     inFile('storage/archive/archive-file-set.ts', '(await this.#hasIntactFileIn(file))', 'true'),
-  ),
-  retentionMutant(
-    'deletion: own limits apply to a state that has not replayed its log',
-    inFile(localLimits, 'isReplayed && ', ''),
-  ),
-  retentionMutant(
-    'deletion: own limits apply during a download',
-    inFile(localLimits, ' && !isDownloading', ''),
   ),
   retentionMutant(
     'deletion: opening an archive deletes the files before the start in its manifest',

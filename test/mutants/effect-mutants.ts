@@ -107,14 +107,6 @@ export const effectMutants: readonly Mutant[] = [
     inFile('machines/custom/snapshot.ts', 'if (stamp > 0) yield', 'if (stamp < 0) yield'),
   ),
   mutant(
-    'effects: no snapshot ends the replay through user code',
-    inFile(
-      'host/custom/custom-machines.ts',
-      'hasEffectsBegun && this.#state.records.size > 0',
-      'hasEffectsBegun && level < 0',
-    ),
-  ),
-  mutant(
     'effects: a migration applies to a state on which it was not computed',
     inFile(machine, 'previous?.stamp === fromStamp && ', ''),
   ),

@@ -327,10 +327,6 @@ export const jobMutants: readonly Mutant[] = [
     inFile('sdk/jobs/worker/queue-limits.ts', 'queue.rate === null &&', ''),
   ),
   mutant(
-    'claims join a client entry below feature level 13',
-    inFile('host/jobs/commands.ts', 'level < featureLevels.claimsInEntry || ', ''),
-  ),
-  mutant(
     'claims join a client entry while the disk reserve is low',
     inFile(dispatcher, ' || this.#capacity.isPausedForDiskSpace()', ''),
   ),

@@ -6,7 +6,6 @@ const table = 'machines/leases/lease-table.ts';
 const heap = 'common/collections/min-heap.ts';
 const featureLevel = 'host/core/feature-level.ts';
 const admission = 'host/core/admission.ts';
-const upgrading = 'host/journal/legacy-journal.ts';
 
 /** Mutants of the leader's lease expiry, feature level upgrades and admission control. */
 export const leaderMutants: readonly Mutant[] = [
@@ -114,7 +113,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'a failed feature level proposal is never retried',
-    inFile(featureLevel, '        clearInFlight();\n        this.#schedulePoll();\n', ''),
+    inFile(featureLevel, '          clearInFlight();\n          this.#schedulePoll();\n', ''),
   ),
   mutant(
     'the feature levels of members are checked only once',
@@ -122,7 +121,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'a leader replaying its log treats the cluster as new',
-    inFile(featureLevel, 'isCaughtUp && isInitialState', 'isInitialState'),
+    inFile(featureLevel, 'isCaughtUp(this.#context) && isInitialState', 'isInitialState'),
   ),
   mutant(
     'a follower tries to raise the feature level',
@@ -174,46 +173,8 @@ export const leaderMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'writes are admitted before legacy state is upgraded',
-    inFile(
-      admission,
-      "if (detail !== undefined) return { reason: 'level', detail, indexes: [...items.keys()] };",
-      '',
-    ),
-    inFile(admission, 'const detail = describeUpgrade(context);', 'describeUpgrade(context);'),
-  ),
-  mutant(
-    'queries treat legacy state as empty',
-    inFile(
-      'host/queries.ts',
-      'if (upgradeMessage !== undefined) {',
-      "if (upgradeMessage === '') {",
-    ),
-    inFile(
-      'host/queries.ts',
-      'throw new UpgradingError(upgradeMessage);',
-      'throw new UpgradingError();',
-    ),
-  ),
-  mutant(
-    'a leader proposes clock ticks before legacy state is upgraded',
-    inFile(
-      'host/expiry.ts',
-      "role === 'leader' && isUpgraded ?",
-      "role === 'leader' || isUpgraded ?",
-    ),
-  ),
-  mutant(
-    'a legacy log that starts with a no-op is treated as current',
-    inFile(
-      upgrading,
-      "if (entry.kind === 'command') return isLegacyCommand(entry.payload);",
-      'return isLegacyCommand(entry.payload);',
-    ),
-  ),
-  mutant(
     'unarchived legacy journal entries are not located',
-    inFile(upgrading, '  positionScanner.finish();\n', ''),
+    inFile('host/journal/legacy-journal.ts', '  positionScanner.finish();\n', ''),
   ),
   mutant(
     'lease checkpoint: a keep-alive is confirmed before it is replicated',
@@ -238,10 +199,6 @@ export const leaderMutants: readonly Mutant[] = [
   mutant(
     'lease checkpoint: log time is trusted before the first command of the term',
     inFile(checkpointer, 'this.#isClockRunning ? logTimeNow', 'this.#isEnabled ? logTimeNow'),
-  ),
-  mutant(
-    'lease checkpoint: proposed below the feature level',
-    inFile(checkpointer, 'level >= featureLevels.leaseCheckpoints', 'level >= 1'),
   ),
   mutant(
     'lease checkpoint: deadlines are stored below the feature level',

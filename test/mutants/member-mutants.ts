@@ -140,12 +140,4 @@ export const memberMutants: readonly Mutant[] = [
       '{ ...member, staysNonVoter: true, isVoter: false }',
     ),
   ),
-  nonVoterMutant(
-    'a non-voter is accepted while a member runs an older version',
-    inFile(
-      admission,
-      'commandLevel >= featureLevels.nonVoters || hasNonVoters(',
-      'commandLevel > 0 || hasNonVoters(',
-    ),
-  ),
 ];

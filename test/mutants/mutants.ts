@@ -58,6 +58,7 @@ import { textFileMutants } from './text-file-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
 import { treeMutants } from './tree-mutants.ts';
 import { updateMutants } from './update-mutants.ts';
+import { upgradeMutants } from './upgrade-mutants.ts';
 import { validationMutants } from './validation-mutants.ts';
 import { volumeMutants } from './volume-mutants.ts';
 
@@ -90,6 +91,7 @@ export const mutants: readonly Mutant[] = [
   ...leaderMutants,
   ...leaseMutants,
   ...legacyMutants,
+  ...upgradeMutants,
   ...memberMutants,
   ...hashMutants,
   ...historyMutants,

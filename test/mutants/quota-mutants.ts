@@ -69,7 +69,7 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   mutant(
     'quota: a server joins with a budget below the usage',
-    inFile('consensus/membership/admission.ts', '  hasEnoughMemory(replica, fact) &&\n', ''),
+    inFile('consensus/membership/admission.ts', 'hasEnoughMemory(replica, fact);', 'true;'),
   ),
   mutant(
     'quota: a forced addition exempts the server for good',
@@ -77,14 +77,6 @@ export const quotaMutants: readonly Mutant[] = [
       'consensus/membership/reconfigure.ts',
       '  pruneForcedJoiners(replica, nextConfig);\n',
       '',
-    ),
-  ),
-  mutant(
-    'quota: the leader sets it before all members support it',
-    inFile(
-      manager,
-      'state.level < featureLevels.memoryQuota',
-      'state.level < featureLevels.memoryQuota - 1',
     ),
   ),
 ];

@@ -90,8 +90,8 @@ export const retentionMutants: readonly Mutant[] = [
   retentionMutant(
     'a server drops by its own limit',
     'host/retention/journal-retention.ts',
-    '?? getCommittedFloor(this.#options.sources)',
-    '?? { before: Infinity, isCommitted: false }',
+    'return getCommittedFloor(this.#options.sources)',
+    'return { before: Infinity, isCommitted: false }',
   ),
   retentionMutant(
     'entries keep the time of a clock that is behind',
@@ -246,8 +246,8 @@ export const retentionMutants: readonly Mutant[] = [
   retentionMutant(
     'the limits ignore the rules',
     'host/retention/expiry-proposer.ts',
-    'if (usesGroups(state)) return this.#trimGroups(term);',
-    '',
+    'usesGroups(state) ?',
+    'false ?',
   ),
   retentionMutant(
     'a consumer loses entries without a record',

@@ -80,10 +80,6 @@ export const queryRows: QueryRows = {
   'jobs.workers': load('claimedJobs', {}),
   'jobs.workerPage': load('claimedJobs', page),
 
-  'journal.entries': load('journal', ({ lastEntry }) => ({
-    from: lastEntry - 10_000,
-    ...longPage,
-  })),
   'journal.select': load('streams', {
     from: 2 ** 40,
     ...longPage,
@@ -108,7 +104,6 @@ export const queryRows: QueryRows = {
   'journal.planTrim': load('streams', { prefix: '' }),
   'journal.usage': load('streams', {}),
   'journal.missed': load('streams', {}, constant),
-  'journal.rules': load('streams', {}, constant),
   'journal.streams': load('streams', { prefix: '', start: '', ...page }),
   'journal.consumerProgress': load('streams', {}, constant),
   'journal.awaitConsumers': load(
@@ -116,8 +111,6 @@ export const queryRows: QueryRows = {
     { consumers: Array.from({ length: 256 }, () => ({ name: 'c', next: 0, from: 1 })), waitMs: 0 },
     constant,
   ),
-  'journal.consumers': load('streams', {}, constant),
-  'journal.firstWithin': load('journal', { ageMs: 1 }),
   'journal.batch': load('journal', { batchId: 'batch-0' }, constant),
 
   'keys.range': load('keys', { ...allKeys, ...longPage, withValues: true, sort: 'value' }),

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { status } from '@grpc/grpc-js';
 import { ConditionMonitor } from '../../src/common/conditions/monitor.ts';
+import { servedLevelMin } from '../../src/common/feature-levels.ts';
 import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
 import type { ClaimListener } from '../../src/host/jobs/claim-connection.ts';
 import { decodeCommand } from '../../src/machines/runtime/command.ts';
 import { encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
+import type { QueryFields } from '../../src/machines/runtime/registry.ts';
 import { createClientHandlers } from '../../src/server/rpc/client-service.ts';
 import type { AckEntriesReply } from '../../src/transport/generated/gossipraft/AckEntriesReply.ts';
 import type { QueriesReply } from '../../src/transport/generated/gossipraft/QueriesReply.ts';
@@ -67,7 +69,7 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
 
 async function checkQueries(): Promise<void> {
   const page = (data: Buffer) => ({
-    entries: [{ seq: 1, term: 1, data }],
+    entries: [{ seq: 1, term: 1, wallMs: 1, data }],
     lastSeq: 1,
     firstKept: 1,
   });
@@ -77,10 +79,11 @@ async function checkQueries(): Promise<void> {
     () => page(Buffer.alloc(2 ** 25)),
     () => page(Buffer.from('{}')),
   ];
-  const name = 'journal.entries';
+  const name = 'journal.select';
+  const selection = { isDescending: false, isGrouped: false } as QueryFields<typeof name>;
   const query = {
     name,
-    fields: encodeQuery(name, { from: 1, limit: 1 }),
+    fields: encodeQuery(name, { ...selection, from: 1, limit: 1 }),
     consistency: 'CONSISTENCY_LOCAL',
     minIndex: 0,
   };
@@ -127,6 +130,7 @@ async function checkAcks(): Promise<void> {
 
 async function checkWatch(): Promise<void> {
   const log = new LogHarness();
+  log.run({ type: 'raiseLevel', level: servedLevelMin });
   log.open();
   const applyEvents = new EventEmitter();
   const onAdvance = (run: () => void) => {

@@ -3,7 +3,6 @@ import { basename, resolve } from 'node:path';
 import { encodeAddress } from '../../common/addresses.ts';
 import { createClusterId } from '../../common/cluster-lineage.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { ClusterId, NodeId, Term } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { findServer } from '../../config/stateful-set-settings.ts';
@@ -15,6 +14,7 @@ import {
   getJournal,
 } from '../../host/journal/journal-reader.ts';
 import { scanReplayedJournal } from '../../host/journal/scan-journal.ts';
+import { recordsExpiry } from '../../host/journal/start-levels.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { containRejections } from '../../server/core/contain-rejections.ts';
 import { createDataDirectory } from '../../storage/directory/data-directory.ts';
@@ -141,7 +141,7 @@ async function formatReport(
 /** From feature level 18 on, such entries are a gap. */
 function describeDroppedEntries({ sources }: DirectoryInspection): string[] {
   const [committedSeq, firstSeq] = [findCommittedStart(sources), firstRetainedSeq(sources)];
-  if (firstSeq <= committedSeq || sources.state.level < featureLevels.streamTrims) return [];
+  if (firstSeq <= committedSeq || !recordsExpiry(sources.state)) return [];
   return [
     `  - journal entries ${committedSeq} to ${firstSeq - 1} are lost, although the cluster has no ` +
       'record of their removal; prefer a directory that has them',

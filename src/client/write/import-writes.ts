@@ -5,32 +5,19 @@ import type { ClusterClient } from '../cluster-client.ts';
 
 /* What the imports from other systems share. */
 
-export type Refusal = 'level' | 'permission';
-
 const batchMaxBytes = 512 * 1024;
 const probeTimeoutMs = 30_000;
 
-/** By error code. A server that predates an operation cannot decode it. */
-const refusals: Partial<Record<ClusterError['code'], Refusal>> = {
-  level: 'level',
-  notUnderstood: 'level',
-  permissionDenied: 'permission',
-};
-
-/** Returns why the cluster would refuse the operation, if it would. Does not run it. */
-export async function probeOperation(
-  client: ClusterClient,
-  operation: Operation,
-): Promise<Refusal | undefined> {
-  // The failure branch never runs, but the leader checks its feature level and permission.
+/** Whether this user may run the operation. Does not run it. */
+export async function isPermitted(client: ClusterClient, operation: Operation): Promise<boolean> {
+  // The failure branch never runs, but the leader checks its permission.
   const transaction = { compare: [], success: [], failure: [operation] };
   try {
     await client.transact(transaction, { timeoutMs: probeTimeoutMs });
-    return undefined;
+    return true;
   } catch (error) {
-    const refusal = error instanceof ClusterError ? refusals[error.code] : undefined;
-    if (refusal === undefined) throw error;
-    return refusal;
+    if (error instanceof ClusterError && error.code === 'permissionDenied') return false;
+    throw error;
   }
 }
 

@@ -103,8 +103,8 @@ export const clusterConditions = {
   upgradeOutage: {
     check: 'versions',
     severity: 'error',
-    summary: 'Requests fail until an upgrade from 0.1 is complete',
-    remedy: 'Finish the upgrade on all servers.',
+    summary: 'Requests fail until an upgrade is complete',
+    remedy: 'Start every member with the new release, or remove those that are gone for good.',
     alert: 'GossipRaftUnavailable',
   },
   versionMismatch: {

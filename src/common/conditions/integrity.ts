@@ -23,17 +23,6 @@ export const integrityConditions = {
     isAdvisory: true,
     alert: 'GossipRaftSlowDisk',
   },
-  journalIncomplete: {
-    check: 'disk',
-    severity: 'warning',
-    summary:
-      'A server lacks old journal entries that another one has, and serves reads without them',
-    remedy:
-      'Upgrade all servers, and do not hold the feature level below 18. The server then fetches ' +
-      'the entries. Until it has, do not replace or remove the server that has them.',
-    // A rolling upgrade waits for GREEN, and is the remedy.
-    isAdvisory: true,
-  },
   corruptFiles: {
     check: 'disk',
     severity: 'error',

@@ -17,12 +17,7 @@ import type { Replica } from '../state/replica.ts';
 import type { LeaderState, MemberRequest } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import type { Config, Event, Member, MonotonicMs, NodeId, RequestResult } from '../state/types.ts';
-import {
-  checkNonVoterSupport,
-  chooseJoiners,
-  hasMachines,
-  supportsFeatureLevel,
-} from './admission.ts';
+import { chooseJoiners, hasMachines, supportsFeatureLevel } from './admission.ts';
 import { installConfig } from './configuration.ts';
 import { applyMemberChanges, diffVoters, type MemberChangeResult } from './member-changes.ts';
 import { checkBudgets, pruneForcedJoiners, recordForcedJoiners } from './memory-admission.ts';
@@ -134,9 +129,7 @@ function evaluateRequest(
   const budgetProblem = checkBudgets(replica, config, changes, now);
   if (budgetProblem !== undefined) return unsafeChangeRefusal(budgetProblem);
   if (result.members === config.members) return { type: 'membersAccepted' };
-  const problem =
-    checkNonVoterSupport(replica, config, result.members) ??
-    checkMajority(replica, result.members, now);
+  const problem = checkMajority(replica, result.members, now);
   return problem === undefined ? result : unsafeChangeRefusal(problem);
 }
 

@@ -1,8 +1,7 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { probeOperation, type Refusal } from '../../client/write/import-writes.ts';
+import { isPermitted } from '../../client/write/import-writes.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { Item } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
@@ -11,12 +10,6 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 const timeoutMs = 30_000;
 const pageKeys = 10_000;
 const linearizable = { consistency: 'quorum' } as const;
-
-/** Why the cluster refuses `etcd.import`. */
-const obstacles: Readonly<Record<Refusal, string>> = {
-  level: `the cluster is below feature level ${featureLevels.etcdImport}; upgrade all servers`,
-  permission: 'this user lacks keys:write on all keys; grant it for the import',
-};
 
 /** The range of our keys that an import fills. */
 export class TargetRange {
@@ -36,12 +29,9 @@ export class TargetRange {
 
   /** Returns why keys cannot be written with their revisions, if they cannot. Changes no key. */
   async findImportObstacle(): Promise<string | undefined> {
-    const refusal = await probeOperation(this.#client, {
-      op: 'etcd.import',
-      revision: 1,
-      keys: [],
-    });
-    return refusal && obstacles[refusal];
+    if (await isPermitted(this.#client, { op: 'etcd.import', revision: 1, keys: [] }))
+      return undefined;
+    return 'this user lacks keys:write on all keys; grant it for the import';
   }
 
   /** Yields the current keys in ascending order, one page at a time. */

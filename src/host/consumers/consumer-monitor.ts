@@ -44,7 +44,7 @@ export class ConsumerMonitor {
   ): () => Promise<QueryResult<'journal.consumerProgress'>> {
     const sources = this.#options.getSources();
     const { consumers: records, consumerErrors } = getJournalState(sources.state);
-    const { consumers: listed } = listConsumers(sources, query);
+    const listed = listConsumers(sources.state, query.name);
     return async () => {
       const consumers = [];
       for (const consumer of listed) {

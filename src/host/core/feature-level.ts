@@ -1,11 +1,11 @@
 import { murmur3 } from '../../common/codec/murmur3.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { Identity } from '../../consensus/state/identity.ts';
 import { beginsFirstHistory } from '../../machines/runtime/apply/raise-level.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { isInitialState } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
+import { isCaughtUp } from './upgrading.ts';
 
 /**
  * How often the leader checks which feature levels the members support. It must poll, because they
@@ -20,12 +20,12 @@ const pollIntervalMs = 1000;
  */
 export class FeatureLevelManager {
   readonly #context: HostContext;
-  readonly #journalStart: { readonly isUndecided: boolean };
+  readonly #journalStart: { readonly levelMax: number };
   #isProposalInFlight = false;
   #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
-  constructor(context: HostContext, journalStart: { readonly isUndecided: boolean }) {
+  constructor(context: HostContext, journalStart: { readonly levelMax: number }) {
     this.#journalStart = journalStart;
     this.#context = context;
   }
@@ -66,28 +66,25 @@ export class FeatureLevelManager {
     const clearInFlight = (): void => {
       this.#isProposalInFlight = false;
     };
-    requests.propose([command], result => {
-      // Check again after the entry is applied: the members may support a higher level by then.
-      if (result.type === 'appended') requests.appliedAt(result.position, clearInFlight);
-      else {
-        clearInFlight();
-        this.#schedulePoll();
-      }
-    });
+    requests.propose(
+      [command],
+      result => {
+        // Check again after the entry is applied: the members may support a higher level by then.
+        if (result.type === 'appended') requests.appliedAt(result.position, clearInFlight);
+        else {
+          clearInFlight();
+          this.#schedulePoll();
+        }
+      },
+      { isUpgrade: true },
+    );
   }
 
   #highestCommonLevel(): number {
-    const { host, applyLoop } = this.#context;
-    const view = host.view();
     // An empty state indicates a new cluster only if all committed entries are applied. After a
     // restart, the state also looks empty until the log is replayed.
-    const isCaughtUp =
-      view.commit.term === view.term && applyLoop.state.appliedIndex >= view.commit.index;
-    const clusterState = { isBeginning: isCaughtUp && isInitialState(applyLoop.state) };
-    const level = findCommonLevel(this.#context, clusterState);
-    return this.#journalStart.isUndecided
-      ? Math.min(level, featureLevels.committedJournalStart - 1)
-      : level;
+    const isBeginning = isCaughtUp(this.#context) && isInitialState(this.#context.applyLoop.state);
+    return Math.min(findCommonLevel(this.#context, { isBeginning }), this.#journalStart.levelMax);
   }
 }
 

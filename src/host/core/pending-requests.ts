@@ -30,6 +30,13 @@ const applyTimeoutMs = 10_000;
 /** Maximum number of requests waiting for an entry to be applied. Further ones are rejected. */
 const appliedWaitersMax = 10_000;
 
+export type ProposalOptions = {
+  /** Moves the leader's timestamps, and belongs with a `setClock` command. */
+  readonly stepMs?: number | undefined;
+  /** Whether the command leads to the served feature level, below which all others are refused. */
+  readonly isUpgrade?: boolean;
+};
+
 type AppliedWaiter = { readonly index: number; readonly end: (isApplied: boolean) => void };
 
 type EffectOf<Type extends Effect['type']> = Extract<Effect, { type: Type }>;
@@ -43,6 +50,7 @@ type PendingRequest = {
 export class PendingRequests {
   readonly #host: Host;
   readonly #timers: Pick<Timers, 'after'>;
+  readonly #isServed: () => boolean;
   #lastRequestId = 0;
   #commitWaiterCount = 0;
   #isIndexReserved = false;
@@ -61,20 +69,24 @@ export class PendingRequests {
     { term: number; callback: (isApplied: boolean) => void }
   >();
 
-  constructor(host: Host, timers: Pick<Timers, 'after'>) {
+  constructor(host: Host, timers: Pick<Timers, 'after'>, isServed: () => boolean) {
     this.#host = host;
     this.#timers = timers;
+    this.#isServed = isServed;
   }
 
-  /**
-   * Proposes commands as one batch. The callback runs synchronously for each command, in order.
-   * `stepMs` moves the leader's timestamps, and belongs with a `setClock` command.
-   */
+  /** Proposes commands as one batch. The callback runs synchronously for each command, in order. */
   propose(
     payloads: readonly Uint8Array[],
     callback: (result: RequestResult) => void,
-    stepMs?: number,
+    { stepMs, isUpgrade = false }: ProposalOptions = {},
   ): void {
+    // A member of an older release could halt at the entry, or apply it differently.
+    if (!isUpgrade && !this.#isServed() && this.#host.view().role === 'leader') {
+      for (const _ of payloads)
+        callback({ type: 'refused', reason: 'transferring', leader: undefined });
+      return;
+    }
     this.#prepare();
     const proposals = payloads.map(payload => ({ id: this.#register(callback), payload }));
     this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow(), stepMs });

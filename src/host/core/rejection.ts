@@ -64,6 +64,17 @@ export function rejectIfDiverged({ host }: { readonly host: Host }): ReadRejecti
   return { reason: 'tooStale', detail: `${problem}; use another server` };
 }
 
+/** Refuses a query that has started. */
+export class RejectedError extends Error {
+  override readonly name = 'RejectedError';
+  readonly rejection: ReadRejection;
+
+  constructor(rejection: ReadRejection) {
+    super(rejection.detail);
+    this.rejection = rejection;
+  }
+}
+
 /** Refuses a query as `overloaded`, so that its client tries again. */
 export class BusyError extends Error {
   override readonly name = 'BusyError';

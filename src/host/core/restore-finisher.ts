@@ -36,9 +36,13 @@ export class RestoreFinisher {
     if (role !== 'leader' || term === this.#proposedTerm || this.#hasUnappliedCommand()) return;
     this.#proposedTerm = term;
     const level = findCommonLevel(this.#context, { isBeginning: true });
-    requests.propose([encodeCommand({ type: 'raiseLevel', level })], ({ type }) => {
-      if (type !== 'appended') this.#proposedTerm = undefined;
-    });
+    requests.propose(
+      [encodeCommand({ type: 'raiseLevel', level })],
+      ({ type }) => {
+        if (type !== 'appended') this.#proposedTerm = undefined;
+      },
+      { isUpgrade: true },
+    );
   }
 
   /** True while a restarted server replays its log. Only the first entry of a term is no command. */

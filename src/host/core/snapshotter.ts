@@ -2,6 +2,7 @@ import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
 import { captureState } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { Clock, SavedSnapshot, SnapshotStore } from './environment.ts';
+import { isOldData } from './upgrading.ts';
 
 export type SnapshotterOptions = {
   readonly store: Pick<SnapshotStore, 'save'>;
@@ -33,7 +34,6 @@ export type SnapshotterOptions = {
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
   #bytesSinceCompaction = 0;
-  /** Forces a snapshot right after an upgrade. State in the 0.1 format is never snapshotted. */
   #isSnapshotForced = false;
   #lastSizeBytes: number;
   /** Index of the newest snapshot on disk. */
@@ -56,7 +56,8 @@ export class Snapshotter {
   /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
   onApplied(state: ReplicatedState, entry: Entry): void {
     this.#bytesSinceCompaction += entry.payload.length;
-    if (state.legacy !== undefined) {
+    // A snapshot follows the upgrade, so that no restart needs the code that old entries run.
+    if (isOldData(state)) {
       this.#isSnapshotForced = true;
       return;
     }
@@ -72,6 +73,7 @@ export class Snapshotter {
   /** Starts a snapshot of `state`, which is at `position`, if none is in progress. */
   startIfIdle(state: ReplicatedState, position: Position, { keepsLog = false } = {}): void {
     if (this.#isBusy(state) || this.#isPaused || this.#isStopped) return;
+    // State in the format of 0.1 cannot be captured.
     if (state.legacy === undefined) void this.#startSave(state, position, keepsLog);
   }
 

@@ -2,8 +2,7 @@ import { customState, isActive } from '../../machines/custom/state.ts';
 import { executeQuery } from '../../machines/runtime/query.ts';
 import type { HostContext } from '../core/host-context.ts';
 import type { QueryHandlers } from '../core/query-handlers.ts';
-import { BusyError, UndecidedError } from '../core/rejection.ts';
-import { UpgradingError } from '../core/upgrading.ts';
+import { BusyError, RejectedError, UndecidedError } from '../core/rejection.ts';
 import type { CodeRunner } from './code-runner.ts';
 import type { CustomMachineManager } from './custom-machines.ts';
 
@@ -23,7 +22,9 @@ export const createMachineQueries = (
     start(query, { view, waitMaxMs }) {
       const { detail, isTransient } = machines.checkQuery(query) ?? {};
       if (detail !== undefined)
-        throw isTransient ? new UndecidedError(detail) : new UpgradingError(detail);
+        throw isTransient
+          ? new UndecidedError(detail)
+          : new RejectedError({ reason: 'level', detail });
       const { states } = applyLoop.state;
       const record = customState(states).records.get(query.machine);
       if (!isActive(record) || record.version < (query.minVersion ?? 0)) {

@@ -2,12 +2,12 @@ import type { NodeId, RequestResult } from '../../consensus/state/types.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
-import { jobs } from '../../machines/jobs/machine.ts';
 import type { ClaimRequest } from '../../machines/jobs/operations/worker-operations.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
+import { isServed } from '../core/upgrading.ts';
 import { whenWhole } from '../core/whole-state.ts';
 import { ClaimCapacity } from './claim-capacity.ts';
 import type { CancellableConnection, ClaimHints, ClaimListener } from './claim-connection.ts';
@@ -230,7 +230,7 @@ export class JobDispatcher {
   get #isReadyLeader(): boolean {
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    if (view.role !== 'leader' || applyLoop.state.level < jobs.since) return false;
+    if (view.role !== 'leader' || !isServed(applyLoop.state)) return false;
     return this.#dispatchTerm === view.term || isCurrentLeader(this.#context);
   }
 

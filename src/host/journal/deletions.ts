@@ -1,4 +1,3 @@
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { HiddenEntryRemover, JournalFloor } from '../../formats/deletion.ts';
 import type { BatchTransform } from '../../formats/journal-batch.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
@@ -10,6 +9,7 @@ import {
   getJournalState,
   type JournalSources,
 } from './journal-reader.ts';
+import { recordsExpiry } from './start-levels.ts';
 import { removeTrimmed } from './trimmed-entries.ts';
 
 /* An entry is deleted only if a committed state hides it. Every permission to delete begins here. */
@@ -26,15 +26,11 @@ export const getCommittedFloor = (sources: Pick<JournalSources, 'state' | 'archi
 
 /** Accepts the committed floor that a peer has sent with its snapshot. */
 export function getReceivedFloor(snapshot: ReplicatedState, peerFloor: number): JournalFloor {
+  // The peer may have dropped any of its entries without a record.
+  if (!recordsExpiry(snapshot)) return toFloor(getJournal(snapshot).lastSeq + 1, false);
   const { firstSeq, expiredBefore } = getJournalState(snapshot);
-  return getLocalFloor(snapshot) ?? toFloor(Math.max(firstSeq, expiredBefore, peerFloor));
+  return toFloor(Math.max(firstSeq, expiredBefore, peerFloor));
 }
-
-/** Below feature level 16, the cluster records no expiry, and a server may drop any of its entries. */
-export const getLocalFloor = (state: ReplicatedState): JournalFloor | undefined =>
-  state.level < featureLevels.streamTrims
-    ? toFloor(getJournal(state).lastSeq + 1, false)
-    : undefined;
 
 /** `pace` can slow the batches down. */
 export const createRemover = (journal: JournalState, pace: BatchTransform): HiddenEntryRemover =>

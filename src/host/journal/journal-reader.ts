@@ -1,4 +1,3 @@
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, clipHole, sliceBatch } from '../../formats/journal-batch.ts';
 import { getState } from '../../machines/contract/draft.ts';
@@ -11,6 +10,7 @@ import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Archive, Timers } from '../core/environment.ts';
+import { hasCommittedStart } from './start-levels.ts';
 import { hideTrimmed } from './trimmed-entries.ts';
 
 /** One journal entry, with its data exactly as the client sent it. */
@@ -79,9 +79,9 @@ export const firstUntrimmedSeq = (state: ReplicatedState): number =>
 export function firstRetainedSeq(sources: Pick<JournalSources, 'state' | 'archive'>): number {
   const firstSeq = findLocalStart(sources);
   // Entries that only this server lacks are damage. Older releases dropped some without a record.
-  return sources.state.level < featureLevels.committedJournalStart
-    ? firstSeq
-    : Math.min(firstSeq, findCommittedStart(sources));
+  return hasCommittedStart(sources.state)
+    ? Math.min(firstSeq, findCommittedStart(sources))
+    : firstSeq;
 }
 
 /** Returns the first entry that this server has not dropped, with or without a record. */

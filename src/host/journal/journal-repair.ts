@@ -1,4 +1,3 @@
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { NodeId } from '../../common/types.ts';
 import { limitFloor } from '../../formats/deletion.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
@@ -13,6 +12,7 @@ import {
   getJournalState,
   type JournalSources,
 } from './journal-reader.ts';
+import { hasCommittedStart } from './start-levels.ts';
 import { removeTrimmed } from './trimmed-entries.ts';
 import { waitForReaders } from './wait-for-readers.ts';
 
@@ -93,8 +93,7 @@ export class JournalRepair {
     const unarchived = findJournalGap(sources);
     if (unarchived !== undefined && this.#isActive) await archive.skip(unarchived);
     for (let fromSeq = 1; this.#isActive; ) {
-      if (state.level >= featureLevels.committedJournalStart)
-        await archive.reviveFrom(findCommittedStart(sources));
+      if (hasCommittedStart(state)) await archive.reviveFrom(findCommittedStart(sources));
       const gap = this.#listGaps().find(({ firstSeq }) => firstSeq >= fromSeq);
       if (gap === undefined) return;
       const restoredSeq = await this.#fetch(gap);

@@ -1,11 +1,10 @@
-import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { featureLevels } from '../../common/feature-levels.ts';
-import type { LogIndex } from '../../common/types.ts';
 import { getVoters } from '../../consensus/state/quorum.ts';
 import type { Observer } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { isCurrentLeader } from '../core/leadership.ts';
 import { proposeTick } from '../core/propose-tick.ts';
 import { findCommittedStart, findLocalStart, type JournalSources } from './journal-reader.ts';
+import { hasCommittedStart, recordsExpiry, undecidedLevelMax } from './start-levels.ts';
 
 /** The starts of the other members arrive by gossip, so the leader polls while it needs them. */
 const pollIntervalMs = 200;
@@ -35,14 +34,18 @@ export class JournalStart {
     this.#options = options;
   }
 
-  /** Whether the leader has yet to commit a start. At level 18, reads would fail until it has. */
-  get isUndecided(): boolean {
+  /** The highest feature level that the cluster may enter. Reads would fail above it. */
+  get levelMax(): number {
+    return this.#isUndecided ? undecidedLevelMax : Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether the leader has yet to commit a start. */
+  get #isUndecided(): boolean {
     const committedSeq = findCommittedStart(this.#options.sources);
     return this.#ownStart > 1 && (this.#findLowestPeer()?.seq ?? Infinity) > committedSeq;
   }
 
   start(): void {
-    this.#context.conditions.addSource(() => this.#listConditions());
     this.#unsubscribe = this.#context.requests.onAdvance(() => this.#check());
     this.#check();
   }
@@ -59,19 +62,11 @@ export class JournalStart {
     return seq > findCommittedStart(sources) ? seq : 1;
   }
 
-  /** Until it has applied an entry of its term, a leader may not know the committed floor. */
-  get #isCurrentLeader(): boolean {
-    const view = this.#context.host.view();
-    const appliedIndex = this.#options.sources.state.appliedIndex as LogIndex;
-    return view.role === 'leader' && view.positionAt(appliedIndex).term === view.term;
-  }
-
   #check(): void {
     const { host, timers } = this.#context;
     const { sources, repair } = this.#options;
-    const { level } = sources.state;
     // Below level 16, the start can still rise.
-    const isFinal = level >= featureLevels.streamTrims && host.view().divergence === undefined;
+    const isFinal = recordsExpiry(sources.state) && host.view().divergence === undefined;
     const seq = isFinal ? this.#ownStart : undefined;
     if (seq !== this.#publishedSeq) {
       this.#publishedSeq = seq;
@@ -82,20 +77,22 @@ export class JournalStart {
       this.#cancelTimer = undefined;
       this.#check();
     });
-    if (this.#isCurrentLeader) void this.#commitLowestStart(seq);
+    // Until it has applied an entry of its term, a leader may not know the committed floor.
+    if (isCurrentLeader(this.#context)) void this.#commitLowestStart(seq);
     const committedSeq = findCommittedStart(sources);
-    if (level < featureLevels.committedJournalStart || committedSeq === this.#repairedFrom) return;
+    if (!hasCommittedStart(sources.state) || committedSeq === this.#repairedFrom) return;
     this.#repairedFrom = committedSeq;
     repair();
   }
 
   async #commitLowestStart(ownSeq: number): Promise<void> {
     const { sources, observer } = this.#options;
-    if (this.#isProposing || !this.isUndecided || !this.#haveAllVotersReported()) return;
+    if (this.#isProposing || !this.#isUndecided || !this.#haveAllVotersReported()) return;
     const committedSeq = findCommittedStart(sources);
     const before = Math.min(ownSeq, this.#findLowestPeer()?.seq ?? ownSeq);
     this.#isProposing = true;
-    const isApplied = await proposeTick(this.#context, [{ op: 'journal.expire', before }]);
+    const expiry = { op: 'journal.expire', before } as const;
+    const isApplied = await proposeTick(this.#context, [expiry], { isUpgrade: true });
     this.#isProposing = false;
     if (!isApplied) return;
     observer.journalRepairReported(
@@ -121,16 +118,5 @@ export class JournalStart {
 
   #findLowestPeer() {
     return this.#listPeers().sort((a, b) => a.seq - b.seq)[0];
-  }
-
-  #listConditions(): ConditionReport[] {
-    const { sources } = this.#options;
-    const [ownSeq = 1, peer] = [this.#publishedSeq, this.#findLowestPeer()];
-    if (sources.state.level >= featureLevels.committedJournalStart) return [];
-    if (peer === undefined || peer.seq >= ownSeq) return [];
-    const range = `${Math.max(peer.seq, findCommittedStart(sources))} to ${ownSeq - 1}`;
-    const { id } = this.#context.host.view().identity;
-    const cause = `${id} lacks journal entries ${range}, which ${peer.id} has and the cluster has not removed`;
-    return [{ code: 'journalIncomplete', cause }];
   }
 }

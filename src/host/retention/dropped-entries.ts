@@ -11,7 +11,7 @@ export function listConsumerConditions(
   archive: Archive,
 ): ConditionReport[] {
   if (host.view().role !== 'leader') return [];
-  const { consumers } = listConsumers({ state, archive }, { name: undefined });
+  const consumers = listConsumers(state);
   const names = consumers
     .filter(consumer => isOvertaken(consumer, firstKeptFor({ state, archive }, consumer)))
     .map(({ name }) => name);

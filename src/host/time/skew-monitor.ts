@@ -1,9 +1,7 @@
 import { clockSkewMaxMs, describeClockSkew } from '../../common/clock-skew.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { formatDuration } from '../../common/format-duration.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { HostContext } from '../core/host-context.ts';
-import type { Timekeeper } from './timekeeper.ts';
 
 const sampleIntervalMs = 1000;
 /** Number of samples per peer. A skew is reported only if it has lasted for all of them. */
@@ -16,21 +14,17 @@ type Context = Pick<HostContext, 'host' | 'timers' | 'conditions'>;
 /** Gossips this server's wall clock, and reports `clockSkew` if it is far from the median. */
 export class SkewMonitor {
   readonly #context: Context;
-  readonly #timekeeper: Pick<Timekeeper, 'timestampLagMs'>;
   /** The latest samples of each peer's wall clock minus this server's. */
   #offsetsMs: ReadonlyMap<NodeId, readonly number[]> = new Map();
-  /** The number of consecutive samples at which the leader's timestamps were off its clock. */
-  #laggingCount = 0;
   #cancelTimer: (() => void) | undefined;
 
-  constructor(context: Context, timekeeper: Pick<Timekeeper, 'timestampLagMs'>) {
+  constructor(context: Context) {
     this.#context = context;
-    this.#timekeeper = timekeeper;
   }
 
   start(): void {
     const { host, conditions } = this.#context;
-    conditions.addSource(() => [...this.#checkSkew(), ...this.#checkTimestamps()]);
+    conditions.addSource(() => this.#checkSkew());
     // Every vote must carry the clock, because a leader checks the dates of its first entries too.
     host.dispatch({ type: 'wallClock', wallMs: host.wallNow() });
     this.#scheduleSample();
@@ -59,8 +53,6 @@ export class SkewMonitor {
         return [peer.id, [...earlierMs, peer.wallMs + peer.ageMs - wallMs].slice(-sampleCount)];
       }),
     );
-    const isLagging = Math.abs(this.#timekeeper.timestampLagMs) > clockSkewMaxMs;
-    this.#laggingCount = isLagging ? this.#laggingCount + 1 : 0;
     host.dispatch({ type: 'wallClock', wallMs });
   }
 
@@ -80,20 +72,5 @@ export class SkewMonitor {
     if (reference === undefined || Math.abs(reference.offsetMs) <= clockSkewMaxMs) return [];
     const cause = describeClockSkew(identity.id, -reference.offsetMs, reference.id);
     return [{ code: 'clockSkew', cause }];
-  }
-
-  /** Reports a step that the leader cannot write to the log, as below feature level 9. */
-  #checkTimestamps(): readonly ConditionReport[] {
-    const lagMs = this.#timekeeper.timestampLagMs;
-    if (this.#laggingCount < sampleCount || Math.abs(lagMs) <= clockSkewMaxMs) return [];
-    const { id } = this.#context.host.view().identity;
-    const skew = `${formatDuration(Math.abs(lagMs))} ${lagMs > 0 ? 'behind' : 'ahead of'}`;
-    return [
-      {
-        code: 'clockSkew',
-        cause: `the dates in the log are ${skew} the clock of the leader ${id}`,
-        remedy: 'Transfer the leadership and write once, or raise the feature level to 9.',
-      },
-    ];
   }
 }

@@ -167,29 +167,20 @@ function clearError(draft: Draft, name: string): void {
   draft.set(journalSlot, { ...state, consumerErrors: state.consumerErrors.without(name) });
 }
 
-const listedFields = { ...consumerFields, holder: optional(text({ max: 1024 })) };
 const needsStatus = ({ name = '' }: { readonly name: string | undefined }): Permission =>
   needs.any([needs.lock('read', toConsumerLock(name)), needs.monitor()]);
 
-/** Lists one consumer or all. Only the server knows what it retains, so there is no `execute`. */
-export const consumersQuery = query({
-  input: { name: optional(name) },
-  output: {
-    consumers: list(fields(listedFields)),
-    lastSeq: count(),
-    firstKept: count(),
-  },
-  permission: needsStatus,
-  cost: ({ consumers }: JournalState, { name }) => (name === undefined ? 1 + consumers.size : 1),
-});
-
-/** Like `consumers`, with the entries that wait for each. Releases up to 0.7.0 lack this query. */
+/**
+ * Lists one consumer or all, with the entries that wait for each. Only the server knows what it
+ * retains, so there is no `execute`.
+ */
 export const consumerProgressQuery = query({
-  input: consumersQuery.input,
+  input: { name: optional(name) },
   output: {
     consumers: list(
       fields({
-        ...listedFields,
+        ...consumerFields,
+        holder: optional(text({ max: 1024 })),
         lag: count(),
         overtaken: flag,
         stuck: flag,
@@ -200,7 +191,7 @@ export const consumerProgressQuery = query({
     ),
   },
   permission: needsStatus,
-  cost: consumersQuery.cost,
+  cost: ({ consumers }: JournalState, { name }) => (name === undefined ? 1 + consumers.size : 1),
 });
 
 /**

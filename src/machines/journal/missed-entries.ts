@@ -6,7 +6,7 @@ import { operation, query, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
-import { consumerNameCodec, consumersQuery } from './consumers.ts';
+import { consumerNameCodec, consumerProgressQuery } from './consumers.ts';
 import { missedCodec } from './retention-state.ts';
 import { type JournalState, journalSlot } from './state.ts';
 
@@ -35,7 +35,7 @@ export const acceptLoss = operation({
 export const missedQuery = query({
   input: { name: optional(consumerNameCodec) },
   output: { consumers: list(missedCodec) },
-  permission: consumersQuery.permission,
+  permission: consumerProgressQuery.permission,
   cost: ({ missed }: JournalState) => 1 + missed.size,
   execute: ({ missed }: JournalState, { name }) => ({
     consumers: missed.values().filter(entry => entry.name === (name ?? entry.name)),

@@ -7,7 +7,7 @@ import {
 } from '../../common/errors/arguments.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { loadedConfigurationSchema } from '../../config/configuration-argument.ts';
-import { heldLevelMin, type ServerSettings } from '../../config/environment.ts';
+import type { ServerSettings } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
@@ -60,7 +60,7 @@ const serverOptionsSchema = optionsSchema({
       port: z.int().min(1).max(65_535).optional(),
     }).optional(),
     hasTimes: optionalFlagSchema,
-    featureLevelMax: z.int().min(heldLevelMin).optional(),
+    featureLevelMax: z.int().positive().optional(),
     zone: stringSchema.optional(),
   } satisfies Record<keyof ServerSettings, z.ZodType>).optional(),
   hasTextRecords: optionalFlagSchema,

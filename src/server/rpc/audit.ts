@@ -1,4 +1,6 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import { proposeTick } from '../../host/core/propose-tick.ts';
+import { isServed, whenServed } from '../../host/core/upgrading.ts';
 import { describePrincipal } from '../../machines/auth/caller.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
@@ -31,7 +33,7 @@ export class RequestAuditor {
    */
   record(caller: RpcCaller, request: string, done: (refusal?: Refused) => void): void {
     const { access, applyLoop, host, requests } = this.#context;
-    if (!access.isAttributing) {
+    if (!access.isEnabled) {
       done();
       return;
     }
@@ -46,12 +48,20 @@ export class RequestAuditor {
       return;
     }
     const operations = [{ op: 'auth.record', author, action } as const];
-    const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
-    requests.propose([command], result => {
-      if (result.type !== 'appended') return done(coreRejectionToRefusal(result));
+    const allow = (): void => {
       const record = { key: dedupKey, atMs: host.now() };
       this.#lastRecords = [...this.#lastRecords, record].slice(-requestsMax);
       done();
-    });
+    };
+    // An upgrade can need the removal of a member, so the record follows the action then.
+    if (!isServed(applyLoop.state) && host.view().role === 'leader') {
+      whenServed(this.#context, () => void proposeTick(this.#context, operations));
+      allow();
+      return;
+    }
+    const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+    requests.propose([command], result =>
+      result.type === 'appended' ? allow() : done(coreRejectionToRefusal(result)),
+    );
   }
 }

@@ -4,7 +4,7 @@ import type { Steps } from '../../common/steps.ts';
 import { getIdempotencyMetrics } from '../../host/core/admission.ts';
 import { findLevelHold } from '../../host/core/feature-level.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
-import { describeUpgrade } from '../../host/core/upgrading.ts';
+import { describeUpgradeOutage } from '../../host/core/upgrading.ts';
 import { listBackupFigures } from '../../host/time/backup-age.ts';
 import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runtime/metrics.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
@@ -106,7 +106,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
   const { openChanges, isRecovering, damagedFiles } = context;
   const disk = context.diskStatus();
   const { leader, facts } = host.view().describe(host.now());
-  const upgradeOutage = describeUpgrade(context);
+  const upgradeOutage = describeUpgradeOutage(context);
   const download = context.describeDownload();
   return {
     ...describeBriefly(context),

@@ -6,7 +6,7 @@ import {
   notLeaderRejection as hostNotLeader,
   type ReadRejection,
 } from '../../host/core/rejection.ts';
-import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
+import { checkUpgrade } from '../../host/core/upgrading.ts';
 import type { Refusal } from '../../transport/generated/gossipraft/Refusal.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ServerContext } from '../core/server-context.ts';
@@ -86,10 +86,10 @@ export const admissionToRefusal = (
     transactions: [...rejection.indexes],
   };
 
-/** Rejects writes on the leader until all members have been upgraded from version 0.1. */
+/** Rejects writes on the leader until its state is served. */
 export function refuseIfUpgrading(context: ServerContext): Refused | undefined {
-  const refusal = context.host.view().role === 'leader' ? rejectIfUpgrading(context) : undefined;
-  return refusal && hostRejectionToRefusal(refusal);
+  const refusal = context.host.view().role === 'leader' ? checkUpgrade(context) : undefined;
+  return refusal && createRefusal(admissionReasons[refusal.reason], refusal.detail);
 }
 
 /**

@@ -1,11 +1,10 @@
 import test from 'ava';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { membersMax, votersMax } from '../../../src/common/types.ts';
 import { chooseBootstrapServer } from '../../../src/consensus/membership/join.ts';
 import { applyMemberChanges } from '../../../src/consensus/membership/member-changes.ts';
 import { findMember, isMembershipStable } from '../../../src/consensus/state/quorum.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
-import type { Config, Effect, Fact, MemberChange } from '../../../src/consensus/state/types.ts';
+import type { Config, Effect, MemberChange } from '../../../src/consensus/state/types.ts';
 import {
   applyAll,
   directoryIdFor,
@@ -49,15 +48,12 @@ const withNonVoters = (...ids: readonly string[]): Config => ({
   ],
 });
 
-const ack = (server: Replica, nowMs: number, id: string, fields: Partial<Fact> = {}): Effect[] =>
-  acknowledge(server, nowMs, id, { commandLevel: featureLevels.nonVoters, ...fields });
-
-/** Returns n0 as an established leader whose cluster is at the feature level `level`. */
-function createLeader(config = threeServers, level = featureLevels.nonVoters): Replica {
-  const server = replica({ config, commandLevel: featureLevels.nonVoters });
+/** Returns n0 as an established leader. */
+function createLeader(config = threeServers): Replica {
+  const server = replica({ config });
   makeLeader(server, 1000);
-  for (const id of ['n1', 'n2']) ack(server, 1010, id);
-  applyAll(server, 1020, level);
+  for (const id of ['n1', 'n2']) acknowledge(server, 1010, id);
+  applyAll(server, 1020);
   return server;
 }
 
@@ -71,23 +67,22 @@ const awaitedIds = (server: Replica): string[] =>
 
 test('a non-voter that has caught up is not promoted until the operator asks for it', t => {
   const server = createLeader(withNonVoters('n3'));
-  ack(server, 1100, 'n3');
+  acknowledge(server, 1100, 'n3');
   t.deepEqual(voterIds(server), names(0, 3));
   t.true(server.config !== undefined && isMembershipStable(server.config));
   change(server, 1110, setVoter('n3', true));
-  ack(server, 1120, 'n1');
+  acknowledge(server, 1120, 'n1');
   t.deepEqual(voterIds(server), names(0, 4));
 });
 
 test('the acknowledgements of non-voters commit nothing', t => {
   const server = replica({
     config: withNonVoters('n3', 'n4'),
-    commandLevel: featureLevels.nonVoters,
   });
   makeLeader(server, 1000);
-  for (const id of ['n3', 'n4']) ack(server, 5000, id);
+  for (const id of ['n3', 'n4']) acknowledge(server, 5000, id);
   t.like(server.commit, { index: 0 });
-  ack(server, 5010, 'n1');
+  acknowledge(server, 5010, 'n1');
   t.like(server.commit, { index: 1 });
 });
 
@@ -101,11 +96,11 @@ test('the leader demotes one voter per configuration, each once a majority has t
   const server = createLeader();
   change(server, 1100, setVoter('n1', false), setVoter('n2', false));
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
-  ack(server, 1110, 'n1');
+  acknowledge(server, 1110, 'n1');
   t.deepEqual(voterIds(server), ['n0', 'n1'], 'n2 has not responded, so it goes first');
-  ack(server, 1120, 'n2');
+  acknowledge(server, 1120, 'n2');
   t.deepEqual(voterIds(server), ['n0', 'n1'], 'n2 no longer counts');
-  ack(server, 1130, 'n1');
+  acknowledge(server, 1130, 'n1');
   t.deepEqual(voterIds(server), ['n0']);
   t.is(server.config?.members.length, 3);
 });
@@ -113,10 +108,10 @@ test('the leader demotes one voter per configuration, each once a majority has t
 test('a leader that is to be demoted transfers leadership to a server that keeps its vote', t => {
   const server = createLeader();
   change(server, 1100, setVoter('n0', false), setVoter('n1', false));
-  for (const nowMs of [1110, 1120]) ack(server, nowMs, 'n2');
+  for (const nowMs of [1110, 1120]) acknowledge(server, nowMs, 'n2');
   t.deepEqual(voterIds(server), ['n0', 'n2']);
   for (const peer of server.peers.values()) peer.confirmedAt = 1120 as never;
-  ack(server, 1130, 'n2');
+  acknowledge(server, 1130, 'n2');
   t.deepEqual(voterIds(server), ['n0', 'n2'], 'the leader keeps its own vote');
   t.is(server.leadership?.transfer?.to, nodeId('n2'));
 });
@@ -124,46 +119,46 @@ test('a leader that is to be demoted transfers leadership to a server that keeps
 test('a demotion waits for a promotion, but not for a non-voter that has yet to start', t => {
   const server = createLeader(withNonVoters('n3'));
   change(server, 1100, ...addNonVoters(['n4']), setVoter('n3', true), setVoter('n2', false));
-  ack(server, 1110, 'n1');
+  acknowledge(server, 1110, 'n1');
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
-  ack(server, 1120, 'n3');
+  acknowledge(server, 1120, 'n3');
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2', 'n3']);
-  for (const id of ['n1', 'n3']) ack(server, 1130, id);
+  for (const id of ['n1', 'n3']) acknowledge(server, 1130, id);
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n3']);
 });
 
 test('live non-voters do not make up for a lost majority of the remaining voters', t => {
   const server = createLeader(withNonVoters('n3', 'n4'));
-  for (const id of ['n1', 'n3', 'n4']) ack(server, 2500, id);
+  for (const id of ['n1', 'n3', 'n4']) acknowledge(server, 2500, id);
   t.regex(getProblem(change(server, 2510, setVoter('n1', false))), /no majority.*voters: n0, n2;/);
 });
 
 test('non-voters that are down do not block a membership change', t => {
   const server = createLeader(withNonVoters(...names(3, 5)));
   change(server, 1100, remove('n2'));
-  t.deepEqual(firstResponse(ack(server, 1110, 'n1')), { type: 'membersAccepted' });
+  t.deepEqual(firstResponse(acknowledge(server, 1110, 'n1')), { type: 'membersAccepted' });
 });
 
 test('45 non-voters join in one configuration and leave in one', t => {
   const server = createLeader();
   const ids = names(3, 45);
   change(server, 1100, ...addNonVoters(ids));
-  ack(server, 1110, 'n1');
+  acknowledge(server, 1110, 'n1');
   const version = server.config?.id.version ?? 0;
-  for (const id of ids) ack(server, 1120, id, freshFact(id));
+  for (const id of ids) acknowledge(server, 1120, id, freshFact(id));
   t.deepEqual(awaitedIds(server), []);
   t.is(server.config?.id.version, version + 1);
-  ack(server, 1130, 'n1');
+  acknowledge(server, 1130, 'n1');
   change(server, 1140, ...ids.map(remove));
-  ack(server, 1150, 'n1');
+  acknowledge(server, 1150, 'n1');
   t.is(server.config?.members.length, 3);
 });
 
 test('a non-voter waits only briefly for another one that does not start', t => {
   const server = createLeader();
   change(server, 1100, ...addNonVoters(['n3', 'n4']));
-  ack(server, 1110, 'n1');
-  ack(server, 1120, 'n3', freshFact('n3'));
+  acknowledge(server, 1110, 'n1');
+  acknowledge(server, 1120, 'n3', freshFact('n3'));
   t.deepEqual(awaitedIds(server), ['n3', 'n4']);
   stepAt(server, 1320, { type: 'tick' });
   t.deepEqual(awaitedIds(server), ['n4']);
@@ -172,34 +167,16 @@ test('a non-voter waits only briefly for another one that does not start', t => 
 test('a non-voter whose directory is replaced stays a non-voter', t => {
   const server = createLeader(withNonVoters('n3'));
   change(server, 1100, { type: 'replace', id: nodeId('n3'), directoryId: directoryIdFor('n3') });
-  ack(server, 1110, 'n1');
+  acknowledge(server, 1110, 'n1');
   const directoryId = directoryIdFor('new');
-  ack(server, 1120, 'n3', { ...freshFact('n3'), directoryId });
-  ack(server, 1130, 'n1');
-  ack(server, 1140, 'n3', { directoryId });
+  acknowledge(server, 1120, 'n3', { ...freshFact('n3'), directoryId });
+  acknowledge(server, 1130, 'n1');
+  acknowledge(server, 1140, 'n3', { directoryId });
   t.like(findMember(server.config, nodeId('n3')), {
     directoryId,
     isVoter: false,
     staysNonVoter: true,
   });
-});
-
-test('below feature level 8, a request for a non-voter is refused and names the server to upgrade', t => {
-  const server = createLeader(threeServers, 3);
-  ack(server, 1050, 'n2', { commandLevel: 3 });
-  t.regex(getProblem(change(server, 1100, setVoter('n1', false))), /level 3: upgrade n2, which/);
-  t.regex(getProblem(change(server, 1110, ...addNonVoters(['n3']))), /upgrade n2/);
-  t.deepEqual(server.config?.members, threeServers.members);
-});
-
-test('a cluster that bootstrapped with non-voters admits no older server, even before its level rises', t => {
-  const server = createLeader(withNonVoters('n3'), 1);
-  change(server, 1100, put('n4'));
-  ack(server, 1110, 'n1');
-  ack(server, 1120, 'n4', { ...freshFact('n4'), commandLevel: featureLevels.nonVoters - 1 });
-  t.deepEqual(awaitedIds(server), ['n4']);
-  ack(server, 1130, 'n4', freshFact('n4'));
-  t.deepEqual(awaitedIds(server), []);
 });
 
 test('a member list needs a voter, and has at most 31 voters and 255 members', t => {

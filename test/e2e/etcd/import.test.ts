@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { connect, keyRange } from '../../../src/sdk/client.ts';
 import { createCliRunner } from '../../fixtures/cli-runner.ts';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
@@ -148,26 +147,26 @@ importTest(
 );
 
 importTest(
-  'below feature level 12, import etcd renumbers the keys, but keeps the order of locks',
+  'without a grant on all keys, import etcd renumbers the keys, but keeps the order of locks',
   async t => {
     const lockKeys = ['app/lock/4d', `app/lock/${BigInt(leaseId).toString(16)}`] as const;
     await put(lockKeys[0], '', '77');
     await put(lockKeys[1], '', leaseId);
-    const held = await TestCluster.create(t, { count: 1 });
-    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.etcdImport - 1);
-    held.startServer('n0');
-    delete process.env['GOSSIP_RAFT_FEATURE_LEVEL'];
-    const { code, text } = await createCliRunner(() => held).run(
-      'import',
-      'etcd',
-      endpoint,
-      '--prefix',
-      'app/',
-    );
+    const secured = await TestCluster.start(t, { count: 1, security: 'require' });
+    const { run } = createCliRunner(() => secured);
+    const [admin, tokenFile] = [secured.security.tokenFile, join(secured.folder, 'app.token')];
+    await run('role', 'put', 'app', 'keys:read:app/', 'keys:write:app/', '--token-file', admin);
+    await run('user', 'add', 'app', 'app', '--token-file', admin);
+    await run('token', 'create', 'app', '--out', tokenFile, '--token-file', admin);
+    const flags = ['--prefix', 'app/', '--token-file', tokenFile];
+    const { code, text } = await run('import', 'etcd', endpoint, ...flags);
     t.is(code, 0, text);
-    t.regex(text, /the keys get new revisions.*below feature level 12/);
+    t.regex(text, /the keys get new revisions.*lacks keys:write on all keys/);
     t.regex(text, /verified 5 keys .* without their revisions/);
-    const client = connect({ config: join(held.folder, 'client.json') });
+    const client = connect({
+      config: join(secured.folder, 'client.json'),
+      token: secured.security.adminToken,
+    });
     t.teardown(() => client.close());
     const query = keyRange({
       start: encodeUtf8('app/lock/'),

@@ -123,15 +123,3 @@ testUnless(missingNamespaces())(
     );
   },
 );
-
-test.serial('a rule says that the limits outrank it while the feature level is held', async t => {
-  const cluster = await TestCluster.create(t, { count: 1, retention: { entriesMaxHours: 168 } });
-  cluster.startServer('n0', [
-    "--import=data:text/javascript,process.env.GOSSIP_RAFT_FEATURE_LEVEL='16'",
-  ]);
-  cluster.startGateway();
-  await cluster.waitForHealth('GREEN');
-  const { print } = connect(t, cluster);
-  t.regex(await print('retention set orders/ 3650d'), /warning: until .* level 17, .*MaxHours/);
-  t.regex(await print('retention set orders/ 3650d --max-size 1G'), /level 17/);
-});

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
+import { featureLevels, servedLevelMin } from '../../../src/common/feature-levels.ts';
 import { view } from '../../../src/consensus/index.ts';
 import type { MonotonicMs } from '../../../src/consensus/state/types.ts';
 import { checkAdmission, getIdempotencyMetrics } from '../../../src/host/core/admission.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
-import { jobs } from '../../../src/machines/jobs/machine.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   applyEntry,
@@ -13,6 +13,7 @@ import {
 import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { transactCommand, txn } from '../../fixtures/commands.ts';
 
 const minute = 60_000;
 /** Size of an idempotency record that holds the result of an empty transaction. */
@@ -33,6 +34,7 @@ export const admissionCases: readonly Case[] = [
       const server = replica();
       const limits = { retentionMinMs: minute, lifetimeMs: 10 * minute, maxBytes: 2 * recordBytes };
       const state = createReplicatedState({ ...stateLimits, idempotency: limits });
+      state.level = servedLevelMin;
       let nowMs = 1000;
       const host = { view: () => view(server), now: () => nowMs as MonotonicMs };
       const context = { host, applyLoop: { state } } as unknown as HostContext;
@@ -71,31 +73,26 @@ export const admissionCases: readonly Case[] = [
     },
   },
   {
-    title:
-      'commands that need a higher feature level are retryable while the level is being raised, and rejected while a member runs an older release',
+    title: 'a transaction above the feature level is refused alone, for good only if a member lags',
     run: () => {
-      const state = createReplicatedState();
+      const state = { ...createReplicatedState(), level: featureLevels.backupKinds - 1 };
       let outdated: readonly string[] = ['n2'];
       const host = {
         now: () => 0,
         view: () => ({ role: 'leader', membersBelow: () => outdated, stamp: () => undefined }),
       };
       const context = { host, applyLoop: { state } } as unknown as HostContext;
-      const release = { type: 'release', id: 'j-1', token: 1 } as const;
-      const success = [{ op: 'jobs.settle', words: [release] } as const];
-      const items = [
-        { sequence: 1, idempotency: undefined, transaction: { ...transaction, success } },
-      ];
-      const command: Transact = { type: 'transact', session: 1, ackedBelow: 1, items };
-      assert.equal(checkAdmission(context, [command])?.reason, 'level');
-      assert.match(
-        checkAdmission(context, [command])?.detail ?? '',
-        /members do not support feature level.*: n2$/,
+      const record = { op: 'auth.recordBackupKind', kind: 'follow', maxAgeMs: undefined } as const;
+      const commands = [txn(), txn(record)].map(
+        (item, sequence) => transactCommand({ session: 1, sequence }, item) as Transact,
       );
+      const { reason, indexes, detail = '' } = checkAdmission(context, commands) ?? {};
+      assert.deepEqual([reason, indexes], ['level', [1]]);
+      assert.match(detail, /members do not support feature level.*: n2$/);
       outdated = [];
-      assert.equal(checkAdmission(context, [command])?.reason, 'raising');
-      state.level = jobs.since;
-      assert.equal(checkAdmission(context, [command]), undefined);
+      assert.equal(checkAdmission(context, commands)?.reason, 'raising');
+      state.level += 1;
+      assert.equal(checkAdmission(context, commands), undefined);
     },
   },
 ];

@@ -33,7 +33,7 @@ export function stuckFollower() {
     checkClock: () => true,
     dispatch: () => undefined,
   };
-  const requests = new PendingRequests(host as never, { after });
+  const requests = new PendingRequests(host as never, { after }, () => true);
   const counters = { refusedReads: 0, boundedReads: 0 };
   const applyLoop = { state: { appliedIndex: 50 } };
   const barrier = new ReadBarrier({

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
 import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
-import { checkAdmission } from '../../../src/host/core/admission.ts';
 import { FeatureLevelManager } from '../../../src/host/core/feature-level.ts';
 import { type Command, decodeCommand } from '../../../src/machines/runtime/command.ts';
-import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { transactCommand, txn } from '../../fixtures/commands.ts';
 
 /**
  * Creates a fake leader that supports feature level 3 in a cluster at level 1, and records its
@@ -27,7 +24,9 @@ function createLeader(levels: Readonly<Record<string, number>>) {
       view: () => ({
         role: world.role,
         term: 2,
+        leader: 'n0',
         commit: world.commit,
+        knownCommitIndex: world.commit.index,
         stamp: () => undefined,
         identity: { commandLevel: 3 },
         membersBelow: (level: number, { isBeginning = false } = {}) =>
@@ -55,7 +54,7 @@ function createLeader(levels: Readonly<Record<string, number>>) {
       },
     },
   };
-  const manager = new FeatureLevelManager(context as never, { isUndecided: false });
+  const manager = new FeatureLevelManager(context as never, { levelMax: Number.POSITIVE_INFINITY });
   manager.start();
   return {
     ...{ context, state, world, raises },
@@ -73,11 +72,6 @@ function createLeader(levels: Readonly<Record<string, number>>) {
     },
   };
 }
-
-const put: Operation = {
-  ...{ op: 'keys.put', key: 'k' as never, value: 'v' as never, type: 'text/plain' },
-  ...{ ttlMs: undefined, lease: undefined, wantsPrevious: false },
-};
 
 export const featureLevelCases: readonly Case[] = [
   {
@@ -154,21 +148,6 @@ export const featureLevelCases: readonly Case[] = [
       advance();
       wait();
       assert.deepEqual(raises, []);
-    },
-  },
-  {
-    title: 'commands above the feature level are rejected, naming the outdated members',
-    run: () => {
-      const { context, state } = createLeader({ n0: 3, n1: 3, n2: 0 });
-      state.level = 0;
-      const commands = [txn(), txn(put), txn()].map((transaction, sequence) =>
-        transactCommand({ session: 1, sequence }, transaction),
-      );
-      const rejection = checkAdmission(context as never, commands as never);
-      assert.deepEqual(rejection?.indexes, [1]);
-      assert.match(rejection?.detail ?? '', /n2$/);
-      state.level = 1;
-      assert.equal(checkAdmission(context as never, commands as never), undefined);
     },
   },
 ];

@@ -3,7 +3,7 @@ import type { Entry } from '../../../src/consensus/state/types.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
 
 test('PendingRequests still notifies a client session’s new subscriber when the previous subscriber unsubscribes a second time', t => {
-  const requests = new PendingRequests({} as never, { after: () => () => undefined });
+  const requests = new PendingRequests({} as never, { after: () => () => undefined }, () => true);
   const notified: string[] = [];
   const subscribe = (name: string) =>
     requests.subscribe(7, { acknowledged: () => notified.push(name), ended: () => undefined });
@@ -20,7 +20,7 @@ test('PendingRequests still notifies a client session’s new subscriber when th
 test('reads that start together share one confirmation, and a later read needs its own', t => {
   const ids: number[] = [];
   const host = { dispatch: ({ id }: { id: number }) => ids.push(id) };
-  const requests = new PendingRequests(host as never, { after: () => () => undefined });
+  const requests = new PendingRequests(host as never, { after: () => () => undefined }, () => true);
   const confirmed: string[] = [];
   const read = (name: string) => requests.confirmLeadership(() => confirmed.push(name));
   requests.confirmTogether(() => ['first', 'second'].forEach(read));

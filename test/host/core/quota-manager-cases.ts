@@ -89,13 +89,9 @@ export const quotaManagerCases: readonly Case[] = [
     },
   },
   {
-    title:
-      'the leader proposes no memory quota during log replay or before the feature level supports quotas',
+    title: 'the leader proposes no memory quota during log replay',
     run: () => {
-      const { state, world, quotaWith } = startLeader();
-      state.level = featureLevels.memoryQuota - 1;
-      assert.equal(quotaWith(900, 900), undefined);
-      state.level = featureLevels.memoryQuota;
+      const { world, quotaWith } = startLeader();
       world.appliedTerm = 1;
       assert.equal(quotaWith(900, 900), undefined);
     },

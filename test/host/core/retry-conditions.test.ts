@@ -33,13 +33,6 @@ test('a filling idempotency table is reported with its largest caller until its 
   t.deepEqual(check(10 * minute), []);
 });
 
-test('a full idempotency table is reported below feature level 9 too', t => {
-  const log = createLog();
-  log.tick([], 1000);
-  fill(key => log.transact(increment, key), 'small');
-  t.like(checkIdempotencyKeys(log.state, log.state.clock.nowMs), [{ code: 'idempotencyFull' }]);
-});
-
 test('the early eviction of SDK records is reported with its caller', t => {
   const { log, bob } = createSharedLog();
   log.run({ type: 'setQuota', quotaBytes: 16 * mebibyte });

@@ -1,18 +1,21 @@
 import assert from 'node:assert/strict';
+import { servedLevelMin } from '../../../src/common/feature-levels.ts';
 import { checkAdmission } from '../../../src/host/core/admission.ts';
-import { ExpiryTicker } from '../../../src/host/expiry.ts';
-import { hasLegacyData, indexLegacyJournal } from '../../../src/host/journal/legacy-journal.ts';
+import { ApplyLoop } from '../../../src/host/core/apply-loop.ts';
+import { startWhenServed } from '../../../src/host/core/background-task.ts';
+import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
+import { Snapshotter } from '../../../src/host/core/snapshotter.ts';
+import { classifyStoredData } from '../../../src/host/core/stored-data.ts';
+import { isServed } from '../../../src/host/core/upgrading.ts';
+import { indexLegacyJournal } from '../../../src/host/journal/legacy-journal.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
-import { defaultJobsMaxBytes } from '../../../src/machines/jobs/state.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
-import { defaultHistoryLimits } from '../../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { StateBuilder } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-  upgradeIfLegacy,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { transactCommand, txn } from '../../fixtures/commands.ts';
@@ -22,6 +25,7 @@ type Entries = OldLog['entries'];
 
 const timers = { yieldToEventLoop: () => Promise.resolve() } as never;
 const openSession = encodeCommand({ type: 'openSession', nonce: 'n' });
+const raise = (level: number) => encodeCommand({ type: 'raiseLevel', level });
 const createEntry = (index: number, payload: Uint8Array | undefined): Entries[number] => ({
   ...{ index, term: 1, wallMs: index },
   kind: payload === undefined ? 'noop' : 'command',
@@ -36,8 +40,10 @@ const createLog = (entries: Entries) => ({
     entries.filter(({ index }) => index >= fromIndex && index <= throughIndex).slice(0, 2),
 });
 
-const isLegacy = (state: ReplicatedState, entries: Entries): Promise<boolean> =>
-  hasLegacyData({ state, log: createLog(entries) as never, timers });
+const classify = (state: ReplicatedState, ...payloads: (Uint8Array | undefined)[]) => {
+  const entries = payloads.map((payload, at) => createEntry(state.appliedIndex + at + 1, payload));
+  return classifyStoredData({ state, log: createLog(entries) as never, timers });
+};
 
 function firstLegacyLog(): OldLog {
   const [log] = loadOldLogs();
@@ -56,99 +62,155 @@ function loadLegacySnapshot(
   return { state, from, rest: entries.slice(from) };
 }
 
-/** Creates a fake leader that records its proposals. `outdated` lists the members still on 0.1. */
-function createLeader(state: ReplicatedState, outdated: readonly string[]) {
-  const proposedPayloads: Uint8Array[] = [];
-  let advance = (): void => undefined;
-  const context = {
-    applyLoop: { state },
-    host: {
-      now: () => 1000,
-      view: () => ({
-        ...{ role: 'leader', term: 99, identity: { commandLevel: 1 } },
-        ...{ membersBelow: () => outdated, stamp: () => undefined },
-      }),
-    },
-    counters: { localReads: 0 },
-    requests: {
-      whenApplied: (_: number, __: number, callback: (isApplied: boolean) => void) =>
-        callback(true),
-      onAdvance: (run: () => void) => {
-        advance = run;
-        return () => undefined;
-      },
-      propose: (payloads: readonly Uint8Array[]) => proposedPayloads.push(...payloads),
-    },
-    timers: { after: () => () => undefined },
-  };
-  return { context: context as never, proposed: proposedPayloads, advance: () => advance() };
+function createOldState(): ReplicatedState {
+  const state = createReplicatedState();
+  applyEntry(state, createEntry(1, raise(servedLevelMin - 1)));
+  applyEntry(state, createEntry(2, openSession));
+  return state;
 }
 
-const local = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
+/** Creates a leader that has applied its whole log, and has not heard from `missingIds`. */
+export function createOldLeader(missingIds: readonly string[], state = createOldState()) {
+  const proposals: unknown[] = [];
+  const view = {
+    ...{ role: 'leader', leader: 'n0', term: 9, commit: { term: 9 } },
+    knownCommitIndex: state.appliedIndex,
+    membersBelow: (_: number, { isBeginning = false } = {}) => (isBeginning ? [] : missingIds),
+    stamp: () => undefined,
+  };
+  const host = {
+    now: () => 1000,
+    wallNow: () => 1000,
+    view: () => view,
+    dispatch: (event: { readonly proposals?: unknown[] }) =>
+      proposals.push(...(event.proposals ?? [])),
+  };
+  const after = () => () => undefined;
+  const requests = new PendingRequests(host as never, { after }, () => isServed(state));
+  const applyLoop = new ApplyLoop(state, {} as never, timers, {
+    applied: () => undefined,
+    advanced: index => requests.advanced(index),
+    failed: assert.ifError,
+  });
+  const context = { applyLoop, host, requests, counters: { localReads: 0 }, timers: { after } };
+  const apply = (payload: Uint8Array): void => {
+    applyEntry(state, createEntry(state.appliedIndex + 1, payload));
+    requests.advanced(state.appliedIndex);
+  };
+  return { context: context as never, view, requests, applyLoop, proposals, apply };
+}
+
+const admit = (context: never) =>
+  checkAdmission(context, [transactCommand({ session: 1, sequence: 1 }, txn())] as never);
+
+async function read(context: never): Promise<string> {
+  const local = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
+  const reply = await new QueryExecutor(context).run('keys.range', keyRange({ limit: 1 }), local);
+  return 'refused' in reply ? reply.refused.reason : 'served';
+}
+
+/** Applies the commands to an empty state, and returns the indexes of the snapshots. */
+async function listSnapshots(...payloads: (Uint8Array | undefined)[]): Promise<number[]> {
+  const [state, indexes] = [createReplicatedState(), [] as number[]];
+  const snapshotter = new Snapshotter({
+    store: { save: async ({ index }) => ({ sizeBytes: indexes.push(index) }) },
+    clock: { monotonicNow: () => 0 } as never,
+    ...{ intervalBytes: 1e9, lastSizeBytes: 0, lastIndex: 0 },
+    onSaved: () => Promise.resolve(),
+    onFailure: assert.ifError,
+    waitForEntry: () => Promise.resolve(),
+  });
+  for (const [at, payload] of payloads.entries()) {
+    const entry = createEntry(at + 1, payload);
+    applyEntry(state, entry);
+    snapshotter.onApplied(state, entry as never);
+    await new Promise(resolve => setImmediate(resolve));
+  }
+  return indexes;
+}
 
 export const upgradingCases: readonly Case[] = [
   {
-    title:
-      'a data directory from release 0.1 is recognized by its snapshot or by the first command after the snapshot',
+    title: 'stored data is old unless its snapshot or its log reaches the served level',
     run: async () => {
       const log = firstLegacyLog();
-      assert.equal(await isLegacy(loadLegacySnapshot(log).state, []), true);
-      assert.equal(await isLegacy(createReplicatedState(), log.entries), true);
-      const noops = [1, 2, 3, 4, 5].map(index => createEntry(index, undefined));
       const legacyPayload = log.entries.find(({ kind }) => kind === 'command')?.payload;
-      assert.equal(
-        await isLegacy(createReplicatedState(), [...noops, createEntry(6, legacyPayload)]),
-        true,
-      );
-      assert.equal(await isLegacy(createReplicatedState(), noops), false);
-      assert.equal(
-        await isLegacy(createReplicatedState(), [...noops, createEntry(6, openSession)]),
-        false,
-      );
-      const state = createReplicatedState();
-      applyEntry(state, createEntry(1, openSession));
-      assert.equal(await isLegacy(state, [createEntry(2, undefined)]), false);
+      const empty = createReplicatedState();
+      assert.equal(await classify(empty, undefined, undefined, undefined), 'none');
+      assert.equal(await classify(loadLegacySnapshot(log).state), 'old');
+      assert.equal(await classify(empty, undefined, undefined, legacyPayload), 'old');
+      assert.equal(await classify(empty, raise(servedLevelMin - 1), openSession), 'old');
+      assert.equal(await classify(createOldState()), 'old');
+      assert.equal(await classify(createOldState(), openSession, raise(servedLevelMin)), 'served');
+      assert.equal(await classify({ ...empty, level: servedLevelMin }), 'served');
     },
   },
   {
-    title:
-      'until all members are upgraded, reads and writes fail with an error that lists the outdated members',
+    title: 'old data is neither read nor written, and the refusal names the missing members',
     run: async () => {
-      const { state } = loadLegacySnapshot(firstLegacyLog());
-      const { context } = createLeader(state, ['n1', 'n2']);
-      const command = transactCommand({ session: 1, sequence: 1 }, txn());
-      const rejection = checkAdmission(context, [command] as never);
-      assert.deepEqual(rejection?.indexes, [0]);
-      assert.match(rejection?.detail ?? '', /n1, n2/);
-      const query = keyRange({ limit: 1 });
-      const { answer } = await new QueryExecutor(context as never).run('keys.range', query, local);
-      assert.equal(answer, undefined);
-      upgradeIfLegacy(state);
-      assert.equal(checkAdmission(context, [command] as never), undefined);
-      const resultAfterUpgrade = await new QueryExecutor(context as never).run(
-        'keys.range',
-        query,
-        local,
-      );
-      assert.ok(resultAfterUpgrade.answer);
+      for (const state of [createOldState(), loadLegacySnapshot(firstLegacyLog()).state]) {
+        const { context, apply } = createOldLeader(['n1', 'n2'], state);
+        const { reason, indexes, detail = '' } = admit(context) ?? {};
+        assert.deepEqual([reason, indexes, await read(context)], ['level', [0], 'level']);
+        assert.match(detail, /n1, n2 .*member remove/);
+        apply(raise(servedLevelMin));
+        assert.deepEqual([admit(context), await read(context)], [undefined, 'served']);
+      }
     },
   },
   {
-    title: 'the leader proposes no expiry commands until state from release 0.1 is upgraded',
+    title: 'refusals below the served level are transient while the log may still raise it',
+    run: async () => {
+      const [replaying, elected] = [createOldLeader(['n2']), createOldLeader(['n2'])];
+      replaying.view.knownCommitIndex += 1;
+      elected.view.term += 1;
+      for (const { context } of [replaying, elected, createOldLeader([])])
+        assert.deepEqual([admit(context)?.reason, await read(context)], ['raising', 'tooStale']);
+    },
+  },
+  {
+    title: 'a new cluster serves reads at once, and its writes wait for no founder',
+    run: async () => {
+      const { context } = createOldLeader(['n2'], createReplicatedState());
+      assert.deepEqual([admit(context)?.reason, await read(context)], ['raising', 'served']);
+    },
+  },
+  {
+    title: 'below the served level, the leader proposes only the commands of the upgrade',
     run: () => {
-      const { state } = loadLegacySnapshot(firstLegacyLog());
-      const { context, proposed: proposedPayloads, advance } = createLeader(state, []);
-      const settings = {
-        idempotencyMaxBytes: 1,
-        history: defaultHistoryLimits,
-        jobsMaxBytes: defaultJobsMaxBytes,
-      };
-      new ExpiryTicker(context, settings).start();
-      advance();
-      assert.equal(proposedPayloads.length, 0);
-      upgradeIfLegacy(state);
-      advance();
-      assert.equal(proposedPayloads.length, 1);
+      const { requests, proposals, apply } = createOldLeader([]);
+      const results: string[] = [];
+      requests.propose([openSession, openSession], ({ type }) => results.push(type));
+      assert.deepEqual([results, proposals], [['refused', 'refused'], []]);
+      requests.propose([raise(servedLevelMin)], () => undefined, { isUpgrade: true });
+      apply(raise(servedLevelMin));
+      requests.propose([openSession], () => undefined);
+      assert.equal(proposals.length, 2);
+    },
+  },
+  {
+    title: "the leader's duties start once, when an entry or a snapshot brings the served level",
+    run: () => {
+      for (const isDownload of [false, true]) {
+        const { context, applyLoop, apply } = createOldLeader([]);
+        let startCount = 0;
+        startWhenServed(context, [{ start: () => startCount++, stop: () => undefined }]).start();
+        apply(openSession);
+        assert.equal(startCount, 0);
+        if (isDownload) applyLoop.replace({ ...createOldState(), level: servedLevelMin });
+        else apply(raise(servedLevelMin));
+        assert.equal(startCount, 1);
+        apply(openSession);
+        assert.equal(startCount, 1);
+      }
+    },
+  },
+  {
+    title: 'a snapshot follows the upgrade of old data, but not the start of a new cluster',
+    run: async () => {
+      const served = [raise(servedLevelMin), openSession];
+      assert.deepEqual(await listSnapshots(raise(9), openSession, ...served), [3]);
+      assert.deepEqual(await listSnapshots(undefined, ...served), []);
     },
   },
   {

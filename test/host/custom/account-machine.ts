@@ -6,11 +6,7 @@ import { Leader } from './leader-harness.ts';
 
 export type Account = { total: number; text?: string };
 
-export function start(
-  fields: Partial<MachineDefinition> = {},
-  level?: number,
-  channel?: CodeChannel,
-) {
+export function start(fields: Partial<MachineDefinition> = {}, channel?: CodeChannel) {
   const counter = { runs: 0 };
   const commands = {
     add(state: Account, amount: number) {
@@ -22,7 +18,7 @@ export function start(
     ...fields.commands,
   };
   const definition = define({ initial: { total: 0 }, ...fields, commands });
-  const leader = new Leader(definition, level, channel);
+  const leader = new Leader(definition, channel);
   leader.send({ success: [putKey('word', 'text')] });
   leader.commit();
   return { leader, definition, counter, getResults: () => leader.results.slice(1) };

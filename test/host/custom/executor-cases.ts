@@ -12,7 +12,6 @@ import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { call } from '../../machines/custom/machine-log.ts';
 import { type Account, add, start } from './account-machine.ts';
 import { isolationCases } from './isolation-cases.ts';
-import { limitPreviewCases } from './limit-preview-cases.ts';
 import { versionCases } from './version-cases.ts';
 
 /** The increment of a word aborts the transaction after its call has succeeded. */
@@ -305,5 +304,4 @@ export const executorCases: readonly Case[] = [
   ...limitCases,
   ...versionCases,
   ...isolationCases,
-  ...limitPreviewCases,
 ];

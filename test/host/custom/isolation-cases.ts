@@ -18,7 +18,7 @@ async function startIsolated(fields: Partial<MachineDefinition> = {}) {
   };
   const commands = { crash, ...fields.commands };
   const queries = { crash, total: ({ total }: Account) => total };
-  const started = start({ ...fields, commands, queries }, undefined, channel);
+  const started = start({ ...fields, commands, queries }, channel);
   const { leader } = started;
   channel.definitions = [started.definition];
   leader.send(add(1));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { type CallKey, formatCallKey } from '../../../src/common/call-key.ts';
 import type { ClusterEvent } from '../../../src/common/events/cluster-event.ts';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { servedLevelMin } from '../../../src/common/feature-levels.ts';
 import type { Entry, RequestResult } from '../../../src/consensus/state/types.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
@@ -60,15 +60,11 @@ export class Leader {
   #timers = new Set<{ atMs: number; run: () => void }>();
   #sequence = 0;
 
-  constructor(
-    definition: MachineDefinition,
-    level = featureLevels.customEffects,
-    channel?: CodeChannel,
-  ) {
+  constructor(definition: MachineDefinition, channel?: CodeChannel) {
     this.limits = { callMs: 10_000, migrationMs: 10_000, runWithin, channel };
     this.log = new MachineLog(undefined, { isActive: false });
-    if (level < featureLevels.customEffects) this.follower.state.definitions = [definition];
-    for (const log of [this.log, this.follower]) log.run({ type: 'raiseLevel', level });
+    for (const log of [this.log, this.follower])
+      log.run({ type: 'raiseLevel', level: servedLevelMin });
     this.restart(definition);
     this.advance(300);
   }
@@ -219,7 +215,7 @@ export class Leader {
     };
     const now = () => this.nowMs;
     const host = { view, dispatch, now, wallNow: () => 5000 };
-    const requests = new PendingRequests(host as never, { after });
+    const requests = new PendingRequests(host as never, { after }, () => true);
     const yieldToEventLoop = async (): Promise<void> => {
       await Promise.resolve();
       this.turnCount += 1;

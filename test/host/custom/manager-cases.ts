@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { ClusterEvent } from '../../../src/common/events/cluster-event.ts';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { featureLevels, servedLevelMin } from '../../../src/common/feature-levels.ts';
 import type { Event } from '../../../src/consensus/state/types.ts';
 import { checkAdmission } from '../../../src/host/core/admission.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
@@ -24,6 +24,14 @@ const brokenV2 = withMigration(() => assert.fail('broken'));
 
 type Server = { readonly log: MachineLog; manager?: CustomMachineManager; poll?: () => void };
 
+/** Applies a call as an old entry without effects, so that these cases need no executor. */
+function replay(log: MachineLog, operation: Operation): string | undefined {
+  log.state.level = featureLevels.customEffects - 1;
+  const result = log.attempt(operation);
+  log.state.level = servedLevelMin;
+  return result;
+}
+
 /** Three servers whose gossip arrives at once. n0 leads, and its proposals commit immediately. */
 class Cluster {
   readonly events: (ClusterEvent & { readonly at: number })[] = [];
@@ -35,6 +43,7 @@ class Cluster {
 
   constructor(...definitions: (MachineDefinition | undefined)[]) {
     this.servers = definitions.map(() => ({ log: new MachineLog(undefined, { isActive: false }) }));
+    for (const { log } of this.servers) log.run({ type: 'raiseLevel', level: servedLevelMin });
     for (const [n, definition] of definitions.entries()) this.restart(n, definition);
   }
 
@@ -82,7 +91,7 @@ class Cluster {
       transactCommand({ session: log.session, sequence: 1 }, txn(item)),
     );
     const rejection = checkAdmission(context, commands as never);
-    if (rejection === undefined) return this.servers.map(({ log }) => log.attempt(operation))[0];
+    if (rejection === undefined) return this.servers.map(({ log }) => replay(log, operation))[0];
     assert.deepEqual(rejection.indexes, [1]);
     return `${rejection.reason}: ${rejection.detail}`;
   }
@@ -169,7 +178,7 @@ export const managerCases: readonly Case[] = [
       cluster.advance();
       assert.equal(cluster.send(call('add')), '2');
       for (const operation of [call('extra'), call('add', undefined, 2)]) {
-        assert.match(cluster.send(operation) ?? '', /^level: version 2 .*: n2 does not have it$/);
+        assert.match(cluster.send(operation) ?? '', /^level: version 2 .* n2 does not have it$/);
       }
       cluster.restart(2, v2);
       cluster.advance();
@@ -226,26 +235,9 @@ export const managerCases: readonly Case[] = [
     },
   },
   {
-    title: 'commands resume after a migration passes its trials but fails in the log',
+    title: 'one follower tries a faulty migration, once all members have it',
     run: () => {
       const cluster = startWithOneCall();
-      for (const n of [0, 1, 2]) {
-        let runs = 0;
-        cluster.restart(
-          n,
-          withMigration(state => (runs++ === 0 ? state : assert.fail())),
-        );
-      }
-      cluster.advance();
-      assert.deepEqual([cluster.version, cluster.send(call('add'))], [1, '2']);
-    },
-  },
-  {
-    title: 'from feature level 10, one follower tries a faulty migration, once all members have it',
-    run: () => {
-      const cluster = startWithOneCall();
-      for (const { log } of cluster.servers)
-        log.run({ type: 'raiseLevel', level: featureLevels.customEffects });
       const listTrials = () =>
         cluster.events
           .filter(({ type }) => /^migration/.test(type))
@@ -264,7 +256,7 @@ export const managerCases: readonly Case[] = [
     },
   },
   {
-    title: 'divergence is reported once, even if the command failed only on the leader',
+    title: 'divergence is reported once',
     run: () => {
       const cluster = startWithOneCall();
       cluster.advance(2000);
@@ -273,7 +265,7 @@ export const managerCases: readonly Case[] = [
       assert.equal(cluster.leader.log.state.appliedIndex, appliedIndex, 'an idle leader is quiet');
       const count = () => cluster.servers.map(({ manager }) => manager?.divergedCount);
       assert.deepEqual(count(), [0, 0, 0]);
-      cluster.restart(0, { ...v1, commands: { add: () => assert.fail() } });
+      cluster.restart(0, { ...v1, commands: { add: (state: Counter) => --state.count } });
       cluster.send(call('add'));
       cluster.advance(3000);
       assert.deepEqual(count(), [1, 1, 1]);
@@ -284,9 +276,10 @@ export const managerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a server halts if its state has a machine that it has not loaded',
+    title: 'a server halts if an old state has a machine that it has not loaded',
     run: () => {
       const cluster = startWithOneCall();
+      for (const { log } of cluster.servers) log.state.level = featureLevels.customEffects - 1;
       cluster.restart(2, undefined);
       assert.match(
         cluster.halts.join(),

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
 import { customState } from '../../../src/machines/custom/state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { activate, call, define } from '../../machines/custom/machine-log.ts';
+import { call, define } from '../../machines/custom/machine-log.ts';
 import { type Account, add, start } from './account-machine.ts';
 import type { Leader } from './leader-harness.ts';
 
@@ -17,20 +16,6 @@ const countStaged = ({ log }: Leader): number => customState(log.state.states).s
 const randomText = (): string => `${Math.random()}😀`.repeat(60_000);
 
 export const versionCases: readonly Case[] = [
-  {
-    title: 'a call that was logged while the level was being raised runs on the leader',
-    run: () => {
-      const { leader, counter, getResults } = start({}, featureLevels.customEffects - 1);
-      leader.send(add(1));
-      leader.append({ type: 'raiseLevel', level: featureLevels.customEffects });
-      leader.send(add(2));
-      leader.append({ type: 'tick', idempotencyMaxBytes: undefined, operations: [activate(2, 1)] });
-      const { snapshotCount } = leader;
-      leader.commit();
-      assert.deepEqual([getResults(), counter.runs], [['1', '3'], 3]);
-      assert.equal(leader.snapshotCount, snapshotCount + 1);
-    },
-  },
   {
     title: 'a snapshot keeps the stamp on which the next effect depends',
     run: () => {

@@ -25,7 +25,7 @@ export const jobDispatcherCases: readonly Case[] = [
       complete('a');
       commit();
       wait(5);
-      assert.deepEqual({ rounds, responses }, { rounds: [2], responses: ['a: 1', 'b: 2'] });
+      assert.deepEqual({ rounds, responses }, { rounds: [1], responses: ['a: 1', 'b: 2'] });
     },
   },
   {
@@ -46,22 +46,21 @@ export const jobDispatcherCases: readonly Case[] = [
       commit();
       add('2');
       commit();
-      assert.deepEqual({ rounds, responses }, { rounds: [1, 2], responses: ['a: 1', 'b: 2'] });
+      assert.deepEqual({ rounds, responses }, { rounds: [1, 1], responses: ['a: 1', 'b: 2'] });
     },
   },
   {
-    title:
-      'idle workers cause no log writes, and a new job is added and claimed in the same log batch',
+    title: 'idle workers cause no log writes, and a new job is added and claimed in the same entry',
     run: () => {
       const { open, add, commit, log, responses } = createLeader();
       const connection = open();
       for (const id of ['a', 'b', 'c']) connection.claim(claimRequest(id));
       assert.equal(log.length, 2);
       add('1');
-      assert.equal(log.length, 4);
+      assert.equal(log.length, 3);
       commit();
       assert.deepEqual(responses, ['a: 1']);
-      assert.equal(log.length, 4);
+      assert.equal(log.length, 3);
     },
   },
   {

@@ -1,3 +1,4 @@
+import { servedLevelMin } from '../../../src/common/feature-levels.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import type { DispatcherConnection } from '../../../src/host/jobs/claim-connection.ts';
 import { JobDispatcher } from '../../../src/host/jobs/dispatcher.ts';
@@ -20,7 +21,7 @@ import { addJobOperation, transactCommand, txn } from '../../fixtures/commands.t
 type Entry = { readonly term: number; readonly payload: Uint8Array };
 
 /** Creates a fake leader that commits on demand and records the responses sent to workers. */
-export function createLeader(level = 2) {
+export function createLeader() {
   const state = createReplicatedState();
   const world = { term: 1, role: 'leader', isBusy: false, isDiskLow: false };
   const log: Entry[] = [];
@@ -93,7 +94,7 @@ export function createLeader(level = 2) {
     }
   };
   append({ type: 'openSession', nonce: '' });
-  append({ type: 'raiseLevel', level });
+  append({ type: 'raiseLevel', level: servedLevelMin });
   commit();
   const transaction = (...operations: Operation[]): Command => {
     sequence += 1;

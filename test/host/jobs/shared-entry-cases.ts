@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { NewJob } from '../../../src/machines/jobs/add.ts';
 import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
@@ -13,8 +12,8 @@ import { claimRequest, createLeader } from './fake-leader.ts';
 const [job] = (addJobOperation('1') as { readonly jobs: readonly NewJob[] }).jobs as [NewJob];
 
 /** A leader with these jobs, the first of which the request `0` holds. */
-function startWorker(level: number, ...payloads: string[]) {
-  const leader = createLeader(level);
+function startWorker(...payloads: string[]) {
+  const leader = createLeader();
   const connection = leader.open();
   leader.add(...payloads);
   connection.claim(claimRequest('0'));
@@ -33,38 +32,33 @@ function startWorker(level: number, ...payloads: string[]) {
 
 /** `rounds` has one element for each replication round: its number of entries. */
 export const sharedEntryCases: readonly Case[] = [
-  ...[
-    { level: featureLevels.claimsInEntry, entries: 1 },
-    { level: featureLevels.claimsInEntry - 1, entries: 2 },
-  ].flatMap(({ level, entries }) => [
-    {
-      title: `at level ${level}, a result and the next claim take ${entries} entries, one round and no timer`,
-      run: () => {
-        const leader = startWorker(level, '1', '2', '3');
-        for (const step of [1, 2, 3]) {
-          leader.settleAndClaim(step);
-          leader.commit();
-        }
-        assert.deepEqual(leader.responses, ['0: 1', '1: 2', '2: 3', '3: nothing']);
-        assert.deepEqual(leader.rounds, [entries, entries, 1]);
-        assert.equal(leader.timerCount(), 0);
-      },
+  {
+    title: 'a result and the next claim take one entry, one round and no timer',
+    run: () => {
+      const leader = startWorker('1', '2', '3');
+      for (const step of [1, 2, 3]) {
+        leader.settleAndClaim(step);
+        leader.commit();
+      }
+      assert.deepEqual(leader.responses, ['0: 1', '1: 2', '2: 3', '3: nothing']);
+      assert.deepEqual(leader.rounds, [1, 1, 1]);
+      assert.equal(leader.timerCount(), 0);
     },
-    {
-      title: `at level ${level}, adding a job for a waiting worker takes ${entries} entries and one round`,
-      run: () => {
-        const { open, add, commit, rounds, responses } = createLeader(level);
-        open().claim(claimRequest('a'));
-        add('1');
-        commit();
-        assert.deepEqual({ rounds, responses }, { rounds: [entries], responses: ['a: 1'] });
-      },
+  },
+  {
+    title: 'adding a job for a waiting worker takes one entry and one round',
+    run: () => {
+      const { open, add, commit, rounds, responses } = createLeader();
+      open().claim(claimRequest('a'));
+      add('1');
+      commit();
+      assert.deepEqual({ rounds, responses }, { rounds: [1], responses: ['a: 1'] });
     },
-  ]),
+  },
   {
     title: 'a claim that only announces a settle shares its entry',
     run: () => {
-      const leader = startWorker(featureLevels.claimsInEntry, '1', '2');
+      const leader = startWorker('1', '2');
       leader.connection.claim(claimRequest('1'), { settleFollows: true });
       leader.complete('0');
       leader.commit();
@@ -74,11 +68,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'a claim that travels with a refused write gets its jobs in an entry of its own',
     run: () => {
-      const { dispatcher, connection, commit, responses } = startWorker(
-        featureLevels.claimsInEntry,
-        '1',
-        '2',
-      );
+      const { dispatcher, connection, commit, responses } = startWorker('1', '2');
       dispatcher.batch(() => {
         connection.claim(claimRequest('1'));
         connection.stopWaiting('1');
@@ -90,7 +80,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'a result that frees a slot of a limited queue passes it to the oldest waiting request',
     run: () => {
-      const leader = startWorker(featureLevels.claimsInEntry, '1', '2');
+      const leader = startWorker('1', '2');
       const settings = { concurrency: 1 } as never;
       leader.propose({ op: 'jobs.configure', queue: 'q', settings, unset: [] });
       leader.commit();
@@ -104,9 +94,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'any operation that makes a job ready carries the claim of a waiting worker',
     run: () => {
-      const { open, propose, commit, state, rounds, responses } = createLeader(
-        featureLevels.claimsInEntry,
-      );
+      const { open, propose, commit, state, rounds, responses } = createLeader();
       open().claim(claimRequest('a'));
       propose({ op: 'jobs.add', jobs: [{ ...job, name: 'later', delayMs: 60_000 }] });
       commit();
@@ -120,7 +108,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'claims inside an entry in flight do not delay the claims for other jobs',
     run: () => {
-      const { open, add, propose, commit, rounds } = createLeader(featureLevels.claimsInEntry);
+      const { open, add, propose, commit, rounds } = createLeader();
       add('1', '2');
       commit();
       const connection = open();
@@ -133,7 +121,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'no claim joins an entry while the disk reserve is low',
     run: () => {
-      const { open, add, commit, world, responses } = createLeader(featureLevels.claimsInEntry);
+      const { open, add, commit, world, responses } = createLeader();
       world.isDiskLow = true;
       open().claim(claimRequest('a'));
       add('1');
@@ -145,7 +133,7 @@ export const sharedEntryCases: readonly Case[] = [
     title:
       'the text log shows the claims inside an entry, and a client cannot submit such an entry',
     run: () => {
-      const { open, add, log } = createLeader(featureLevels.claimsInEntry);
+      const { open, add, log } = createLeader();
       open().claim(claimRequest('a'));
       add('1');
       const payload = log.at(-1)?.payload as Uint8Array;

@@ -8,7 +8,6 @@ import {
 } from '../../../src/host/journal/journal-repair.ts';
 import { readForRepair } from '../../../src/host/journal/journal-transfer.ts';
 import { scanReplayedJournal } from '../../../src/host/journal/scan-journal.ts';
-import { watchLocalFloor } from '../../../src/host/retention/local-limits.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { collect } from '../../../src/simulation/restore/generation.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
@@ -62,21 +61,6 @@ const fetchFrom = (peer: JournalFixture): JournalRepairOptions['store'] => ({
 const noPeers = { fetchEntries: () => Promise.reject(new Error('unreachable')) };
 
 export const deletionCases: readonly Case[] = [
-  {
-    title:
-      'below level 16, own limits wait for the replay of the log and for the end of a download',
-    async run() {
-      const server = await JournalFixture.create();
-      server.post(2);
-      await server.save();
-      const { state, archive, log } = server;
-      assert.equal(watchLocalFloor(state, archive, log)()?.before, 3);
-      const longerLog = { lastIndex: log.lastIndex + 1 } as typeof log;
-      assert.equal(watchLocalFloor(state, archive, longerLog)(), undefined);
-      await archive.add(toAsync(batches(3, 2)), 100);
-      assert.equal(watchLocalFloor(state, archive, log)(), undefined);
-    },
-  },
   {
     title: 'the start in a manifest deletes no file unless a committed floor covers it',
     async run() {

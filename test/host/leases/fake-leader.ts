@@ -7,6 +7,11 @@ import {
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { transactCommand, txn } from '../../fixtures/commands.ts';
 
+function findOperation(payload: Uint8Array | undefined): Operation | undefined {
+  const command = payload && decodeCommand(payload);
+  return command?.type === 'tick' ? command.operations[0] : undefined;
+}
+
 /** Creates a fake leader that applies its proposals immediately, unless `defersApply` is set. */
 export function createLeader(startAtMs = 1000) {
   const state = createReplicatedState();
@@ -34,8 +39,7 @@ export function createLeader(startAtMs = 1000) {
     terms[index] = world.term;
     const entry = { term: world.term, wallMs: world.nowMs, kind: 'command' as const };
     applyEntry(state, { ...entry, index, payload });
-    const command = decodeCommand(payload);
-    const [operation] = command.type === 'tick' ? command.operations : [];
+    const operation = findOperation(payload);
     if (operation?.op === 'leases.expire') {
       endedLeases.push(...operation.leases.map(item => item.lease));
       expirySizes.push(operation.leases.length);
@@ -66,6 +70,8 @@ export function createLeader(startAtMs = 1000) {
         return () => undefined;
       },
       propose: ([payload]: Uint8Array[], callback: (answer: object) => void) => {
+        // Checkpoints have their own cases, and stay in flight here.
+        if (findOperation(payload)?.op === 'leases.checkpoint') return;
         if (world.isBusy) return callback({ type: 'refused' });
         const takeEffect = (): void => payload && apply(payload);
         if (world.defersApply) deferredTasks.push(takeEffect);

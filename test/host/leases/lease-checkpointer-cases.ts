@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as flushPromises } from 'node:timers/promises';
-import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { servedLevelMin } from '../../../src/common/feature-levels.ts';
 import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
 import { keepAliveMarginMs, type LeasesState } from '../../../src/machines/leases/lease-table.ts';
@@ -36,7 +36,7 @@ export class FakeLeader {
   #term = 1;
   #onAdvance = (): void => undefined;
 
-  constructor(level = featureLevels.leaseCheckpoints) {
+  constructor() {
     const position = () => ({ term: this.#term });
     const view = () => ({
       role: 'leader',
@@ -69,7 +69,7 @@ export class FakeLeader {
     };
     const host = { view, now: () => this.nowMs, checkClock: () => true };
     const context = { applyLoop: this, host, requests, timers: { after }, counters: {} };
-    this.state.level = level;
+    this.state.level = servedLevelMin;
     this.manager = new LeaseManager(context as never);
     this.#queries = new QueryExecutor({ ...context, leases: this.manager } as never);
     this.manager.start();
@@ -134,8 +134,8 @@ export class FakeLeader {
   }
 }
 
-const withLease = (ttlMs: number, level?: number): FakeLeader =>
-  new FakeLeader(level).propose({ op: 'leases.grant', ttlMs }).commit();
+const withLease = (ttlMs: number): FakeLeader =>
+  new FakeLeader().propose({ op: 'leases.grant', ttlMs }).commit();
 
 const acquire = (ttlMs: number): Operation => ({
   ...{ op: 'keys.acquire', lock: 'lock', holder: 'ada' },
@@ -236,17 +236,6 @@ export const leaseCheckpointCases: readonly Case[] = [
       const leader = withLease(8000).wait(6000);
       replaceState(leader.state, createRestoredState(leader.state, 1e12));
       assert.equal(leader.changeLeader().manager.remainingMs(1), 8000);
-    },
-  },
-  {
-    title:
-      'lease deadlines are in neither the log nor snapshots until the feature level supports checkpoints',
-    run: async () => {
-      const leader = withLease(8000, featureLevels.leaseCheckpoints - 1).wait(6000);
-      assert.equal(await (await leader.keepAlive())(), 'confirmed');
-      assert.equal(leader.traffic.entries, 0);
-      const snapshot = Buffer.concat([...captureState(leader.state)]).toString();
-      assert.doesNotMatch(snapshot, /deadlines|firstCheckpointMs/);
     },
   },
 ];

@@ -6,7 +6,6 @@ import {
   type JournalRetentionOptions,
 } from '../../../src/host/retention/journal-retention.ts';
 import { JournalUsage } from '../../../src/host/retention/journal-usage.ts';
-import { watchLocalFloor } from '../../../src/host/retention/local-limits.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { put } from '../core/stream-cases.ts';
@@ -20,6 +19,7 @@ async function createRetention(
   options: Partial<JournalRetentionOptions> = {},
 ) {
   const server = await JournalFixture.create();
+  server.raiseLevel();
   server.post(2);
   await prepare(server);
   const time = { wallMs: server.wallMs, monotonicMs: 0 };
@@ -35,7 +35,6 @@ async function createRetention(
   };
   const retention = new JournalRetention({
     limits: { maxAgeMs: hourMs, maxBytes: undefined },
-    findLocalFloor: watchLocalFloor(server.state, server.archive, server.log),
     dates: {
       get: () => ({ nowMs: time.wallMs, throughSeq: server.posted.length }),
       onApplied: () => undefined,
@@ -74,7 +73,9 @@ export const retentionCases: readonly Case[] = [
   {
     title: 'retention purges the log when an entry expires, without any write',
     async run() {
-      const { server, purges, passAfter } = await createRetention(() => undefined);
+      const { server, purges, passAfter } = await createRetention(
+        server => void server.run({ op: 'journal.expire', before: 3 }),
+      );
       await passAfter(hourMs - 1000);
       assert.deepEqual([firstRetainedSeq(server.sources), purges.count], [1, 0]);
       await passAfter(2000);
@@ -103,7 +104,7 @@ export const retentionCases: readonly Case[] = [
     title: "a server's own limit drops only what the cluster has let expire, also on a full disk",
     async run() {
       let isFull = true;
-      const { server, passAfter } = await createRetention(server => server.raiseLevel(), {
+      const { server, passAfter } = await createRetention(() => undefined, {
         isDiskFull: () => isFull,
       });
       await passAfter(2 * hourMs);
@@ -121,7 +122,6 @@ export const retentionCases: readonly Case[] = [
       const limits = { maxAgeMs: hourMs, maxBytes: 1 };
       const { server, passAfter } = await createRetention(
         server => {
-          server.raiseLevel();
           server.run({ op: 'journal.setRule', prefix: 'orders/', maxAgeMs: 9 * hourMs });
         },
         { limits, isDiskFull: () => true },
@@ -157,7 +157,6 @@ export const retentionCases: readonly Case[] = [
       let isFull = false;
       const { server, retention, purges, passAfter } = await createRetention(
         server => {
-          server.raiseLevel();
           server.post(9);
         },
         { isDiskFull: () => isFull },

@@ -5,7 +5,6 @@ import { PersistentMap } from '../../../src/common/collections/persistent-map.ts
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { isFiltered } from '../../../src/common/journal-filter.ts';
 import { isHole } from '../../../src/formats/journal-batch.ts';
-import { toConsecutivePage } from '../../../src/host/journal/journal-queries.ts';
 import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
 import { findAgeLimit } from '../../../src/host/retention/journal-limits.ts';
 import { planTrim } from '../../../src/host/retention/trim-plan.ts';
@@ -121,10 +120,9 @@ class TrimScenario {
     );
     if (prefix === undefined) assert.equal(page.isTruncated, this.#truncated.has(stream));
     if (isFiltered(request) || request.isDescending) return;
-    // Clients of every release make this check.
+    // Clients make this check.
     const answer = { ...page, lastSeq, history: undefined, restored: undefined };
-    for (const sent of [answer, toConsecutivePage(answer)])
-      assert.equal(findGap(sent, request.from), undefined);
+    assert.equal(findGap(answer, request.from), undefined);
   }
 }
 

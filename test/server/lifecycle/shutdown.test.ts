@@ -11,7 +11,7 @@ test('stopConsensus resolves a pending handOverLeadership call without waiting f
     stop: () => calls.push('stop'),
     dispatch: ({ type }: { type: string }) => calls.push(type),
   };
-  const requests = new PendingRequests(host as never, { after: () => () => undefined });
+  const requests = new PendingRequests(host as never, { after: () => () => undefined }, () => true);
   const context = { host: host as never as Host, requests };
   const handover = handOverLeadership(context);
   stopConsensus(context);

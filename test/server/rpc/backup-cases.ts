@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { openBackup } from '../../../src/client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
 import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
+import { servedLevelMin } from '../../../src/common/feature-levels.ts';
 import type { BackupItem } from '../../../src/formats/backup-items.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { ServerContext } from '../../../src/server/core/server-context.ts';
@@ -19,6 +20,7 @@ export type Call = Parameters<ClientToServerHandlers['Backup']>[0];
 
 /** Creates the minimal server context that the backup handler needs. The leader is n0. */
 export function createContext(id: string, server: JournalFixture): ServerContext {
+  server.state.level = servedLevelMin;
   const requests = {
     confirmLeadership: (callback: (answer: unknown) => void) =>
       callback(

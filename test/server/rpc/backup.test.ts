@@ -110,10 +110,11 @@ test('the Backup RPC rejects a journal range with invalid numbers or with a log 
 
 test.serial('backups that arrive during a long entry wait for it one at a time', async t => {
   const server = await JournalFixture.create();
+  const context = createContext('n0', server);
   const waiters: (() => void)[] = [];
   const state = { ...server.state, isMidEntry: true };
   const applyLoop = { state, afterEntry: (run: () => void) => waiters.push(run) };
-  const handle = createBackupHandler({ ...createContext('n0', server), applyLoop } as never);
+  const handle = createBackupHandler({ ...context, applyLoop } as never);
   const backups = [1, 2, 3].map(
     () =>
       new Promise(end =>

@@ -7,7 +7,7 @@ import { planRevocation } from '../../../src/api/auth/plan-revocation.ts';
 import { RequestProblem } from '../../../src/api/core/problem.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { dayMs } from '../../../src/common/units.ts';
-import { proposeTokenUses, type TokenUse } from '../../../src/host/auth/propose-record.ts';
+import type { TokenUse } from '../../../src/host/auth/propose-record.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
 import { parseCertificateId } from '../../../src/security/revocable-certificate.ts';
 import { addRevocations } from '../../../src/security/revocation-file.ts';
@@ -144,17 +144,9 @@ export const revocationCases: readonly Case[] = [
     },
   },
   {
-    title: 'token use is recorded from feature level 9, never moves back, and is not audited',
-    run: async () => {
+    title: 'the recorded use of a token never moves back, and is not audited',
+    run: () => {
       const log = new SecuredLog();
-      const requests = { propose: () => assert.fail('an older member would stop at this entry') };
-      assert.equal(
-        await proposeTokenUses(
-          { applyLoop: log, requests, diskStatus: () => ({ level: 'ok' }) } as never,
-          [],
-        ),
-        false,
-      );
       log.run({ type: 'raiseLevel', level: featureLevels.usageRecords });
       log.wallMs += 10_000;
       const { revision } = getAuthState(log.state.states);

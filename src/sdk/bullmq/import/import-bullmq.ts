@@ -1,6 +1,6 @@
 import { readMemoryStatus } from '../../../client/cluster/memory-status.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
-import { probeOperation } from '../../../client/write/import-writes.ts';
+import { isPermitted } from '../../../client/write/import-writes.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
 import { type CheckOptions, SourceCheck } from './check.ts';
@@ -111,12 +111,9 @@ export class BullmqImport {
   }
 
   async #checkOperation(queue: string): Promise<void> {
-    const refusal = await probeOperation(this.#client, { op: 'bullmq.import', queue, records: [] });
-    if (refusal === undefined) return;
+    if (await isPermitted(this.#client, { op: 'bullmq.import', queue, records: [] })) return;
     throw new StartupError(
-      refusal === 'level'
-        ? 'the cluster is being upgraded'
-        : `this user needs queues:submit and queues:manage on ${describeQueue(queue)}`,
+      `this user needs queues:submit and queues:manage on ${describeQueue(queue)}`,
     );
   }
 

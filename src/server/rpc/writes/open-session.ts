@@ -33,7 +33,7 @@ export const openSession =
       reply({ refused: refusal });
       return;
     }
-    const { requests, host, access } = context;
+    const { requests, host, access, applyLoop } = context;
     const command = encodeCommand({ type: 'openSession', nonce });
     requests.propose([access.attribute(command, access.identify(caller), [])], result => {
       if (result.type !== 'appended') {
@@ -42,19 +42,8 @@ export const openSession =
       }
       const { position } = result;
       requests.appliedAt(position, isApplied => {
-        if (isApplied) reply(createReply(context, position.index));
+        if (isApplied) reply({ sessionId: toSessionId(applyLoop.state, position.index) });
         else reply({ refused: notLeaderRefusal(host.view().leader) });
       });
     });
   };
-
-/**
- * An entry that precedes the upgrade from version 0.1 opens no session. A new leader can propose
- * one while it is still replaying its log, because it does not know about the old data yet.
- */
-function createReply(context: ServerContext, index: number): OpenSessionReply {
-  const sessionId = toSessionId(context.applyLoop.state, index);
-  if (context.applyLoop.state.sessions.byId.has(sessionId)) return { sessionId };
-  const detail = 'the cluster was being upgraded, so no session was opened: try again';
-  return { refused: refuseIfUpgrading(context) ?? createRefusal('REFUSAL_TRANSFERRING', detail) };
-}
