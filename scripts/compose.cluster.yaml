@@ -53,7 +53,7 @@ services:
       - |
         for (const name of fs.readdirSync('/volumes')) {
           const own = ['.pem', '.key'].map(extension => 'tls/servers/' + name + extension);
-          const revoked = ['tls/revoked.jsonl'].filter(file => fs.existsSync('/cluster/' + file));
+          const revoked = ['tls/revoked.jsonl', 'tls/revoked-access.jsonl'].filter(file => fs.existsSync('/cluster/' + file));
           for (const file of ['tls/ca.pem', ...own, ...revoked, 'cluster-configuration.json']) {
             const target = path.join('/volumes', name, 'config', file);
             fs.cpSync(path.join('/cluster', file), target + '.tmp', { dereference: true });

@@ -29,6 +29,9 @@ export const isSuccessor = (id: string, otherId: string): boolean =>
   isSameLineage(id, otherId) &&
   parseClusterId(id).createdAtMs > parseClusterId(otherId).createdAtMs;
 
+/** Whether the cluster was restored or recovered from a cluster whose ID was known. */
+export const hasPredecessor = (id: string): boolean => successorPattern.test(id);
+
 /** Whether the data of both clusters stems from the same first cluster. */
 export const isSameLineage = (a: string, b: string): boolean =>
   parseClusterId(a).origin === parseClusterId(b).origin;

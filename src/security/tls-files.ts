@@ -19,6 +19,9 @@ export function caFile(directory: string): string {
 export const nextCaFile = (directory: string): string => join(directory, 'ca.next.pem');
 /** Path of the list of revoked certificates. The file exists only after a revocation. */
 export const revocationFile = (directory: string): string => join(directory, 'revoked.jsonl');
+/** Path of the record of revoked tokens, users and grants. It also exists only after a revocation. */
+export const accessRecordFile = (directory: string): string =>
+  join(directory, 'revoked-access.jsonl');
 export const caKeyFile = (directory: string): string => join(directory, 'ca.key');
 
 export function identityFiles(directory: string, identity: ExpectedIdentity): KeyPairFiles {

@@ -206,18 +206,18 @@ test('the "token recover" command issues a new admin token using a server\'s TLS
   t.notRegex(audit + cluster.output('n0') + cluster.output('client'), /grt_/);
 });
 
-test('the recover and restore commands keep authentication enabled, and warn that revoked tokens may be valid again', async t => {
+test('the recover and restore commands keep authentication enabled, and say whether revocations are recorded', async t => {
   await stopServer();
   t.regex(
     await refuse('recover --yes', file('data/n0'), '-c', file('plain.json')),
-    /valid again.*no "security" section/s,
+    /no "security" section/,
   );
   cluster.wipe('n0');
   t.regex(
     await refuse('restore', file('backup'), '-c', file('plain.json')),
     /no "security" section/,
   );
-  t.regex(await expectSuccess('restore', file('backup')), /valid again/);
+  t.regex(await expectSuccess('restore', file('backup')), /this machine has (no record|recorded)/);
   cluster.startServer('n0');
   await waitForService('two');
   t.regex(await expectSuccess('whoami', ...as('ann')), /user\tann/);

@@ -156,9 +156,9 @@ test.serial(
     await cluster.kill('n0', 'client');
     rmSync(join(cluster.folder, 'data'), { recursive: true });
     cpSync(oldFiles, file('servers'), { recursive: true });
-    await expect(cli.run('restore', backup), 0, /revoked.jsonl/);
+    await expect(cli.run('restore', backup), 0, /token recover/);
     cluster.startServer('n0');
-    await waitForLog('revoked the certificate \\w+ of user ann');
+    await expect(admin('tls', 'status'), 0, /^user ann\t-\t\w+\trevoked/m);
     await waitForLog('n0 uses a certificate that was revoked before the cluster was restored');
     await expect(admin('tls', 'status'), 0, /^n0\tserver\t\w+\tvalid until/);
     await cluster.security.issue({ kind: 'server', name: 'n0' });

@@ -1,10 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import test from 'ava';
 import { setField } from '../../src/cli/security/configuration-file.ts';
+import { describeCertificate } from '../../src/security/certificates.ts';
 import { formatInvitation, parseInvitation } from '../../src/security/invitation.ts';
 import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
@@ -104,6 +106,25 @@ test.serial(
     for (const secret of [invitation.secret, read('admin.token').trim(), 'PRIVATE KEY']) {
       t.false(output.includes(secret));
     }
+  },
+);
+
+test.serial(
+  'a machine that is removed before its server has started stays out, also when its name returns',
+  async t => {
+    const invite = `member invite n5=${address(5)}`;
+    const readCertificate = () => new X509Certificate(read('tls/servers/n5.pem'));
+    await asAdmin(invite);
+    const replaced = readCertificate();
+    await runCli(cwd, 'join --dir n5', await asAdmin(invite));
+    await asAdmin('member remove n5');
+    const recoverToken = () => runCli(cwd, `token recover n5 --config n5/${config}`);
+    await t.throwsAsync(recoverToken(), { message: /not a member|revoked/ });
+    const serials = [replaced, readCertificate()].map(item => describeCertificate(item).serial);
+    await asAdmin(invite);
+    const status = await asAdmin('tls status');
+    for (const serial of serials) t.regex(status, new RegExp(`${serial}\trevoked`));
+    await t.throwsAsync(recoverToken(), { message: /revoked/ });
   },
 );
 

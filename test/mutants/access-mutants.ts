@@ -38,7 +38,7 @@ export const accessMutants: readonly Mutant[] = [
   ),
   accessMutant(
     'RPC access: a token is called unknown without catching up',
-    inFile('server/access/access-control.ts', 'if (isUnknownToken) return true;', ''),
+    inFile('server/access/access-control.ts', 'if (mayBeStale) return true;', ''),
   ),
   accessMutant(
     'RPC access: unapplied entries count as caught up',

@@ -16,8 +16,8 @@ export const agentAccessMutants: readonly Mutant[] = [
   mutant(
     'any certificate opens a tunnel',
     guard,
-    "peer?.identity?.kind === 'server'",
-    'peer !== undefined',
+    "identity?.kind === 'server' &&",
+    'peer !== undefined ||',
   ),
   mutant(
     'tunnels open before revocations are known',

@@ -13,6 +13,7 @@ import { credentialMutants } from './credential-mutants.ts';
 import { customMutants } from './custom-mutants.ts';
 import { deletionMutants } from './deletion-mutants.ts';
 import { effectMutants } from './effect-mutants.ts';
+import { endedAccessMutants } from './ended-access-mutants.ts';
 import { eraseMutants } from './erase-mutants.ts';
 import { etcdAuthMutants } from './etcd-auth-mutants.ts';
 import { etcdMutants } from './etcd-mutants.ts';
@@ -72,6 +73,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...exactRestoreMutants,
   ...restoreMutants,
+  ...endedAccessMutants,
   ...successorMutants,
   ...runtimeMutants,
   ...retryMutants,

@@ -38,6 +38,7 @@ export const rpcRows: Readonly<Record<string, Row<Messages>>> = {
   // The campaign sends every operation and condition with these two.
   ...each('PutEntries, AckEntries', coveredBy('operation journal.append')),
   RecordTokenUse: serversOnly,
+  ListRevocations: serversOnly,
   // It passes on the bytes of other calls without decoding them.
   Relay: constant,
   OpenSession: load('empty', [{ nonce: 'nonce' }]),

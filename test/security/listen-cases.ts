@@ -71,7 +71,12 @@ const listeners: Readonly<Record<string, (setup: Setup) => Promise<void>>> = {
     (await DeploymentListener.open({ ...options, ...handlers })).close();
   },
   "the agent's port": async ({ folder, credentials }) => {
-    const checks = { authorizeLogs: unused, authorizeExec: unused, listRevokedSerials: unused };
+    const checks = {
+      authorizeLogs: unused,
+      authorizeExec: unused,
+      isMember: unused,
+      listRevokedSerials: unused,
+    };
     const server = await AgentServer.start({
       ...{ host: '127.0.0.1', bindHost: host, logs: new InstanceLogs(folder) },
       ...{ isLocalInstance: unused, security: { credentials, ...checks } },

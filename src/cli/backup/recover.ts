@@ -33,7 +33,7 @@ import {
   getMemberIds,
   inspectDirectory,
 } from './inspect-directory.ts';
-import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
+import { checkRestoredSecurity, describeRestoredAccess, printWarnings } from './restored-access.ts';
 
 type RecoverOptions = {
   readonly config: string;
@@ -75,7 +75,9 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
   const address = requireAddress(configuration, nodeId);
-  printWarnings(checkRestoredSecurity(inspection.sources.state.states, configuration));
+  const { states } = inspection.sources.state;
+  printWarnings(checkRestoredSecurity(states, configuration));
+  printWarnings(describeRestoredAccess(states, inspection.clusterId, configuration, path));
   printWarnings(describeOwnLimits(configuration, nodeId));
   await requireConfirmation(options.yes === true, path);
   const clusterId = createClusterId(inspection.clusterId, Date.now(), randomUUID());
@@ -131,9 +133,6 @@ async function formatReport(
     ...describeLeftOutEntries(inspection),
     ...(isNonVoter(nodeId) ? [`  - ${describePromotion(nodeId)}`] : []),
     '  - client sessions end, and watches fail because their history is compacted',
-    ...describeRevivedTokens(sources.state.states, `entry ${position.index}`).map(
-      warning => `  - ${warning}`,
-    ),
     ...problems.map(problem => `  - ${problem}`),
   ].join('\n');
 }

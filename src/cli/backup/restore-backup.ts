@@ -20,7 +20,7 @@ import {
   restoreDirectory,
 } from './create-data-directory.ts';
 import { describeRestored } from './describe-restored.ts';
-import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
+import { checkRestoredSecurity, describeRestoredAccess, printWarnings } from './restored-access.ts';
 
 export type RestoreOptions = {
   readonly config: string;
@@ -56,7 +56,15 @@ export async function restoreBackup(
   try {
     const { header, content, journalEntryCount } = await loadBackup(input);
     const { states } = content.state;
-    const warnings = checkRestoredSecurity(states, configuration);
+    const warnings = [
+      ...checkRestoredSecurity(states, configuration),
+      ...describeRestoredAccess(
+        states,
+        header.clusterId,
+        configuration,
+        directories[0] ?? dataRoot,
+      ),
+    ];
     progressBar.increment(backupSizeBytes);
     for (const [index, directory] of directories.entries()) {
       const owner = { clusterName: configuration.clusterName, nodeId: names[index] ?? '' };
@@ -83,7 +91,7 @@ export async function restoreBackup(
       },
       `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}${startAdvice}`,
     );
-    printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
+    printWarnings(warnings);
   } finally {
     progressBar.stop();
     await input.file.close();

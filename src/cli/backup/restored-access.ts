@@ -1,7 +1,12 @@
+import { basename, dirname } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import { getAuthState, isTokenValid, listValues } from '../../machines/auth/state.ts';
+import { getAuthState } from '../../machines/auth/state.ts';
 import type { States } from '../../machines/contract/draft.ts';
+import { AccessRecord, listRevokedRights } from '../../security/access-record.ts';
+import { accessRecordFile } from '../../security/tls-files.ts';
+import { listRights } from '../../server/security/rights.ts';
+import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 
 /**
  * Throws a StartupError if a configuration without `security` would expose the data of a secured
@@ -21,20 +26,28 @@ export function checkRestoredSecurity(
   );
 }
 
-/**
- * Returns warnings that tokens revoked after this state was saved become valid again when the state
- * is restored.
- */
-export function describeRevivedTokens(states: States, since: string): string[] {
-  const { users, tokens } = getAuthState(states);
-  if (users.size === 0) return [];
-  const validTokenCount = listValues(tokens).filter(token =>
-    isTokenValid(token, Date.now()),
-  ).length;
+/** Says which access the new cluster takes from the old one's data, and what this machine knows. */
+export function describeRestoredAccess(
+  states: States,
+  clusterId: string | undefined,
+  { security }: Pick<LoadedConfiguration, 'security'>,
+  dataDirectory: string,
+): string[] {
+  const auth = getAuthState(states);
+  if (auth.users.size === 0) return [];
+  const outputRoot = resolveOutputRoot(dirname(dataDirectory), basename(dataDirectory));
+  const directories = security === undefined ? [outputRoot] : [security.tls, outputRoot];
+  const record = new AccessRecord(
+    () => directories,
+    warning => printWarnings([warning]),
+  );
+  const revoked = listRevokedRights(record.read(), clusterId ?? '');
+  const count = [...listRights(auth, 0).keys()].filter(right => revoked.has(right)).length;
   return [
-    `tokens and rights revoked after ${since} are valid again (valid ` +
-      `tokens: ${validTokenCount}); review them with "gossip-raft token list", "user list" and "role list"`,
-    'certificates revoked since then stay revoked if every server has the current revoked.jsonl in its TLS directory',
+    revoked.size > 0
+      ? `later revocations that this machine has recorded, and that the leader repeats before it serves: ${count}`
+      : `this machine has no record of revoked tokens, users or grants in ${directories.map(accessRecordFile).join(' or ')}. ` +
+        'If there were any, copy that file and revoked.jsonl from an old server before you start the cluster',
     'newer tokens do not work; "gossip-raft token recover SERVER" creates an admin token',
   ];
 }

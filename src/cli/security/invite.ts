@@ -1,3 +1,5 @@
+import { X509Certificate } from 'node:crypto';
+import { requireAnswer } from '../../api/transaction-result.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import {
   type Endpoint,
@@ -7,7 +9,13 @@ import {
 } from '../../common/addresses.ts';
 import { toByteString } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { formatCertificates } from '../../security/certificates.ts';
+import { isInvitedCertificate } from '../../machines/auth/certificates.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import {
+  describeCertificate,
+  formatCertificates,
+  type KeyPair,
+} from '../../security/certificates.ts';
 import { shouldDialTls } from '../../security/client-tls.ts';
 import { readCaBundle } from '../../security/credentials.ts';
 import {
@@ -73,7 +81,7 @@ export async function inviteMember(server: string, options: InviteOptions): Prom
         hosts,
       ),
     });
-    const { expiresAtMs } = await runOperation(client, {
+    const expiresAtMs = await storeInvitation(client, keyPair, {
       op: 'auth.invite',
       name,
       proofHash: deriveProof(secret),
@@ -93,6 +101,35 @@ export async function inviteMember(server: string, options: InviteOptions): Prom
         `"gossip-raft join --dir DIR" on ${endpoint.host} and paste it.\n`,
     );
   });
+}
+
+/**
+ * Stores the invitation with the serial number of its certificate, so that the leader can revoke it
+ * even if the server never starts. Revokes the certificates of earlier invitations for that name.
+ * Resolves with the time at which the invitation expires.
+ */
+async function storeInvitation(
+  client: ClusterClient,
+  { cert }: KeyPair,
+  invitation: Extract<Operation, { op: 'auth.invite' }>,
+): Promise<number> {
+  const { name } = invitation;
+  const { serial, expiresAtMs } = describeCertificate(new X509Certificate(cert));
+  const read = { consistency: 'quorum' } as const;
+  const { answer } = await client.query('auth.certificates', {}, read, commandTimeoutMs);
+  const revocations = answer.certificates
+    .filter(record => record.name === name && isInvitedCertificate(record))
+    .map(
+      ({ member, isRevoked, ...fields }) => ({ op: 'auth.revokeCertificate', ...fields }) as const,
+    );
+  const success: Operation[] = [
+    invitation,
+    { op: 'auth.registerCertificate', serial, name, expiresAtMs, member: undefined },
+    ...revocations,
+  ];
+  const transaction = { compare: [], success, failure: [] };
+  const { result } = await client.transact(transaction, { timeoutMs: commandTimeoutMs });
+  return requireAnswer(invitation.op, result).expiresAtMs;
 }
 
 /** `gossip-raft member uninvite`: cancels a server's invitation to join the cluster. */

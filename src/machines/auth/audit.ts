@@ -25,10 +25,12 @@ export function appendAuditRecord(draft: Draft, author: string, action: string):
   updateAuth(draft, addRecord(state, record));
 }
 
+export const restoreAction = 'RESTORE';
+
 /** Records a restore under `number`, from which later records continue. */
 export const recordRestore = (state: AuthState, number: number, atMs: number): AuthState => ({
   ...state,
-  ...addRecord(state, { number, atMs, author: 'leader', action: 'RESTORE' }),
+  ...addRecord(state, { number, atMs, author: 'leader', action: restoreAction }),
 });
 
 function addRecord(

@@ -56,7 +56,7 @@ function checkToken({ states, wallMs }: AuthContext, id: string): Denial | undef
   if (token === undefined) {
     return {
       ...unauthenticatedDenial(`token ${id} is unknown to this cluster`),
-      isUnknownToken: true,
+      mayBeStale: true,
     };
   }
   if (isTokenValid(token, wallMs)) return undefined;

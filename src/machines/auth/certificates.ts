@@ -18,6 +18,10 @@ import {
   updateAuth,
 } from './state.ts';
 
+/** Whether the certificate is that of an invitation, and no member has presented it yet. */
+export const isInvitedCertificate = ({ member, isRevoked }: CertificateRecord): boolean =>
+  member === undefined && !isRevoked;
+
 /** Records a member's certificate, so that it can be revoked while the member is unreachable. */
 export const registerCertificate = operation({
   code: 11,

@@ -27,8 +27,8 @@ export const principalCodec = oneOf<Principal>('kind', {
 export type Denial = {
   readonly code: 'unauthenticated' | 'permissionDenied';
   readonly detail: string;
-  /** The token may have been created in an entry that this server has not applied yet. */
-  readonly isUnknownToken?: true;
+  /** The token or the member may have been added without this server knowing it yet. */
+  readonly mayBeStale?: true;
 };
 
 /** Formats a denial as the reason of an aborted transaction. */

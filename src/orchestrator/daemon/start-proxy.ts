@@ -211,6 +211,7 @@ const createAgentSecurity = (
   credentials,
   authorizeLogs: token => client.withToken(token).authorize('services.read', authCheckTimeoutMs),
   authorizeExec: token => client.withToken(token).authorize('services.exec', authCheckTimeoutMs),
+  isMember: name => client.servers.some(({ id }) => id === name),
   listRevokedSerials: async () => {
     const queryResult = await client.query(
       'auth.revokedSerials',

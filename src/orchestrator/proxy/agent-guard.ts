@@ -6,6 +6,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { isSharedIdentity } from '../../security/identity.ts';
 import { findOwnerError } from '../../security/owner-check.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 
@@ -17,6 +18,8 @@ export type AgentSecurity = {
   /** Rejects unless the token may run commands in services. */
   readonly authorizeExec: (token: string) => Promise<void>;
   readonly listRevokedSerials: () => Promise<readonly string[]>;
+  /** Whether the newest known membership has this server. */
+  readonly isMember: (name: string) => boolean;
   /** How often open log streams and tunnels are checked for revocation. Defaults to 1 s. */
   readonly recheckMs?: number;
 };
@@ -32,7 +35,7 @@ const plaintextResponse =
   'HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nthis agent requires TLS\n';
 
 /**
- * Access control for the agent's HTTP server. Tunnels need a server certificate; logs and commands
+ * Access control for the agent's HTTP server. Tunnels need a member's certificate; logs and commands
  * need a user's token. Unless the security mode is `require`, which admits no anonymous caller, the
  * agent's shared token also grants access.
  */
@@ -93,13 +96,16 @@ export class AgentGuard {
   checkTunnel(request: IncomingMessage): string | undefined {
     const { peer, certificateError } = this.#acceptor.connectionOf(request.socket) ?? {};
     if (certificateError !== undefined) return certificateError;
-    const isServer = peer?.identity?.kind === 'server';
+    const { identity } = peer ?? {};
+    const isServer =
+      identity?.kind === 'server' &&
+      (isSharedIdentity(identity) || this.#security.isMember(identity.name));
     if (isServer && this.#revokedSerials !== undefined) return undefined;
     if (this.#admitSharedToken(request)) return undefined;
     if (this.#security.credentials.current.mode === 'off') return 'wrong agent token';
     return isServer
       ? 'the revoked certificates are not known yet'
-      : 'a server certificate is required';
+      : "a member's server certificate is required";
   }
 
   /** Like a tunnel, a volume is only for other servers. It holds files of the server's account. */

@@ -24,6 +24,8 @@ type CallerCredentials = {
   readonly digest?: TokenDigest;
   readonly serial?: string | undefined;
   readonly validFromMs?: number | undefined;
+  /** The name in the caller's server certificate, if that identifies the caller. */
+  readonly server?: string | undefined;
   /** Why the credentials are unusable. Never quotes a secret. */
   readonly error?: string;
 };
@@ -67,6 +69,11 @@ export class RpcCaller {
   /** The identity that the caller claims; undefined without credentials. See `verify`. */
   get principal(): Principal | undefined {
     return this.#getCredentials().principal;
+  }
+
+  /** The server whose certificate the caller relies on, as its own or as that of its forwarder. */
+  get server(): string | undefined {
+    return (this.#forwarder ?? this).#getCredentials().server;
   }
 
   /** Names the caller by its claimed identity and its host, for operators. */
@@ -155,9 +162,11 @@ function readCredentials(call: RpcCall): CallerCredentials {
     if (token === undefined) return { error: 'expected "Bearer TOKEN" as authorization metadata' };
     return { ...readToken(call, token), serial };
   }
-  const isGateway = identity?.kind === 'server' && call.metadata.get(gatewayMetadataKey).length > 0;
+  const server = identity?.kind === 'server' ? identity.name : undefined;
+  const isGateway = server !== undefined && call.metadata.get(gatewayMetadataKey).length > 0;
   return {
-    principal: isGateway ? { kind: 'gateway', name: identity.name } : identity,
+    principal: isGateway ? { kind: 'gateway', name: server } : identity,
+    server,
     serial,
     validFromMs,
   };

@@ -3,6 +3,8 @@ import { findCaseConflict } from '../../common/server-name.ts';
 import { type MemberChange, membersMax } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
+import { proposeTick } from '../../host/core/propose-tick.ts';
+import { getAuthState } from '../../machines/auth/state.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { findListenError } from '../../security/listen-check.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
@@ -16,7 +18,7 @@ import type { ServerContext } from '../core/server-context.ts';
 import { MemberDrainer } from '../services/drain.ts';
 import { RequestAuditor } from './audit.ts';
 import type { UnaryHandler } from './handlers.ts';
-import { coreRejectionToRefusal, createRefusal } from './rejections.ts';
+import { coreRejectionToRefusal, createRefusal, notLeaderRefusal } from './rejections.ts';
 
 /** Enough to add a whole cluster of non-voters, each with a `put` and a `setVoter` change. */
 const changesPerRequestMax = 2 * membersMax;
@@ -29,22 +31,9 @@ export function changeMembers(
   const drainer = new MemberDrainer(context);
   const auditor = new RequestAuditor(context);
   return async (request, reply, _remainingMs, caller) => {
-    let changes: MemberChange[];
-    try {
-      changes = request.changes.map(readMemberChange);
-    } catch (error) {
-      reply({ refused: createRefusal('REFUSAL_INVALID', getMalformedReason(error)) });
-      return;
-    }
-    if (changes.length > changesPerRequestMax) {
-      reply({
-        refused: createRefusal(
-          'REFUSAL_INVALID',
-          `expected at most ${changesPerRequestMax} membership changes, got ${changes.length}`,
-        ),
-      });
-      return;
-    }
+    const changes = readChanges(request);
+    if (typeof changes === 'string')
+      return reply({ refused: createRefusal('REFUSAL_INVALID', changes) });
     const idsWithType = (type: MemberChange['type']) =>
       changes.filter(change => change.type === type).map(({ id }) => id);
     const error =
@@ -57,9 +46,9 @@ export function changeMembers(
       return;
     }
     const action = `MEMBERS ${changes.map(formatChange).join(', ')}`;
-    const refusal = await new Promise<Refused | undefined>(done =>
-      auditor.record(caller, action, done),
-    );
+    const refusal =
+      (await new Promise<Refused | undefined>(done => auditor.record(caller, action, done))) ??
+      (await cancelInvitations(context, idsWithType('remove')));
     if (refusal !== undefined) return reply({ refused: refusal });
     const isLeader = host.view().role === 'leader';
     const problem = isLeader ? drainer.drain(idsWithType('remove')) : undefined;
@@ -73,6 +62,30 @@ export function changeMembers(
       else reply({ refused: coreRejectionToRefusal(result) });
     });
   };
+}
+
+/** Returns the reason if the request is invalid. */
+function readChanges({ changes }: ChangeMembersRequest): MemberChange[] | string {
+  if (changes.length > changesPerRequestMax)
+    return `expected at most ${changesPerRequestMax} membership changes, got ${changes.length}`;
+  try {
+    return changes.map(readMemberChange);
+  } catch (error) {
+    return getMalformedReason(error);
+  }
+}
+
+/** A machine whose `join` left its invitation open could otherwise add itself again. */
+async function cancelInvitations(
+  context: ServerContext,
+  names: readonly string[],
+): Promise<Refused | undefined> {
+  const { invitations } = getAuthState(context.applyLoop.state.states);
+  const operations = names
+    .filter(name => invitations.has(name))
+    .map(name => ({ op: 'auth.removeInvitation', name }) as const);
+  const isDone = operations.length === 0 || (await proposeTick(context, operations));
+  return isDone ? undefined : notLeaderRefusal(context.host.view().leader);
 }
 
 function formatChange(change: MemberChange): string {

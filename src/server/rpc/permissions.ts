@@ -68,6 +68,10 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   PrepareSnapshot: () => adminRule,
   TakeSnapshot: () => adminRule,
   RecordTokenUse: () => toAccessRule(needs.identified(needs.server())),
+  ListRevocations: () => ({
+    ...toAccessRule(needs.identified(needs.server())),
+    isDiagnostic: true,
+  }),
   // The member at the other end authenticates the caller again, and authorizes each call.
   Relay: () => authenticatedRule,
   // Any authenticated client may request the brief status, which it needs to find the leader.

@@ -58,14 +58,14 @@ export class RevocationMirror {
   }
 
   /**
-   * Returns a missing revocation that is safe to repeat. A member's certificate is spared until that
+   * Returns the missing revocations that are safe to repeat. A member's certificate is spared until that
    * member presents another one, so that a wrong file cannot cost the quorum.
    */
-  findRepeatable(
+  listRepeatable(
     members: readonly { readonly id: string }[],
     findPresentedSerial: (member: string) => string | undefined,
-  ): Revocation | undefined {
-    return this.missing.find(
+  ): Revocation[] {
+    return this.missing.filter(
       ({ name, serial }) =>
         !members.some(({ id }) => (findPresentedSerial(id) ?? (id === name && serial)) === serial),
     );

@@ -8,6 +8,7 @@ import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { Denial } from '../../machines/auth/principal.ts';
 import { getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
+import { AccessRecord } from '../../security/access-record.ts';
 import {
   describeCredentials,
   listCredentialConditions,
@@ -24,10 +25,12 @@ import type { SecurityStatus } from '../../transport/generated/gossipraft/Securi
 import { listAdminAccessConditions } from './admin-access.ts';
 import { CallerTracker } from './caller-tracker.ts';
 import { listAddressConditions } from './certificate-address.ts';
+import { fetchRevocations } from './fetch-revocations.ts';
 import { listGatewayConditions } from './gateway-credentials.ts';
 import { MemberCertificates } from './member-certificates.ts';
 import { reportTokenUses } from './report-token-use.ts';
 import { assertNoRequireMarker, updateRequireMarker } from './require-marker.ts';
+import { RestoredRights } from './restored-rights.ts';
 import { TokenUseTracker } from './token-use-tracker.ts';
 
 type SecurityOptions = {
@@ -45,7 +48,10 @@ export class ServerSecurity {
   readonly credentials: CredentialStore;
   readonly members: MemberCertificates;
   readonly callers = new CallerTracker();
+  /** Undefined until `start`. */
+  restoredRights: RestoredRights | undefined;
   readonly #directory: string;
+  readonly #outputRoot: string;
   readonly #endpoint: Endpoint;
   readonly #eventLog: EventLog;
   readonly #denialLog = new DenialLog(line => this.#eventLog.log('warn', line));
@@ -57,6 +63,7 @@ export class ServerSecurity {
   constructor(options: SecurityOptions, endpoint: Endpoint, eventLog: EventLog) {
     const { configuration, dataRoot, nodeId } = options;
     this.#directory = join(dataRoot, nodeId);
+    this.#outputRoot = resolveOutputRoot(dataRoot, nodeId);
     this.#endpoint = endpoint;
     this.#eventLog = eventLog;
     if (!configuration.security) assertNoRequireMarker(this.#directory, configuration.path);
@@ -71,7 +78,7 @@ export class ServerSecurity {
         runsServices: configuration.workloads !== undefined,
       },
       eventLog,
-      resolveOutputRoot(dataRoot, nodeId),
+      this.#outputRoot,
     );
   }
 
@@ -81,6 +88,7 @@ export class ServerSecurity {
     this.#onCredentialsChange(credentials.current, undefined);
     credentials.onChange((current, previous) => this.#onCredentialsChange(current, previous));
     this.members.start(context);
+    this.restoredRights = this.#startRestoredRights(context, listPeers);
     context.conditions.addSource(() => this.#listConditions(context));
     this.#tokenUses = new TokenUseTracker(
       () => context.host.now(),
@@ -132,8 +140,25 @@ export class ServerSecurity {
   close(): void {
     this.#stopPolling?.();
     this.#denialLog.flush();
+    this.restoredRights?.close();
     this.members.stop();
     this.credentials.close();
+  }
+
+  #startRestoredRights(
+    context: SecurityContext,
+    listPeers: () => readonly PeerAddress[],
+  ): RestoredRights {
+    const { members } = this;
+    const record = new AccessRecord(
+      () => [this.credentials.directory, this.#outputRoot],
+      warning => this.#eventLog.log('warn', warning),
+    );
+    const fetchChanges = (peer: PeerAddress) =>
+      fetchRevocations(peer, members, context.host.view().cluster);
+    const listLostCertificates = () => members.listLostRevocations();
+    const sources = { record, listPeers, fetchChanges, listLostCertificates };
+    return new RestoredRights(context, sources, this.#eventLog);
   }
 
   #listConditions({ host, applyLoop, callers }: SecurityContext): ConditionReport[] {

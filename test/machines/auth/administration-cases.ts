@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describeRevivedTokens } from '../../../src/cli/backup/restored-access.ts';
+import { describeRestoredAccess } from '../../../src/cli/backup/restored-access.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { verifyToken } from '../../../src/machines/auth/caller.ts';
 import { parseGrant } from '../../../src/machines/auth/grant.ts';
@@ -34,7 +34,7 @@ export const administrationCases: readonly Case[] = [
     run: () => {
       const log = new SecuredLog();
       const verify = (hash = 'hash-t') => verifyToken(log.at, { id: 't', hash });
-      assert.equal(verify()?.isUnknownToken, true);
+      assert.equal(verify()?.mayBeStale, true);
       log.expect('done', admin, createToken('t', 'admin', 100));
       for (const hash of ['', 'hash-', 'hash-u', 'hash-tt'])
         assert.match(verify(hash)?.detail ?? '', /wrong/);
@@ -198,7 +198,6 @@ export const administrationCases: readonly Case[] = [
         createRestoredState(log.state, 1e12),
       ]) {
         log.state = state;
-        assert.match(describeRevivedTokens(state.states, 'the backup').join(), /valid again/);
         assert.doesNotMatch(serializeState(state), /sealed|hash-proof/);
         assert.ok(isSerialRevoked(state.states, 'ab'));
         assert.equal(verifyToken(log.at, { id: 'ann', hash: 'hash-ann' }), undefined);
@@ -260,7 +259,10 @@ export const administrationCases: readonly Case[] = [
       log.tick([auditedOperation]);
       assert.equal(getAuthState(log.state.states), emptyAuthState);
       assert.doesNotMatch(serializeState(log.state), /Owners/);
-      assert.deepEqual(describeRevivedTokens(log.state.states, 'the backup'), []);
+      assert.deepEqual(
+        describeRestoredAccess(log.state.states, 'id', { security: undefined }, 'n0'),
+        [],
+      );
     },
   },
 ];

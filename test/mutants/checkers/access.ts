@@ -32,6 +32,12 @@ export const checkers: readonly Checker[] = [
       runOnServer((await import('../../server/access/rpc-table-cases.ts')).rpcTableCases),
   },
   {
+    name: 'former members',
+    focus: 'access',
+    run: async () =>
+      runOnServer((await import('../../server/access/former-member-cases.ts')).formerMemberCases),
+  },
+  {
     name: 'forwarded callers',
     focus: 'access',
     run: async () => runOnServer((await import('../../server/access/caller-cases.ts')).callerCases),

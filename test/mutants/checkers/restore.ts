@@ -2,10 +2,12 @@ import { runRestores } from '../../../src/simulation/restore/run-restores.ts';
 import { runReturns } from '../../../src/simulation/restore/run-returns.ts';
 import { restoreCases } from '../../machines/runtime/restore-cases.ts';
 import { successorCases } from '../../server/lifecycle/successor-cases.ts';
+import { restoredRightsCases } from '../../server/security/restored-rights-cases.ts';
 import { type Checker, numberedCases } from '../checker.ts';
 
 export const checkers: readonly Checker[] = [
   { name: 'restored counters', focus: 'restore', cases: () => restoreCases },
+  { name: 'restored rights', focus: 'restore', cases: () => restoredRightsCases },
   { name: 'successors', focus: 'restore', cases: () => successorCases },
   {
     name: 'simulated returns of old servers',

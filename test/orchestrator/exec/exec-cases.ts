@@ -74,7 +74,7 @@ async function startAgent(scope: TeardownScope, mode: SecurityMode) {
     ...{ host, logs: new InstanceLogs(folder), isLocalInstance: () => false },
     serveExec: (socket, token) => exec.serve(socket, token),
     security: {
-      ...{ credentials, recheckMs: 10, listRevokedSerials: async () => [] },
+      ...{ credentials, recheckMs: 10, isMember: () => true, listRevokedSerials: async () => [] },
       authorizeLogs: async () => undefined,
       authorizeExec: async token => {
         if (!cluster.tokens.includes(token)) throw new ClusterError('permissionDenied', 'lacks it');

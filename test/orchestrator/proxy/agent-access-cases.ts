@@ -31,9 +31,12 @@ async function assertEchoes(socket: Socket): Promise<void> {
 /** Access control of the agent's two listeners. */
 export const agentAccessCases: readonly Case[] = [
   agentCase(
-    'opening a tunnel to an agent requires a server certificate',
+    'opening a tunnel to an agent requires the server certificate of a member',
     'require',
-    async ({ tunnel, overTls, token }) => {
+    async ({ tunnel, overTls, token, files }) => {
+      const removed = { kind: 'server', name: 'removed' } as const;
+      await files.issue(removed);
+      await assert.rejects(tunnel(overTls(removed)), /server certificate is required/);
       await assertEchoes(await tunnel(overTls(n1), { token: 'unused' }));
       const gateway = overTls({ kind: 'gateway', name: 'gateway' });
       await assert.rejects(tunnel(gateway), /server certificate is required/);

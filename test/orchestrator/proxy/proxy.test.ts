@@ -106,6 +106,7 @@ test('a node agent opens a TCP tunnel only to service instances on its own node,
     credentials: new CredentialStore({ security: { mode: 'off', tls: 'tls' } }),
     authorizeLogs: failIfCalled,
     authorizeExec: failIfCalled,
+    isMember: () => true,
     listRevokedSerials: failIfCalled,
   };
   const server = await AgentServer.start({ host: '0.0.0.0', logs, isLocalInstance, security });

@@ -85,6 +85,7 @@ async function startAgent(scope: TeardownScope, mode: SecurityMode, isUp: boolea
       credentials: setup.credentials,
       authorizeLogs: authorize,
       authorizeExec: authorize,
+      isMember: name => name !== 'removed',
       listRevokedSerials: () => {
         cluster.recheckCount += 1;
         return call(cluster.revokedSerials);

@@ -81,6 +81,7 @@ async function startAgent(t: ExecutionContext, localAddress: string, port?: numb
       credentials: new CredentialStore({}),
       authorizeLogs: failIfCalled,
       authorizeExec: failIfCalled,
+      isMember: () => true,
       listRevokedSerials: failIfCalled,
     },
   });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { needs } from '../../../src/machines/contract/permission.ts';
+import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
 import { AccessControl, toAccessRule } from '../../../src/server/access/access-control.ts';
 import { protectService } from '../../../src/server/rpc/protect-service.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -55,6 +56,15 @@ function createFollower() {
 }
 
 export const accessControlCases: readonly Case[] = [
+  {
+    title: 'a restored server reports only its status until the revocations are repeated',
+    run: () => {
+      const { access, log } = createFollower();
+      log.state = createRestoredState(log.state, 1e12);
+      assert.equal(access.check(caller('user'), status)?.reason, 'REFUSAL_UNVERIFIED');
+      assert.equal(access.check(caller('user'), { ...status, isDiagnostic: true }), undefined);
+    },
+  },
   {
     title: 'a gRPC service cannot be registered if one of its RPCs declares no permission',
     run: () => {

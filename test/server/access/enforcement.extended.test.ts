@@ -12,6 +12,7 @@ import { putKey } from '../../fixtures/commands.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 import { callerCases } from './caller-cases.ts';
+import { formerMemberCases } from './former-member-cases.ts';
 import { rpcTableCases } from './rpc-table-cases.ts';
 import {
   execute,
@@ -30,7 +31,7 @@ test.before(async () => {
 });
 test.after.always(() => scope.end());
 
-for (const { title, run } of [...rpcTableCases, ...callerCases]) {
+for (const { title, run } of [...rpcTableCases, ...callerCases, ...formerMemberCases]) {
   test.serial(title, t => t.notThrowsAsync(run(servers)));
 }
 

@@ -92,6 +92,7 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['Authorize', ['admin'], { permission: 'services.exec' }],
   ['Relay', authenticatedCallers, { to: 'n9' }],
   ['RecordTokenUse', ['server'], {}],
+  ['ListRevocations', ['server'], {}],
   ['ServeClient', readers, { Request: 'GET table' }],
   ['ServeClient', writers, { Request: 'SET table v' }],
   ['ServerReflectionInfo', authenticatedCallers, { listServices: '' }],

@@ -84,7 +84,7 @@ export const revocationCases: readonly Case[] = [
       const mirror = new RevocationMirror('', { log: () => assert.fail() });
       mirror.missing = [{ serial: 'old', name: 'n1', expiresAtMs: 1 }];
       const find = (id: string, serial?: string) =>
-        mirror.findRepeatable([{ id }], () => serial)?.serial;
+        mirror.listRepeatable([{ id }], () => serial)[0]?.serial;
       assert.deepEqual(
         [find('n1'), find('n1', 'old'), find('n1', 'new'), find('n0')],
         [undefined, undefined, 'old', 'old'],
