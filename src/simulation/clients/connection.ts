@@ -69,7 +69,7 @@ export class SimulatedConnection {
     if (packets.push({ ...packet, arrivalMs }) === 1) this.#deliverAt(arrivalMs, packets);
   }
 
-  #deliverAt(atMs: number, packets: Packet[], resendMs = resendFirstMs, wasBusy = false): void {
+  #deliverAt(atMs: number, packets: Packet[], resendMs = resendFirstMs): void {
     const { queue, now } = this.#route.env;
     queue.push(Math.max(atMs, now()), () => {
       const [packet] = packets;
@@ -77,9 +77,9 @@ export class SimulatedConnection {
       const process = this.#reach(packet);
       if (process === 'reset') this.#break();
       else if (process === 'silent') this.#deliverAt(now() + resendMs, packets, 2 * resendMs);
-      else if (packets === this.#toServer && process.now() > now())
-        this.#deliverAt(process.now(), packets, resendFirstMs, true);
-      else this.#deliver(packets, wasBusy ? this.#countArrived(process) : 1, process);
+      else if (packets !== this.#toServer) this.#deliver(packets, 1, process);
+      else if (process.now() > now()) this.#deliverAt(process.now(), packets);
+      else this.#deliver(packets, this.#countArrived(process), process);
     });
   }
 
@@ -91,7 +91,7 @@ export class SimulatedConnection {
       if (at === 0 || !(this.isClosed || process.hasExited)) packet.deliver(process);
   }
 
-  /** A server that was busy reads all that has arrived in one turn of its event loop. */
+  /** A server reads all that has arrived in one turn of its event loop. */
   #countArrived(process: SimulatedProcess): number {
     const nowMs = this.#route.env.now();
     const end = this.#toServer.findIndex(
