@@ -1,4 +1,5 @@
 import { deletionCases } from '../../host/journal/deletion-cases.ts';
+import { journalStartCases } from '../../host/journal/journal-start-cases.ts';
 import { groupCases } from '../../host/retention/group-cases.ts';
 import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { trimCases } from '../../host/retention/trim-cases.ts';
@@ -12,6 +13,6 @@ export const checkers: readonly Checker[] = [
     focus: 'retention',
     cases: () => [...expiryCases, ...trimCases, ...retentionCases, ...groupCases],
   },
-  { name: 'deletions', focus: 'retention', cases: () => deletionCases },
+  { name: 'deletions', focus: 'retention', cases: () => [...deletionCases, ...journalStartCases] },
   { name: 'small disks', focus: 'retention', cases: () => smallDiskCases },
 ];

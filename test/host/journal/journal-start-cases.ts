@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
+import type { HostContext } from '../../../src/host/core/host-context.ts';
+import { JournalStart } from '../../../src/host/journal/journal-start.ts';
+import { offerJournal } from '../../../src/host/journal/journal-transfer.ts';
+import { decodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { floorAt } from '../../storage/archive/floors.ts';
+import { JournalFixture } from './journal-fixture.ts';
+
+/** A server with data of 0.9.0, which has dropped the entries 1 to 8 of 12 without a record. */
+async function createOldServer(): Promise<JournalFixture> {
+  const server = await JournalFixture.create();
+  server.state.level = featureLevels.committedJournalStart - 1;
+  for (let file = 0; file < 3; file += 1) {
+    server.post(4);
+    await server.save();
+  }
+  server.archive.expireBefore({ ...floorAt(9), isCommitted: false });
+  await server.archive.drop();
+  return server;
+}
+
+/** Returns what that server proposes as the leader, once its two peers have gossiped these starts. */
+async function listProposals(n1: number, n2: number | undefined): Promise<Operation[]> {
+  const { sources } = await createOldServer();
+  const starts = Object.entries({ n1, n2 });
+  const view = {
+    role: 'leader',
+    term: 1,
+    positionAt: () => ({ term: 1 }),
+    identity: { id: 'n0' },
+    config: { members: ['n0', 'n1', 'n2'].map(id => ({ id, isVoter: true })) },
+    memberFacts: () => starts.map(([owner, journalStart]) => ({ owner, journalStart })),
+  };
+  const proposed: Operation[] = [];
+  const propose = (payloads: readonly Uint8Array[]): void => {
+    for (const command of payloads.map(decodeCommand))
+      if (command.type === 'tick') proposed.push(...command.operations);
+  };
+  const context = {
+    host: { view: () => view, dispatch: ignore },
+    applyLoop: { state: sources.state },
+    timers: { after: () => ignore },
+    requests: { onAdvance: () => ignore, propose },
+  } as unknown as HostContext;
+  const observer = { journalRepairReported: ignore };
+  new JournalStart(context, { sources, observer, repair: ignore }).start();
+  return proposed;
+}
+
+const ignore = (): void => undefined;
+
+export const journalStartCases: readonly Case[] = [
+  {
+    title: "the leader of old data commits the lowest start among the voters' journals",
+    async run() {
+      assert.deepEqual(await listProposals(9, 11), [{ op: 'journal.expire', before: 9 }]);
+      assert.deepEqual(await listProposals(9, 5), [{ op: 'journal.expire', before: 5 }]);
+    },
+  },
+  {
+    title: 'the leader of old data commits no start if a voter has every entry',
+    run: async () => assert.deepEqual(await listProposals(9, 1), []),
+  },
+  {
+    title: 'the leader of old data commits no start until every voter has reported its own',
+    run: async () => assert.deepEqual(await listProposals(9, undefined), []),
+  },
+  {
+    title: 'a server that has dropped entries without a record does not offer that as a floor',
+    async run() {
+      const { fromSeq, floor } = offerJournal((await createOldServer()).sources, 0);
+      assert.deepEqual({ fromSeq, floor }, { fromSeq: 9, floor: 1 });
+    },
+  },
+];
