@@ -49,7 +49,8 @@ function buildReleasedTesting(): string {
     const entryPoints = ['test-cluster', 'janitor-process'].map(name =>
       join(root, `src/testing/${name}.ts`),
     );
-    buildSync({ ...bundleOptions, entryPoints, outdir: join(directory, 'dist') });
+    // Node.js loads the external packages, so the default `module` condition must not apply.
+    buildSync({ ...bundleOptions, conditions: [], entryPoints, outdir: join(directory, 'dist') });
     for (const name of ['package.json', 'proto'])
       cpSync(join(root, name), join(directory, name), { recursive: true });
     writeFileSync(join(directory, 'dist/main.js'), `import '${pathToFileURL(main)}';\n`);
