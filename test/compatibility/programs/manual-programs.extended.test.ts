@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { createClient } from '../../../src/sdk/client.ts';
@@ -64,8 +64,10 @@ async function checkPage(
   for (const block of programs) {
     const output = manualOutputs[toKey(block)];
     const target = block.text.includes('runServer') ? await TestCluster.create(t) : cluster;
-    const configuration = readFileSync(join(target.folder, 'client.json'), 'utf8');
-    project.write(join(toDirectory(block), 'cluster-configuration.json'), configuration);
+    // `connect()` takes a copy in another folder for that of a second checkout, and refuses it.
+    const configuration = join(project.root, toDirectory(block), 'cluster-configuration.json');
+    rmSync(configuration, { force: true });
+    symlinkSync(join(target.folder, 'client.json'), configuration);
     if (output === 'read model') await checkReadModel(t, project, block, cluster.url);
     else await checkProgram(t, project, block, output);
   }
