@@ -29,11 +29,11 @@ export const deletionMutants: readonly Mutant[] = [
       'this.#manifest.firstSeq',
     ),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: a transfer deletes the files before any gap',
     inFile(deletions, 'Math.max(firstSeq, expiredBefore, peerFloor)', 'Infinity'),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: a source passes its own start on as committed',
     inFile(
       'host/journal/journal-transfer.ts',
@@ -41,7 +41,7 @@ export const deletionMutants: readonly Mutant[] = [
       'floor: fromSeq',
     ),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: the start of the local archive counts as retention',
     inFile(
       'host/journal/journal-reader.ts',
@@ -49,7 +49,7 @@ export const deletionMutants: readonly Mutant[] = [
       'firstSeq',
     ),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: a gap that no peer fills at once counts as expired',
     inFile(
       'host/journal/journal-repair.ts',
@@ -57,21 +57,16 @@ export const deletionMutants: readonly Mutant[] = [
       '{ before: gap.lastSeq + 1, isCommitted: true }',
     ),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: the leader commits its own start',
     inFile(journalStart, 'Math.min(ownSeq, this.#findLowestPeer()?.seq ?? ownSeq)', 'ownSeq'),
     inFile(journalStart, '!this.#isUndecided || ', ''),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: the leader commits a start before all voters have reported theirs',
     inFile(journalStart, ' || !this.#haveAllVotersReported()', ''),
-    inFile(
-      journalStart,
-      'isFinal ? this.#ownStart',
-      'isFinal && (this.#ownStart > 1 || level > 17) ? this.#ownStart',
-    ),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: the leader never commits the start that all voters share',
     inFile(journalStart, 'if (isCurrentLeader(this.#context)) void', 'if (false) void'),
   ),

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
+import { getReceivedFloor } from '../../../src/host/journal/deletions.ts';
 import { JournalStart } from '../../../src/host/journal/journal-start.ts';
 import { offerJournal } from '../../../src/host/journal/journal-transfer.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
@@ -73,6 +74,17 @@ export const journalStartCases: readonly Case[] = [
     async run() {
       const { fromSeq, floor } = offerJournal((await createOldServer()).sources, 0);
       assert.deepEqual({ fromSeq, floor }, { fromSeq: 9, floor: 1 });
+    },
+  },
+  {
+    title:
+      'the floor of a received journal covers only what its snapshot or its source has committed',
+    async run() {
+      const { state } = await createOldServer();
+      assert.deepEqual(
+        [1, 5].map(peerFloor => getReceivedFloor(state, peerFloor).before),
+        [1, 5],
+      );
     },
   },
 ];
