@@ -12,7 +12,7 @@ function recoverToken(client: ClusterClient): Promise<string> {
 }
 
 const expectSoon = (description: string, isDone: () => Promise<boolean>): Promise<unknown> =>
-  until(description, isDone, timeoutMs).catch(({ message }: Error) => assert.fail(message));
+  until(description, isDone, timeoutMs).catch(() => assert.fail(`${description} is missing`));
 
 const invitation = (name: string) =>
   ({ op: 'auth.invite', name, proofHash: name, sealed: encodeUtf8(''), ttlMs: 600_000 }) as const;
