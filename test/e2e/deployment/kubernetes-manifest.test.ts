@@ -58,11 +58,10 @@ if (isIsolated) {
     const identifyKeptObjects = () =>
       kubectl('get', 'services,pvc', '--output=custom-columns=:metadata.name,:metadata.uid');
     const keptObjects = await identifyKeptObjects();
-    const upgrade = async (): Promise<void> => {
-      await kubectl('set', 'image', 'statefulset/gossip-raft', `server=${currentImage}`);
-      await operator.awaitServers(3);
-    };
-    t.log('upgrade:', await traffic.during(upgrade));
+    await kubectl('set', 'image', 'statefulset/gossip-raft', `server=${currentImage}`);
+    // An upgrade from this release stops all servers.
+    await kubectl('delete', 'pods', ...[0, 1, 2].map(ordinal => `gossip-raft-${ordinal}`));
+    await operator.awaitServers(3);
     await operator.follow('Use your own Secrets', 1);
     operator.addValues(readBlock('Use your own Secrets', 2), {
       ...{ image: currentImage, extraArgs: [machineFlag], settings: { workloads } },
