@@ -34,8 +34,10 @@ async function start({
       for (const server of prepared.servers) server.journalLimits = { maxBytes, maxAgeMs };
     },
   );
-  for (const server of cluster.servers)
-    server.setWallClock(1e12 - getProcess(server).host.host.wallNow());
+  // No clock may step back: the leader would date its entries by its peers' earlier reports.
+  const readClock = (server: SimulatedServer): number => getProcess(server).host.host.wallNow();
+  const latestMs = Math.max(...cluster.servers.map(readClock));
+  for (const server of cluster.servers) server.setWallClock(latestMs - readClock(server));
   const getLeader = () => cluster.get(cluster.leader.identity.id);
   const [small = assert.fail(), other = assert.fail()] = cluster.servers.filter(
     ({ isLeader }) => !isLeader,
