@@ -39,7 +39,7 @@ export const clockMutants: readonly Mutant[] = [
     inFile(
       timekeeper,
       'if (this.#isProposalInFlight || !this.isStepPending) return;',
-      'if (this.#isEnabled) return;',
+      "if (host.view().role === 'leader') return;",
     ),
   ),
   mutant(
