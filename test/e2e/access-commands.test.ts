@@ -206,7 +206,7 @@ test('the "token recover" command issues a new admin token using a server\'s TLS
   t.notRegex(audit + cluster.output('n0') + cluster.output('client'), /grt_/);
 });
 
-test('the recover and restore commands keep authentication enabled, and say whether revocations are recorded', async t => {
+test('the recover and restore commands keep authentication enabled, and revoked tokens stay revoked', async t => {
   await stopServer();
   t.regex(
     await refuse('recover --yes', file('data/n0'), '-c', file('plain.json')),
@@ -217,10 +217,11 @@ test('the recover and restore commands keep authentication enabled, and say whet
     await refuse('restore', file('backup'), '-c', file('plain.json')),
     /no "security" section/,
   );
-  t.regex(await expectSuccess('restore', file('backup')), /this machine has (no record|recorded)/);
+  t.regex(await expectSuccess('restore', file('backup')), /this machine has recorded/);
   cluster.startServer('n0');
   await waitForService('two');
-  t.regex(await expectSuccess('whoami', ...as('ann')), /user\tann/);
+  for (const name of ['ann', 'admin']) t.regex(await refuse('whoami', ...as(name)), /revoked/);
+  await expectSuccess('token recover n0 --out', file('restored.token'));
   t.regex(await refuse('kv GET app/a'), /token/);
 });
 
@@ -229,5 +230,5 @@ test('a secured server uses its own certificate to apply membership edits from t
   await cluster.planMembers(['n0', 'n1']);
   cluster.writeConfigFiles('n0');
   await until('the proposal', () => cluster.output('n0').includes('accepted a membership change'));
-  t.regex(await expectSuccess('member list', ...as('admin')), /^n1/m);
+  t.regex(await expectSuccess('member list', ...as('restored')), /^n1/m);
 });
