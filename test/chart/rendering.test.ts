@@ -23,7 +23,7 @@ test("the chart's schema is up to date with the configuration's", t => {
 });
 
 testWithHelm(
-  'the chart renders the same each time, without hooks, and looks up only the old name of an alias',
+  'the chart renders the same each time, without hooks, and looks up only its own StatefulSet',
   async t => {
     const rendering = await renderText(everyOption);
     t.is(await renderText(everyOption), rendering);
@@ -31,10 +31,12 @@ testWithHelm(
     const unstable = readdirSync(`${chart}/templates`).flatMap(
       name =>
         readPage(`${chart}/templates/${name}`).match(
-          /\blookup\b.*\||\blookup\b|\.Release\.(Is|Revision)/g,
+          /\blookup\b.*?\$name|\blookup\b|\.Release\.(Is|Revision)/g,
         ) ?? [],
     );
-    t.deepEqual(unstable, ['lookup "apps/v1" "StatefulSet" .Release.Namespace $name |']);
+    // One finds the old name of an alias, and one the size that `replicas: null` keeps.
+    const lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace $name';
+    t.deepEqual(unstable, [lookup, lookup]);
   },
 );
 

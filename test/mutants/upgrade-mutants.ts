@@ -2,7 +2,7 @@ import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const upgrading = 'host/core/upgrading.ts';
 const snapshotter = 'host/core/snapshotter.ts';
-const storedData = 'host/core/stored-data.ts';
+const storedData = 'host/journal/stored-data.ts';
 
 /** Mutants of the rule that a server only replays, elects and raises below the served level. */
 export const upgradeMutants: readonly Mutant[] = [

@@ -1,7 +1,7 @@
 import { decodeCommand } from '../../machines/runtime/command.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
-import { type JournalSources, readLogEntries } from '../journal/journal-reader.ts';
-import { isOldData, isServed } from './upgrading.ts';
+import { isOldData, isServed } from '../core/upgrading.ts';
+import { type JournalSources, readLogEntries } from './journal-reader.ts';
 
 /** What a replay of the snapshot and the whole log gives. */
 export type StoredData = 'none' | 'old' | 'served';
