@@ -238,6 +238,8 @@ export const smallDiskCases: readonly Case[] = [
       const fixture = await start();
       await postponePurges(fixture);
       await fixture.fill('logs', 2 * capacityEntries);
+      // Otherwise a snapshot from after the trim would fit beside the entries that the backup holds.
+      await fixture.fill('kept', capacityEntries / 2);
       await fixture.assertBlocked();
       const stored = await fixture.list('logs');
       assert(stored.length > capacityEntries / 2);
