@@ -141,6 +141,6 @@ export const deletionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'deletion: the leader does not count the log of a full disk',
-    inFile('host/retention/expiry-proposer.ts', 'ageLimit, logLimit,', 'ageLimit,'),
+    inFile('host/retention/expiry-proposer.ts', 'isUrgent ? await', 'false ? await'),
   ),
 ];

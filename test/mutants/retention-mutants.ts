@@ -65,6 +65,24 @@ const smallDiskMutants: readonly Mutant[] = [
     '{ ...floor, before: lastSeq + 1 }',
   ),
   retentionMutant(
+    'out of room: only a full disk counts',
+    'host/retention/room-watch.ts',
+    ' || durable.index < dueIndex',
+    '',
+  ),
+  retentionMutant(
+    'out of room: the size limit counts only the log',
+    'host/retention/journal-limits.ts',
+    "usage.findSizeLimit('', maxBytes)",
+    'findLogSizeLimit(sources, maxBytes)',
+  ),
+  retentionMutant(
+    'out of room: a peer sends the expired entries of its newest file',
+    'host/retention/journal-retention.ts',
+    '!isDiskFull() && !isAnyMemberOutOfRoom()',
+    '!isDiskFull()',
+  ),
+  retentionMutant(
     'a download without room frees none',
     'host/core/snapshot-installer.ts',
     '!isRepair && store.wasOutOfSpace()',

@@ -11,6 +11,7 @@ import {
   readUnarchivedBatches,
 } from '../journal/journal-reader.ts';
 import { findEntry } from '../journal/journal-selection.ts';
+import type { JournalUsage } from './journal-usage.ts';
 
 /* Converts limits of age and size to the number of the first entry that they keep. */
 
@@ -71,8 +72,19 @@ async function findReadableEntry(
   return undefined;
 }
 
+/** Counts single batches, in the archive and in the Raft log. */
+export function findExactSizeLimit(
+  sources: JournalSources,
+  usage: JournalUsage,
+  maxBytes: number,
+): Promise<number> {
+  usage.forgetRemoved();
+  // The sizes are unknown for a lost file, and for log entries that a loaded snapshot covers.
+  return usage.findSizeLimit('', maxBytes).catch(() => findLogSizeLimit(sources, maxBytes));
+}
+
 /** Counts the entries that are only in the Raft log. */
-export async function findLogSizeLimit(sources: JournalSources, maxBytes: number): Promise<number> {
+async function findLogSizeLimit(sources: JournalSources, maxBytes: number): Promise<number> {
   const sizes: { readonly endSeq: number; readonly sizeBytes: number }[] = [];
   for await (const batch of readUnarchivedBatches(sources, sources.state.appliedIndex)) {
     sizes.push({ endSeq: batch.firstSeq + batch.count, sizeBytes: batch.data.length });

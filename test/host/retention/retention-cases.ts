@@ -51,6 +51,7 @@ async function createRetention(
       stop: () => undefined,
     },
     isDiskFull: () => false,
+    isAnyMemberOutOfRoom: () => false,
     onFailure: () => undefined,
     ...options,
   });

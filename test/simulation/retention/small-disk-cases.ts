@@ -313,6 +313,18 @@ export const smallDiskCases: readonly Case[] = [
     },
   },
   {
+    title: 'a size limit lets a member catch up although the newest archive file exceeds its disk',
+    async run() {
+      const { cluster, small, fill, run } = await start({ maxBytes: 10 * largeData.length });
+      small.crash(true);
+      await fill('logs', 1.5 * capacityEntries);
+      for (const { process } of cluster.servers) void process?.host.retention.purgeAll();
+      await run(5000);
+      small.start();
+      assert(await run(30_000, () => cluster.isConverged), 'the member catches up');
+    },
+  },
+  {
     title: 'a leader names no uncommitted position to a member that asks for its trims',
     async run() {
       const { cluster, small, other, getLeader, trimAll } = await start();
