@@ -198,7 +198,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: log time is trusted before the first command of the term',
-    inFile(checkpointer, 'this.#isClockRunning ? logTimeNow', 'this.#isEnabled ? logTimeNow'),
+    inFile(checkpointer, 'this.#isClockRunning ? logTimeNow', 'true ? logTimeNow'),
   ),
   mutant(
     'lease checkpoint: deadlines are stored below the feature level',
