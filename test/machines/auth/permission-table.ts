@@ -211,7 +211,7 @@ export const permissionTable = {
     row('leases.byChosenId', readers, [], { id: noLeaseId }),
     row('leases.list', readers, ['keys:read']),
     row('leases.keepAlive', writers),
-    row('journal.entries journal.select journal.selectStreams journal.streams', readers, [
+    row('journal.select journal.selectStreams journal.streams', readers, [
       'journal:read',
     ]),
     row('journal.select journal.selectStreams journal.streams', readers, ['journal:read:app/'], {
@@ -224,7 +224,7 @@ export const permissionTable = {
       consumers: [{ name: 'c' }],
     }),
     row(
-      'journal.consumers journal.consumerProgress journal.missed',
+      'journal.consumerProgress journal.missed',
       monitors,
       ['locks:read:consumers:c'],
       {
@@ -232,8 +232,8 @@ export const permissionTable = {
       },
     ),
     row('journal.batch', readers),
-    row('journal.rules journal.usage', `${admins} monitor server`),
-    row('journal.firstWithin journal.planTrim', admins, ['cluster:admin']),
+    row('journal.usage', `${admins} monitor server`),
+    row('journal.planTrim', admins, ['cluster:admin']),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
     row('schedules.get', readers, ['queues:read:app/']),
     row('jobs.list schedules.list', readers, ['queues:read'], allQueues),
