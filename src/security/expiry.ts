@@ -77,11 +77,8 @@ export function listExpiryConditions(
   });
 }
 
-/** Processes up to release 0.8.0 do not report the lifetime, which may be short. */
 const getNoticePeriodMs = ({ validFromMs, expiresAtMs }: CertificateInUse): number =>
-  validFromMs === 0
-    ? urgentPeriodMs
-    : Math.min(noticePeriodMaxMs, Math.max(0, expiresAtMs - validFromMs) * noticeShare);
+  Math.min(noticePeriodMaxMs, Math.max(0, expiresAtMs - validFromMs) * noticeShare);
 
 export const formatHolder = ({ server, url }: CertificateHolder): string =>
   server ?? `the gateway ${url}`;

@@ -29,8 +29,8 @@ function describeCluster(
   const members = [0, 1, 2].map(index => {
     const [id, serial] = [`n${index}`, `a${index}`];
     const reachable = !down.includes(id);
-    const certificate = { serial, fingerprint: serial.repeat(32), expiresAtMs: 1 };
-    const authorities = [{ serial: 'ca', fingerprint: '' }];
+    const certificate = { kind: 'server', serial, fingerprint: serial.repeat(32), expiresAtMs: 1 };
+    const authorities = [{ kind: 'ca', serial: 'ca', fingerprint: '' }];
     const security = reachable ? { certificate, intermediates: [], authorities } : undefined;
     return { id, standing: 'voter', reachable, isFollowing: reachable, security };
   });

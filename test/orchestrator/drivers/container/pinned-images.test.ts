@@ -1,6 +1,5 @@
 import { Readable } from 'node:stream';
 import test from 'ava';
-import { ClusterError } from '../../../../src/common/errors/cluster-error.ts';
 import type { ImagePin } from '../../../../src/machines/services/images/pin.ts';
 import type { ContainerEngine } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
 import { findDigest } from '../../../../src/orchestrator/drivers/container/image-identity.ts';
@@ -24,11 +23,10 @@ type Scene = {
   readonly registry?: Record<string, object>;
   /** The cluster's pins before and after the first write. */
   readonly pins: readonly (readonly ImagePin[])[];
-  readonly error?: Error;
 };
 
 /** Returns the ID of the image that starts, and the images that the agent has reported. */
-async function start({ local, registry, pins, error }: Scene) {
+async function start({ local, registry, pins }: Scene) {
   const reported: object[] = [];
   const inspect = async (name: string) => local[name] ?? Promise.reject({ statusCode: 404 });
   const createImage = async ({ fromImage }: { fromImage: string }) => {
@@ -46,10 +44,8 @@ async function start({ local, registry, pins, error }: Scene) {
     getEngine: async () => engine as unknown as ContainerEngine,
     backend: {
       listImages: async () => (reported.length === 0 ? pins[0] : pins.at(-1)) ?? [],
-      submit: async operation => {
-        if (error !== undefined) throw error;
-        return operation.op === 'services.pinImages' && reported.push(...operation.images);
-      },
+      submit: async operation =>
+        operation.op === 'services.pinImages' && reported.push(...operation.images),
     },
   });
   const content = JSON.stringify({ services: [{ name: 'web', image: 'app:live' }] });
@@ -92,12 +88,6 @@ test('a server that cannot pull uses its own build only if the tag is older than
   t.like([id, reported[0]], ['own', { id: 'own', isAlternative: true }]);
   await t.throwsAsync(start({ local: moved, pins: [[pin]] }), {
     message: /\(good\) has since changed.*--update-images/,
-  });
-});
-
-test('below the feature level, the tag decides', async t => {
-  t.like(await start({ local: moved, pins: [[]], error: new ClusterError('level', '') }), {
-    id: 'moved',
   });
 });
 
