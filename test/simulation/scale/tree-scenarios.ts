@@ -157,6 +157,8 @@ export const treeScenarios: readonly ClusterScenario[] = [
     title: 'the 6 spare voters of 13 are paced, except while a majority needs them',
     async holds() {
       const cluster = await startBusy(13, 0, 2);
+      // Commits can stall while the tree forms, which suspends pacing for five seconds.
+      await cluster.run(5000);
       const healthy = await measurePacing(cluster);
       cluster.get('n2').crash(false);
       await cluster.run(300);
