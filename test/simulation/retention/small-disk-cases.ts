@@ -316,10 +316,17 @@ export const smallDiskCases: readonly Case[] = [
     title: 'a size limit lets a member catch up although the newest archive file exceeds its disk',
     async run() {
       const { cluster, small, fill, run } = await start({ maxBytes: 10 * largeData.length });
+      // The peers must not know of the small disk before they have archived the entries.
+      const { diskSpace } = small;
+      small.crash(true);
+      small.diskSpace = undefined;
+      small.start();
+      await run(3000);
       small.crash(true);
       await fill('logs', 1.5 * capacityEntries);
       for (const { process } of cluster.servers) void process?.host.retention.purgeAll();
       await run(5000);
+      small.diskSpace = diskSpace;
       small.start();
       assert(await run(30_000, () => cluster.isConverged), 'the member catches up');
     },
