@@ -24,6 +24,12 @@ export const slownessMutants: readonly Mutant[] = [
     ': usesTree(replica) && source !== replica.identity.id',
   ),
   slownessMutant(
+    'a slow follower gets a commit notice after every write',
+    'consensus/replication/serve-entries.ts',
+    'getPeerNeedMs(replica, puller.id) / 10',
+    '0',
+  ),
+  slownessMutant(
     'a longer route to a sync source counts as load',
     'consensus/gossip/round-trip.ts',
     'steadySamplesMin = 15',

@@ -208,7 +208,9 @@ function commitUpdateDeadline(replica: Replica, puller: Puller): number {
   if (commit.index <= sentCommitIndex) return Number.POSITIVE_INFINITY;
   // In a busy tree, the next batch is about to carry the position to every follower anyway.
   const isBusyTree = usesTree(replica) && log.lastIndex > commit.index;
-  return awaitsCommits && !isBusyTree ? sentAt : sentAt + timings.heartbeatIntervalMs / 4;
+  if (awaitsCommits && !isBusyTree) return sentAt;
+  // A notice after every write would double the messages of a follower that cannot keep up.
+  return sentAt + Math.max(timings.heartbeatIntervalMs / 4, getPeerNeedMs(replica, puller.id) / 10);
 }
 
 /** Returns when a held batch or a commit position must next be sent to a follower. */
