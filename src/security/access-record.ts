@@ -1,6 +1,8 @@
 import { appendFileSync, existsSync } from 'node:fs';
 import { z } from 'zod';
 import { isSameLineage } from '../common/cluster-lineage.ts';
+import { ignoreFile } from '../common/platform/git-ignore.ts';
+import { privateFileMode } from '../common/platform/private-files.ts';
 import { readAsciiFile, readFileVersion } from '../common/platform/read-file.ts';
 import { accessRecordFile } from './tls-files.ts';
 
@@ -60,8 +62,10 @@ export class AccessRecord {
     const problems: string[] = [];
     for (const path of this.#paths) {
       try {
+        // A checkout of an earlier commit would otherwise undo revocations.
+        if (!existsSync(path)) ignoreFile(path);
         const separator = this.#readFile(path).isTorn ? '\n' : '';
-        appendFileSync(path, separator + lines, { mode: 0o600, flush: true });
+        appendFileSync(path, separator + lines, { mode: privateFileMode, flush: true });
         return;
       } catch (error) {
         problems.push((error as Error).message);

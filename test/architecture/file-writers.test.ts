@@ -36,7 +36,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'orchestrator/discovery/relay-container.ts': "the relay's program",
   'orchestrator/drivers/container/inline-files.ts':
     'files with the mode that a container needs, below a folder with mode 0700',
-  'security/access-record.ts': 'the names of revoked rights, which are no secrets',
+  'security/access-record.ts': 'it appends to a file with mode 0600 that git ignores',
   'security/issuing/write-files.ts': 'certificates and configurations',
   'server/mirrors/sqlite-thread.ts': 'SQLite opens a private file',
   'server/services/decision-file.ts': 'placement decisions',

@@ -1,8 +1,9 @@
-import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { DevProject } from '../fixtures/dev-project.ts';
 import { reservePortBlock } from '../fixtures/free-ports.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
+import { until } from '../fixtures/until.ts';
 
 const port = await reservePortBlock();
 const test = testUnless(process.platform === 'win32' ? 'needs POSIX file modes' : undefined);
@@ -39,6 +40,11 @@ test('git and other accounts get the configuration, but no secret and no copy of
   };
   const server = await startServer();
   await project.cli('token', 'create', 'admin', '--out', 'second.token', ...access);
+  await project.cli('user', 'add', 'app', 'admin', ...access);
+  await project.cli('user', 'remove', 'app', ...access);
+  await until('the revocation', () =>
+    existsSync(join(project.folder, 'prod/tls/revoked-access.jsonl')),
+  );
   await project.cli('backup', 'shop.backup', ...access);
   await project.cli('backup', 'backups/', ...access);
   await project.cli('restore', 'backups/', '--data-dir', 'restored', ...config);
