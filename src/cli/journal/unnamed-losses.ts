@@ -21,7 +21,7 @@ export async function listTrimLosses(api: Api, request: TrimRequest): Promise<st
   const { prefix } = request;
   const consumers = (await findEntries(api, request))?.consumers ?? [];
   return [
-    prefix && (await describeOtherNames(api, prefix)),
+    prefix && (await describeOtherNames(api, prefix, '; for one stream, pass --stream')),
     await describeKeptEntries(api, request),
     ...consumers.map(name => `the consumer "${name}" has not processed all of these entries`),
   ].filter(loss => loss !== undefined);
@@ -30,9 +30,13 @@ export async function listTrimLosses(api: Api, request: TrimRequest): Promise<st
 export const endsInsideName = (prefix: string): boolean => /[\p{L}\p{N}]$/u.test(prefix);
 
 /** A prefix is plain text, so `customers/17` also covers `customers/170`. */
-export async function describeOtherNames(api: Api, prefix: string): Promise<string | undefined> {
+export async function describeOtherNames(
+  api: Api,
+  prefix: string,
+  otherAdvice = '',
+): Promise<string | undefined> {
   if (!endsInsideName(prefix)) return undefined;
-  const advice = `to end the prefix at a slash, write "${prefix}/"`;
+  const advice = `for only the streams below that name, write "${prefix}/"${otherAdvice}`;
   try {
     // The other names lie before and after those with a slash, which the character "0" follows.
     for (const start of [undefined, `${prefix}0`]) {
@@ -60,7 +64,7 @@ async function describeKeptEntries(
   for (const rule of rules) {
     const mayKeep = rule.prefix.startsWith(prefix) && rule.max_age_ms > (olderThanMs ?? 0);
     if (mayKeep && (await findEntries(api, { ...range, prefix: rule.prefix })))
-      return `this trim also deletes entries that the rule for "${rule.prefix}" keeps for ${formatAge(rule.max_age_ms)} (to spare them, pass another --prefix)`;
+      return `this trim also deletes entries that the rule for "${rule.prefix}" keeps for ${formatAge(rule.max_age_ms)} (to spare them, pass a --prefix that leaves them out)`;
   }
   return undefined;
 }
