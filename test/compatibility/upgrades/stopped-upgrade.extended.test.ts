@@ -84,6 +84,23 @@ testUnless(missingRelease('0.9.0'))(
 );
 
 testUnless(missingRelease('0.9.0'))(
+  'a rolling upgrade from 0.9.0 is RED after its first server, and doctor says to upgrade all',
+  async t => {
+    const cluster = await TestCluster.start(t, {}, buildRelease('0.9.0').main);
+    await call(cluster, 'POST', '/put_all', [{ n: 1 }]);
+    const leader = await cluster.leader();
+    const [follower = ''] = cluster.ids.filter(id => id !== leader);
+    await cluster.kill(follower);
+    cluster.startServer(follower);
+    const isRed = async () => /RED: .*being upgraded/.test((await cli(cluster, 'status')).stdout);
+    await until('the outage', isRed);
+    const { stdout } = await cli(cluster, 'doctor');
+    t.regex(stdout, /Stop the servers of the old release/);
+    t.notRegex(stdout, /older servers one at a time/);
+  },
+);
+
+testUnless(missingRelease('0.9.0'))(
   'a hold below level 18 is refused for old data, which its release still opens, and is harmless later',
   async t => {
     const { main } = buildRelease('0.9.0');

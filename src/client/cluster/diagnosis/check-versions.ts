@@ -16,9 +16,9 @@ export const checkVersions: Check = ({ members, hasUpgradeOutage, reason }) => {
   );
   const findings: Finding[] = [];
   if (hasUpgradeOutage) {
-    findings.push(error('upgradeOutage', [], reason, 'Finish the upgrade on all servers.'));
-  }
-  if (releases.size > 1) {
+    const remedy = 'Stop the servers of the old release, and start every member with the new one.';
+    findings.push(error('upgradeOutage', [], reason, remedy));
+  } else if (releases.size > 1) {
     const cause = `the servers run different releases: ${formatGroups(releases)}`;
     const remedy = 'Upgrade the older servers one at a time. New features stay off until then.';
     findings.push(warning('versionMismatch', listOutliers(releases), cause, remedy));
