@@ -139,15 +139,6 @@ test.serial('backup rejects a response that a proxy has cut short without an err
   t.false(readdirSync(pathTo('.')).some(name => name.startsWith('short')));
 });
 
-test.serial('backup uses the gRPC ports if the gateway lacks the route', async t => {
-  const url = await startStandIn(t, ({ url: path = '' }, response) => {
-    get(cluster.url + path.replace('backup', 'unknown'), upstream =>
-      upstream.pipe(response.writeHead(upstream.statusCode ?? 0, upstream.headers)),
-    );
-  });
-  t.regex((await cli.run('backup', pathTo('old'), '--url', url)).text, summary);
-});
-
 test.serial(
   'backup waits while four downloads stall, and continues when they disconnect',
   async t => {

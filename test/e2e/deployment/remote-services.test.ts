@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
+import { previousRelease } from '../../compatibility/release-table.ts';
 import { missingDocker } from '../../fixtures/docker.ts';
 import { isIsolated } from '../../fixtures/namespaces.ts';
 import { Podman } from '../../fixtures/podman.ts';
@@ -45,7 +46,7 @@ type Instance = { id: string; service: string; node: string; state: string; epoc
 async function buildPreviousRelease(): Promise<string> {
   const root = createDirectory();
   const files = ['package.json', 'LICENSE', 'tsconfig.json'];
-  extractRelease('0.5.0', [...files, 'proto', 'scripts', 'src'], root);
+  extractRelease(previousRelease, [...files, 'proto', 'scripts', 'src'], root);
   // The deploy script compares the lock file with the installed packages.
   cpSync('package-lock.json', join(root, 'package-lock.json'));
   symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
@@ -181,10 +182,8 @@ if (isIsolated) {
     await podman.run('rm', '--all', '--force').finally(() => podman.stop());
   });
 
-  test.serial('the upgrade from 0.5.0 keeps the database running and loses no write', async t => {
+  test.serial('an upgrade keeps the database running and loses no write', async t => {
     t.timeout(3 * timeoutMs);
-    // Release 0.5.0 gives its background process no further groups.
-    await onAll('chmod 666 /var/run/docker.sock');
     await deploy(await buildPreviousRelease());
     await until(
       'three engines',
@@ -380,6 +379,6 @@ if (isIsolated) {
     'deploy_remote.sh maintains three Docker hosts without interrupting their services',
     'remote-services.test.ts',
     [...programs, ...requiredPrograms],
-    missingRelease('0.5.0') ?? missingDocker(),
+    missingRelease(previousRelease) ?? missingDocker(),
   );
 }
