@@ -211,9 +211,7 @@ export const permissionTable = {
     row('leases.byChosenId', readers, [], { id: noLeaseId }),
     row('leases.list', readers, ['keys:read']),
     row('leases.keepAlive', writers),
-    row('journal.select journal.selectStreams journal.streams', readers, [
-      'journal:read',
-    ]),
+    row('journal.select journal.selectStreams journal.streams', readers, ['journal:read']),
     row('journal.select journal.selectStreams journal.streams', readers, ['journal:read:app/'], {
       prefix: 'app/',
     }),
@@ -223,14 +221,9 @@ export const permissionTable = {
     row('journal.awaitConsumers', writers, ['locks:write:consumers:c'], {
       consumers: [{ name: 'c' }],
     }),
-    row(
-      'journal.consumerProgress journal.missed',
-      monitors,
-      ['locks:read:consumers:c'],
-      {
-        name: 'c',
-      },
-    ),
+    row('journal.consumerProgress journal.missed', monitors, ['locks:read:consumers:c'], {
+      name: 'c',
+    }),
     row('journal.batch', readers),
     row('journal.usage', `${admins} monitor server`),
     row('journal.planTrim', admins, ['cluster:admin']),
