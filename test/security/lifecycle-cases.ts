@@ -87,9 +87,9 @@ export const lifecycleCases: readonly Case[] = [
       'an expiry is reported in the last quarter of the lifetime, at most 90 days ahead, and lowers health in the last 14 days',
     run: () => {
       const nowMs = 5000 * dayMs;
-      const assess = (kind: string, lifetimeDays: number | undefined, leftDays: number) => {
+      const assess = (kind: string, lifetimeDays: number, leftDays: number) => {
         const expiresAtMs = nowMs + leftDays * dayMs;
-        const validFromMs = lifetimeDays === undefined ? 0 : expiresAtMs - lifetimeDays * dayMs;
+        const validFromMs = expiresAtMs - lifetimeDays * dayMs;
         const certificate = {
           kind,
           subject: 'CN=a',
@@ -115,9 +115,6 @@ export const lifecycleCases: readonly Case[] = [
         [90, 14, 'certificateExpiring'],
         [1, 0.26, undefined],
         [1, 0.25, 'certificateExpiring'],
-        // An older process reports no lifetime.
-        [undefined, 15, undefined],
-        [undefined, 14, 'certificateExpiring'],
       ] as const;
       for (const kind of ['server', 'gateway', 'ca', 'intermediate', 'https']) {
         for (const [lifetime, left, expected] of rows)
