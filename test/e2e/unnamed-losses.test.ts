@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createClient } from '../../src/sdk/client.ts';
@@ -93,7 +93,7 @@ testOnPosix('services')(
   'deploy keeps the services of another project and of an inactive profile',
   async t => {
     const [agentPort, gatewayPort] = await freePorts(2);
-    const { project, run, refuses } = await start(t, {
+    const { project, url, run, refuses } = await start(t, {
       workloads: { drivers: ['mock'], agentPort, gatewayPort },
     });
     const write = (folder: string, services: object) =>
@@ -102,12 +102,18 @@ testOnPosix('services')(
         JSON.stringify({ 'x-service-type': 'Mock', services }),
       );
     write('shop', { shop: {}, mail: { profiles: ['all'] } });
-    write('blog', { blog: {} });
+    write('blog', { blog: {}, shop: {} });
+    write('wiki', { wiki: {} });
     await run('deploy shop/deploy --profile all');
-    await refuses('deploy blog/deploy', /replaces the deployment "deploy"/);
+    await refuses('deploy blog/deploy', /"deploy", which comes from another project .*shop/);
+    await refuses('deploy wiki/deploy --name deploy', /services are all different/);
     await refuses('deploy shop/deploy', /inactive profile \(mail\)/);
     t.regex(await run('deploy shop/deploy --profile all'), /nothing has changed/);
-    t.regex(await run('deploy blog/deploy --yes'), /^blog/);
+    t.regex(await run(`deploy blog/deploy --yes --url ${url}`), /^blog/);
+    await run('service scale deploy blog 2');
+    await refuses(`deploy shop/deploy --url ${url}`, /another project .*blog/);
+    renameSync(join(project.folder, 'blog'), join(project.folder, 'moved'));
+    t.regex(await run('deploy moved/deploy'), /^blog/);
   },
 );
 

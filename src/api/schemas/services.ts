@@ -137,6 +137,10 @@ export const deployment = named(
         image: image.nullable().describe('Null for a process.'),
       }),
     ),
+    origin: z
+      .object({ folder: text, repository: text.nullable() })
+      .nullable()
+      .describe('The folder and git repository from which the CLI deployed it, unverified.'),
     published: z.array(publishedPort),
     volumes: z.array(volume),
     move: volumeMove.nullable().describe('The move of volumes in progress.'),

@@ -5,6 +5,7 @@ import type { Instance } from '../../machines/services/instance.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
 import type { Policy } from '../../machines/services/state.ts';
 import type { ImageBody } from './image-body.ts';
+import type { Origin } from './origin.ts';
 import type { UpdateBody } from './update-body.ts';
 import type { toVolumesBody } from './volume-body.ts';
 
@@ -140,6 +141,7 @@ export type DeploymentDetailsBody = Omit<ReturnType<typeof toDeploymentBody>, 's
     readonly services: (ReturnType<typeof toDeploymentBody>['services'][number] & {
       readonly image: ImageBody | null;
     })[];
+    readonly origin: Origin | null;
     readonly published: ReturnType<typeof toPublishedPorts>;
     readonly update: UpdateBody | null;
     readonly decisions: readonly ReturnType<typeof toDecisionBody>[];

@@ -28,7 +28,7 @@ export function addDeployCommand(program: Command): void {
     )
     .addOption(
       yesOption(
-        'it replaces all services of a deployment, or removes those of an inactive profile',
+        'it replaces another project of the same name, or removes the services of an inactive profile',
       ),
     )
     .option('--plan', 'print the planned changes without applying them')

@@ -1,3 +1,4 @@
+import { addOrigin } from '../../api/services/origin.ts';
 import { toDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { formatPlacement } from '../../api/services/placed-services.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -10,6 +11,7 @@ import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { checkDeployment, countOf, formatDiagnostics } from './check-deployment.ts';
 import { createLocalWorkspace } from './local-workspace.ts';
 import { withOverwrites } from './overwrite-files.ts';
+import { findOrigin } from './project-origin.ts';
 import { listDeployLosses } from './replaced-services.ts';
 import { deployProject, getRules, planProject } from './requests.ts';
 import type { Placement, Plan, ProjectRequest, Submitted } from './service-types.ts';
@@ -57,13 +59,13 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
         errors.length > 1 ? [`nothing was deployed: ${countOf(errors, 'error')}`] : [];
       throw new StartupError([...heading, ...errors].join('\n'));
     }
-    const request = withOverwrites(
-      toDeploymentRequest(deployment, { by: getUserName() }),
-      options.overwrite,
-    );
-    const losses = await listDeployLosses(api, request.desired.name, deployment);
+    const origin = findOrigin(deployment.folder);
+    const source = addOrigin(deployment.source, origin);
+    const asWritten = toDeploymentRequest({ ...deployment, source }, { by: getUserName() });
+    const request = { ...withOverwrites(asWritten, options.overwrite), input };
+    const losses = await listDeployLosses(api, request, deployment, origin);
     if (options.plan !== true) requireAcceptance(losses, options);
-    const output = await submit(api, { ...request, input }, options);
+    const output = await submit(api, request, options);
     const clusterWarnings = [...losses, ...output.warnings];
     for (const warning of clusterWarnings) printNotice(`warning: ${warning}`);
     const allWarnings = [...warnings.map(({ message }) => message), ...clusterWarnings];

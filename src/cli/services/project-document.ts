@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { toBuffer } from '../../common/codec/byte-string.ts';
+import { findOriginLine } from '../../machines/services/redact.ts';
 import { flattenProject } from '../../orchestrator/compose/flatten-project.ts';
 import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
 import type { ProjectRequest } from './service-types.ts';
@@ -25,5 +26,7 @@ export function toDocument({ desired, input }: ProjectRequest): ProjectDocument 
       isDeepStrictEqual(deployment.units, units);
     return isSame ? { text, warnings: warnings.map(({ message }) => message) } : undefined;
   };
-  return accept(toBuffer(source).toString()) ?? accept(flattenProject(input));
+  return (
+    accept(toBuffer(source).toString()) ?? accept(findOriginLine(source) + flattenProject(input))
+  );
 }
