@@ -22,10 +22,14 @@ export class ClusterDirectory {
   configuration;
   #release;
   #load;
+  /** The lines of `.env` that are settings. The others can be an application's secrets. */
+  #envFile;
 
   static async open(release, options) {
     const { loadConfiguration } = await release.import('config/load-configuration.js');
-    return new ClusterDirectory(release, options, loadConfiguration);
+    const cluster = new ClusterDirectory(release, options, loadConfiguration);
+    if (!options.stop) await cluster.#readEnvFile();
+    return cluster;
   }
 
   constructor(release, options, loadConfiguration) {
@@ -62,7 +66,7 @@ export class ClusterDirectory {
   /** Returns the files of one server by path. They never include the CA key or a token. */
   readServerFiles(name) {
     const document = this.#readDocument();
-    const files = { '.env': this.#read('.env') ?? '' };
+    const files = { '.env': this.#envFile };
     if (this.isSecured) {
       for (const file of ['ca.pem', `servers/${name}.pem`, `servers/${name}.key`]) {
         const path = join(this.tlsPath, file);
@@ -115,8 +119,17 @@ export class ClusterDirectory {
     const document = { ...this.#readDocument(), nodes: undefined, security: this.isSecured };
     document.num_nodes = undefined;
     if (document.workloads) document.workloads.allow = undefined;
-    const text = JSON.stringify([document, this.#read('.env')]);
+    const text = JSON.stringify([document, this.#envFile]);
     return createHash('sha256').update(text).digest('hex');
+  }
+
+  async #readEnvFile() {
+    // From this checkout, because the release of --from can be an older one.
+    const { SettingSources } = await import('../../dist/src/config/setting-sources.js');
+    const { filterEnvFile } = await import('../../dist/src/config/env-file.js');
+    const sources = new SettingSources(this.configurationPath, {});
+    for (const warning of sources.listWarnings()) process.stderr.write(`warning: ${warning}\n`);
+    this.#envFile = filterEnvFile(join(this.path, '.env'), sources.listFileSettings());
   }
 
   #mergeSettings(options) {
@@ -131,7 +144,10 @@ export class ClusterDirectory {
     // A file within the directory is still found after the directory has moved.
     const shorten = path => (path.startsWith(`${this.path}/`) ? relative(this.path, path) : path);
     const features = { etcd: etcd || undefined, machine: (machine || undefined)?.map(shorten) };
-    return { id, httpPort, bind, prefix, unprivileged, ...features };
+    // A `.env` that precedes the first deployment can be an application's, with its own short names.
+    const hasSharedEnvFile =
+      saved.id === undefined ? existsSync(join(this.path, '.env')) : saved.hasSharedEnvFile;
+    return { id, httpPort, bind, prefix, unprivileged, hasSharedEnvFile, ...features };
   }
 
   #assertOptionsMatch({ port }) {

@@ -36,7 +36,19 @@ export function readEnvFile(
   file: string,
   settings: readonly string[],
 ): ReadonlyMap<string, string> {
-  const variables = new Map<string, string>();
+  return new Map(readAssignments(file, settings).map(({ name, value }) => [name, value]));
+}
+
+/** Returns an `.env` file with only the assignments of `settings` in `file`, as they are written. */
+export const filterEnvFile = (file: string, settings: readonly string[]): string =>
+  readAssignments(file, settings)
+    .flatMap(({ name, statement }) => (settings.includes(name) ? statement : []))
+    .join('');
+
+type Assignment = { readonly name: string; readonly value: string; readonly statement: string };
+
+function readAssignments(file: string, settings: readonly string[]): Assignment[] {
+  const assignments: Assignment[] = [];
   const text = `${toLineFeeds(readText(file, settings))}\n`;
   for (const match of text.matchAll(statementRegex)) {
     const {
@@ -46,8 +58,9 @@ export function readEnvFile(
       plain: unquotedValue = '',
       invalid: invalidLine,
     } = match.groups ?? {};
+    const value = quotedValue?.slice(1, -1) ?? unquotedValue;
     if (name !== undefined && assignmentPart !== undefined)
-      variables.set(name, quotedValue?.slice(1, -1) ?? unquotedValue);
+      assignments.push({ name, value, statement: match[0] });
     if (invalidLine === undefined) continue;
     if (!settings.includes(leadingNameRegex.exec(invalidLine)?.[1] ?? '')) continue;
     // The line is not quoted in the message because it may contain a secret.
@@ -56,7 +69,7 @@ export function readEnvFile(
         'quotes; correct the line or comment it out with #',
     );
   }
-  return variables;
+  return assignments;
 }
 
 /** Returns an empty text for an unusable file in which none of `settings` occurs. */

@@ -1,13 +1,14 @@
+import { existsSync } from 'node:fs';
 import { dirname, join, resolve, sep } from 'node:path';
 import { nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { isApplicationFolder } from './application-folder.ts';
 import { readEnvFile } from './env-file.ts';
+import { isOwnFolder } from './own-folder.ts';
 
 /*
  * Finds the settings in the environment and in the `.env` file next to the configuration file. Some
- * also have a short name without the prefix, except in an application's folder, where a name such
- * as `LOG_PATH` means something else.
+ * also have a short name without the prefix. To an application, a name such as `LOG_PATH` means
+ * something else, so `.env` supplies short names only in a folder of our own.
  */
 
 export type Environment = NodeJS.Dict<string>;
@@ -34,7 +35,8 @@ type Source = {
   /** The source's name in messages. */
   readonly label: string;
   readonly variables: ReadonlyMap<string, string | undefined>;
-  readonly hasShortNames: boolean;
+  /** The short names that are settings in this source. */
+  readonly shortNames: readonly string[];
 };
 
 /** The variables of the configuration file at `path`. The environment takes precedence over `.env`. */
@@ -50,20 +52,19 @@ export class SettingSources {
   ) {
     const folder = resolve(dirname(path));
     const file = join(dirname(path), '.env');
-    const isApplication = isApplicationFolder(folder);
+    const isOwn = isOwnFolder(folder);
+    const fileShortNames = isOwn ? shortNames : [];
+    const fileNames = names.flatMap(name => listVariables(name, fileShortNames));
+    const variables = readEnvFile(file, fileNames);
+    this.#file = { label: file, variables, shortNames: fileShortNames };
     // An application loads its `.env` into the process. A caller's own object is meant for us.
-    const isInherited =
-      environment === process.env && (isApplication || isBelowApplication(folder));
-    const fileNames = names.flatMap(name => listVariables(name, !isApplication));
+    const isInPackage = isOtherPackage(folder) || isBelowOtherPackage(folder);
+    const isInherited = (name: string): boolean =>
+      environment === process.env && (isInPackage || (!isOwn && variables.has(name)));
     this.#environment = {
       label: 'the environment',
       variables: new Map(Object.entries(environment)),
-      hasShortNames: !isInherited,
-    };
-    this.#file = {
-      label: file,
-      variables: readEnvFile(file, fileNames),
-      hasShortNames: !isApplication,
+      shortNames: shortNames.filter(name => !isInherited(name)),
     };
   }
 
@@ -99,8 +100,8 @@ export class SettingSources {
    * not errors, because other programs may share them: `DEBUG=express:*`, for example.
    */
   listWarnings(): string[] {
-    const { label, variables, hasShortNames } = this.#file;
-    const known = settingNames.flatMap(name => listVariables(name, hasShortNames));
+    const { label, variables } = this.#file;
+    const known = settingNames.flatMap(name => listVariables(name, this.#file.shortNames));
     const mistakes = [...variables].flatMap(([name, value]) => {
       const mistake = value && findMistake(name, value, known);
       return mistake ? `${label}: ${name} ${mistake}` : [];
@@ -114,7 +115,7 @@ export class SettingSources {
       .filter(name => name !== 'DEBUG' && this.#find(`${prefix}${name}`) === undefined)
       .flatMap(name => {
         const source = [this.#environment, this.#file].find(
-          ({ variables, hasShortNames }) => !hasShortNames && variables.get(name),
+          candidate => !candidate.shortNames.includes(name) && candidate.variables.get(name),
         );
         return source === undefined
           ? []
@@ -125,7 +126,7 @@ export class SettingSources {
   #find(name: SettingName) {
     return [this.#environment, this.#file]
       .flatMap(source =>
-        listVariables(name, source.hasShortNames).map(variable => ({
+        listVariables(name, source.shortNames).map(variable => ({
           source,
           variable,
           text: source.variables.get(variable) ?? '',
@@ -138,17 +139,21 @@ export class SettingSources {
 export const parseBoolean = (text: string): boolean | undefined =>
   /^(?:1|true)$/i.test(text) || (/^(?:0|false)$/i.test(text) ? false : undefined);
 
-const listVariables = (name: SettingName, hasShortNames: boolean): string[] => [
+const listVariables = (name: SettingName, allowedShortNames: readonly string[]): string[] => [
   name,
-  ...shortNames.filter(short => hasShortNames && name === `${prefix}${short}`),
+  ...allowedShortNames.filter(short => name === `${prefix}${short}`),
 ];
 
 /** Kubernetes sets `GOSSIP_RAFT_GATEWAY_PORT` to such a URL if a Service is named `gossip-raft-gateway`. */
 const isServiceLink = (text: string): boolean => text.startsWith('tcp://');
 
-/** Whether this process runs in an application's folder that contains `folder`. */
-const isBelowApplication = (folder: string): boolean =>
-  folder.startsWith(`${process.cwd()}${sep}`) && isApplicationFolder(process.cwd());
+/** Whether the folder has a Node.js application, whose environment an embedded server shares. */
+const isOtherPackage = (folder: string): boolean =>
+  existsSync(join(folder, 'package.json')) && !isOwnFolder(folder);
+
+/** Whether this process runs in such a folder, and that contains `folder`. */
+const isBelowOtherPackage = (folder: string): boolean =>
+  folder.startsWith(`${process.cwd()}${sep}`) && isOtherPackage(process.cwd());
 
 function findMistake(name: string, value: string, known: readonly string[]): string | undefined {
   const closestSetting = nearestName(name, known);

@@ -55,7 +55,7 @@ for (const [encoding, encode] of Object.entries(encoders)) {
       <CommitTimeout>50000000</CommitTimeout></ClusterConfig>`;
     t.is(loadConfiguration(save('c.xml', xml), {}).ownServer, 'n1');
 
-    save('.env', 'LOG_PATH=grün');
+    save('.env', 'GOSSIP_RAFT_LOG_PATH=grün');
     t.regex(readServerSettings(configuration.path, {}).logPath ?? '', /grün$/);
 
     const revocation = { serial: '0A', name: 'né', expiresAtMs: 1 };

@@ -7,7 +7,7 @@ import { loadClientConfiguration, loadConfiguration } from '../../src/config/loa
 
 const node = (port: number, host = 'localhost') => ({ host, port });
 
-/** Writes a configuration and a `.env` file next to it. Returns the configuration's path. */
+/** Writes a configuration and a `.env` file into a checkout. Returns the configuration's path. */
 function writeConfig(
   t: ExecutionContext,
   envContent: string | Buffer,
@@ -19,6 +19,7 @@ function writeConfig(
   const nodes = { n0: node(1000), n1: node(2000), n2: node(3000, 'elsewhere') };
   writeFileSync(path, JSON.stringify({ nodes, ...fields }));
   writeFileSync(join(folder, '.env'), envContent);
+  writeFileSync(join(folder, 'package.json'), '{"name":"gossip-raft"}');
   return path;
 }
 
@@ -132,9 +133,10 @@ test('loadConfiguration warns about a misspelled variable, an invalid DEBUG valu
 test("in an application's folder, only the names with the prefix are settings", t => {
   const own =
     'LOG_PATH=app.log\nGATEWAY_PORT=4000\nTIME=12:00\nDEBUG=true\nRPC_PORT="1\nNET_IFACE=a b\n';
-  for (const manifest of ['package.json', 'go.mod']) {
+  for (const file of ['package.json', 'app.py', 'deployment.json', 'installation.json']) {
     const path = writeConfig(t, `${own}GOSSIP_RAFT_TIME=1\nGOSSIP_RAFT_RPC_PORT=5000`);
-    writeFileSync(join(path, '..', manifest), '{"name":"shop"}');
+    rmSync(join(path, '../package.json'));
+    writeFileSync(join(path, '..', file), '{"name":"shop","id":1}');
     const { nodes, workloads, warnings } = loadConfiguration(path, {});
     t.deepEqual([nodes['n0']?.port, workloads], [5000, undefined]);
     t.deepEqual(readServerSettings(path, {}), {
@@ -149,30 +151,26 @@ test("in an application's folder, only the names with the prefix are settings", 
   }
 });
 
-test.serial(
-  "the short names in an application's process environment apply only to a checkout",
-  t => {
-    const path = writeConfig(t, '');
-    process.env['GATEWAY_PORT'] = '4000';
-    t.teardown(() => delete process.env['GATEWAY_PORT']);
-    const readPort = (environment?: NodeJS.Dict<string>) =>
-      loadConfiguration(path, environment).workloads?.gatewayPort;
-    writeFileSync(join(path, '../package.json'), '{"name":"gossip-raft"}');
-    t.is(readPort(), 4000);
-    writeFileSync(join(path, '../package.json'), '{"name":"shop"}');
-    t.is(readPort(), undefined);
-    t.is(
-      readPort({ GATEWAY_PORT: '5000' }),
-      5000,
-      "a caller's own object is meant for the cluster",
-    );
-    t.is(
-      readPort({ GOSSIP_RAFT_GATEWAY_PORT: 'tcp://10.0.0.1:8000' }),
-      undefined,
-      'a link to a Service',
-    );
-  },
-);
+test.serial("a short name in the process environment applies unless it is an application's", t => {
+  const path = writeConfig(t, '');
+  process.env['GATEWAY_PORT'] = '4000';
+  t.teardown(() => delete process.env['GATEWAY_PORT']);
+  const readPort = (environment?: NodeJS.Dict<string>) =>
+    loadConfiguration(path, environment).workloads?.gatewayPort;
+  t.is(readPort(), 4000);
+  writeFileSync(join(path, '../package.json'), '{"name":"shop"}');
+  t.is(readPort(), undefined);
+  t.is(readPort({ GATEWAY_PORT: '5000' }), 5000, "a caller's own object is meant for the cluster");
+  t.is(
+    readPort({ GOSSIP_RAFT_GATEWAY_PORT: 'tcp://10.0.0.1:8000' }),
+    undefined,
+    'a link to a Service',
+  );
+  rmSync(join(path, '../package.json'));
+  t.is(readPort(), 4000, 'no application is in sight');
+  writeFileSync(join(path, '../.env'), 'GATEWAY_PORT=4000');
+  t.is(readPort(), undefined, 'the application has loaded its .env');
+});
 
 test('a directory named .env is ignored', t => {
   const path = writeConfig(t, '');

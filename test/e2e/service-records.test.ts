@@ -22,7 +22,10 @@ test("scheduling a service onto a server is recorded in each server's log, in ti
   t.teardown(() => {
     for (const { pid } of processes()) process.kill(-pid, 'SIGKILL');
   });
-  writeFileSync(join(cluster.folder, '.env'), 'LOG_PATH=decisions/\nTIME=1\n');
+  writeFileSync(
+    join(cluster.folder, '.env'),
+    'GOSSIP_RAFT_LOG_PATH=decisions/\nGOSSIP_RAFT_TIME=1\n',
+  );
   for (const id of cluster.ids) cluster.startServer(id);
   cluster.startGateway();
   await until('a usable driver on all servers', async () => {

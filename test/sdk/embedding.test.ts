@@ -29,20 +29,24 @@ function connectToPort(t: ExecutionContext, envFile: string | Buffer): number | 
 test("connect() ignores unrelated or unparsable lines in the host application's .env file", t => {
   const lines = 'source ./secrets\nA="b" c\nGATEWAY_PORT=auto\nMY_RPC_PORT="1\n';
   t.is(connectToPort(t, lines), port);
-  t.is(connectToPort(t, `${lines}RPC_PORT=${envPort}\n[section]`), envPort);
+  t.is(connectToPort(t, `${lines}GOSSIP_RAFT_RPC_PORT=${envPort}\n[section]`), envPort);
   t.is(connectToPort(t, Buffer.from('A=b\n', 'utf16le')), port);
   t.is(connectToPort(t, `A=${'b'.repeat(2 ** 20)}`), port);
 });
 
 test('connect() throws StartupError when RPC_PORT in the .env file has an unclosed quote, is not a number or is encoded as UTF-16 without a byte order mark', t => {
-  const utf16 = Buffer.from(`RPC_PORT=${envPort}`, 'utf16le');
-  for (const envFile of [`export RPC_PORT="${envPort}`, 'RPC_PORT=auto', utf16]) {
+  const utf16 = Buffer.from(`GOSSIP_RAFT_RPC_PORT=${envPort}`, 'utf16le');
+  for (const envFile of [
+    `export GOSSIP_RAFT_RPC_PORT="${envPort}`,
+    'GOSSIP_RAFT_RPC_PORT=auto',
+    utf16,
+  ]) {
     t.throws(() => connectToPort(t, envFile), { instanceOf: StartupError });
   }
 });
 
 test('runServer and runGateway start and serve a key write and read when their optional callbacks, settings and flags are omitted', async t => {
-  const configuration = loadConfiguration(writeConfig(t, `RPC_PORT=${serverPort}`), {});
+  const configuration = loadConfiguration(writeConfig(t, `GOSSIP_RAFT_RPC_PORT=${serverPort}`), {});
   const { dataRoot } = configuration;
   const server = await runServer({ nodeId: 'n0', configuration, dataRoot });
   t.teardown(() => server.stop());
