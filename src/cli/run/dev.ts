@@ -19,6 +19,7 @@ import {
   runInternalGateway,
 } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
+import { checkListenHost } from '../../security/listen-check.ts';
 import { checkPort } from '../../transport/grpc/check-port.ts';
 import { loadMachines } from '../machines/load-machines.ts';
 import { prepareSecureConfiguration } from '../security/local-cluster.ts';
@@ -140,9 +141,11 @@ async function prepareConfiguration(
   const configuration = loadConfiguration(
     secure ? await prepareSecureConfiguration(path, log) : path,
   );
-  const settings = readServerSettings(configuration.path, process.env);
-  for (const id of Object.keys(configuration.nodes))
-    await checkListeners(configuration, id, settings);
+  const { bind, ownHost } = readServerSettings(configuration.path, process.env);
+  // Fail once, before any server starts.
+  for (const [id, node] of Object.entries(configuration.nodes))
+    await checkListenHost(configuration, `the server ${id}`, bind?.host ?? ownHost ?? node.host);
+  await checkListeners(configuration);
   return configuration;
 }
 

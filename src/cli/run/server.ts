@@ -77,7 +77,7 @@ async function loadServerConfiguration(options: ServeOptions) {
   const file = loadConfiguration(resolve(config));
   if (file.workloads !== undefined)
     assertPosixPlatform(
-      `running services, which "workloads" in ${file.path} or GATEWAY_PORT or GOSSIP_RAFT_WORKLOADS in the environment or in .env enable,`,
+      `running services, which "workloads" in ${file.path} or GOSSIP_RAFT_GATEWAY_PORT or GOSSIP_RAFT_WORKLOADS in the environment or in .env enable,`,
     );
   const nodeId = name ?? file.ownServer ?? throwMissingName(file);
   const dataRoot = dataDir === undefined ? file.dataRoot : resolve(dataDir);
@@ -86,7 +86,7 @@ async function loadServerConfiguration(options: ServeOptions) {
   if (conflict !== undefined && process.platform !== 'linux')
     throw new StartupError(`${file.path}: ${conflict}`);
   const settings = readServerSettings(file.path, process.env);
-  await checkListeners(file, nodeId, settings, options);
+  await checkListeners(file, options);
   const pod =
     file.statefulSet &&
     (await (await import('./pod.ts')).preparePod(file.statefulSet, { nodeId, dataRoot }));
