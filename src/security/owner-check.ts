@@ -1,12 +1,13 @@
+import { isLoopback } from '../common/addresses.ts';
 import { type ConnectionEnds, findRemoteUserId } from '../common/platform/socket-owner.ts';
 import type { CredentialStore } from './credential-store.ts';
 import { formatSecurityChoice } from './listen-check.ts';
 
 /*
  * Services run under the server's account, and every account of a machine can reach loopback.
- * Without a `security` section, only the *owner*, which is this process's account or root, may
- * therefore control them. A process that forwards a request checks its caller itself, because the
- * next one sees only the forwarder.
+ * Unless the configuration has `"mode": "off"`, only the *owner*, which is this process's account or
+ * root, may therefore control them without credentials. A process that forwards a request checks its
+ * caller itself, because the next one sees only the forwarder.
  */
 
 export type CallerConnection = ConnectionEnds & { readonly destroyed?: boolean };
@@ -24,23 +25,26 @@ export const changesServices = (transaction: {
   transaction.success.some(isServiceOperation) || transaction.failure.some(isServiceOperation);
 
 /**
- * Returns why the other end of the connection may not do what `action` says, or undefined if it
- * may. Only Linux, which services need, tells the account of a connection.
+ * Returns why the other end of the connection may not do what `action` says without credentials, or
+ * undefined if it may. Only Linux, which services need, tells the account of a connection.
  */
 export function findOwnerError(
   { source }: Pick<CredentialStore, 'source'>,
   connection: CallerConnection,
   action = 'change services or run commands in them',
 ): string | undefined {
-  if (source.security !== undefined || process.platform !== 'linux') return undefined;
+  const mode = source.security?.mode;
+  if (mode === 'off' || mode === 'require' || process.platform !== 'linux') return undefined;
+  // A caller on another machine has no account here, and a rolling change must not cut it off.
+  if (mode !== undefined && !isLoopback(connection.localAddress ?? 'localhost')) return undefined;
   const [ownId, callerId] = [process.geteuid?.(), findUserId(connection)];
   if (callerId === 0 || (callerId !== undefined && callerId === ownId)) return undefined;
   const allowed = ownId === 0 ? 'root' : `user ID ${ownId} and root`;
   const actual = callerId === undefined ? 'no running process' : `user ID ${callerId}`;
-  return (
-    `without a "security" section, only ${allowed} may ${action}, but the connection belongs to ` +
-    `${actual}. ${formatSecurityChoice(source, 'if you trust every account of this machine')}`
-  );
+  const problem = `only ${allowed} may ${action}, but the connection belongs to ${actual}`;
+  return mode === undefined
+    ? `without a "security" section, ${problem}. ${formatSecurityChoice(source, 'if you trust every account of this machine')}`
+    : `without credentials in security mode "${mode}", ${problem}. Use a token or a certificate`;
 }
 
 const isServiceOperation = ({ op }: Operations[number]): boolean => op.startsWith('services.');

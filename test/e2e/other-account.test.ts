@@ -136,18 +136,42 @@ test('without a security section, only the owner deploys and executes programs',
   t.regex(await send(agent.port, `GET ${execPath} ${head}${upgrade}\r\n`), refusal);
   t.regex(await send(agent.port, `GET /volumes/shop ${head}\r\n`), refusal);
 
+  // In mode `accept`, another account needs a token.
+  await cli('security', 'init', '--mode', 'accept', '-c', 'n0.json');
+  const needsToken = /mode \\?"accept.* belongs to user ID 65534/;
+  await until('the mode', async () => needsToken.test(await send(tcpProxy.port, document)));
+  t.regex(await send(agent.port, `GET ${execPath} ${head}${upgrade}\r\n`), needsToken);
+  t.regex(await send(agent.port, `GET /volumes/shop ${head}\r\n`), needsToken);
+  const httpProxy = await startProxy(t, httpPort);
+  const tokenFile = join(cluster.folder, 'admin.token');
+  const credentialFlags = ['--ca', join(cluster.folder, 'tls/ca.pem'), '--token-file', tokenFile];
+  const restart = ['service', 'restart', 'shop'];
+  const tokenLine = `token ${readFileSync(tokenFile, 'utf8').trim()}\n`;
+  await until('the token', async () =>
+    /^accepted/.test(await send(tcpProxy.port, tokenLine + document)),
+  );
+  for (const [anonymous, authenticated] of [
+    [
+      ['-c', config],
+      ['-c', config],
+    ],
+    ['http', 'https'].map(scheme => ['--url', `${scheme}://127.0.0.1:${httpProxy.port}`]),
+  ] as [string[], string[]][]) {
+    t.regex((await cli(...restart, ...anonymous)).stderr, needsToken);
+    t.like(await cli(...restart, ...authenticated, ...credentialFlags), { code: 0 });
+  }
+
   editConfiguration(cluster, 'n0', { security: { mode: 'off' } });
   await until('the section', async () => /^accepted/.test(await send(tcpProxy.port, document)));
 });
 
-test('a server with services exchanges no message with a peer of another account', async t => {
-  const [gatewayPort] = await freePorts(1);
-  const cluster = await TestCluster.create(t, { count: 2, workloads: { gatewayPort } });
+test('a server without services exchanges no message with a peer of another account', async t => {
+  const cluster = await TestCluster.create(t, { count: 2 });
   const [n0, n1] = [cluster.addressOf('n0').port, cluster.addressOf('n1').port];
   const [toN0, toN1] = await Promise.all([startProxy(t, n0), startProxy(t, n1)]);
   editConfiguration(cluster, 'n0', { nodes: { n0: `:${n0}`, n1: `:${toN1.port}` } });
   const nodes = { n0: `:${toN0.port}`, n1: `:${n1}` };
-  editConfiguration(cluster, 'n1', { nodes, workloads: undefined });
+  editConfiguration(cluster, 'n1', { nodes, security: { mode: 'off' } });
   cluster.startServer('n1');
   await until('n1 to listen', () => cluster.output('n1').includes('listens on'));
   const server = cluster.startServer('n0');

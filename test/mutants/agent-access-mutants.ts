@@ -124,6 +124,12 @@ export const agentAccessMutants: readonly Mutant[] = [
     'transaction.failure.some(isServiceOperation)',
     'false',
   ),
+  mutant(
+    'listener: any security section lifts the owner check',
+    'security/owner-check.ts',
+    "mode === 'off' || mode === 'require'",
+    'mode !== undefined',
+  ),
   mutant('gatewayToken deploys under require', tokenLine, "mode !== 'require'", 'true'),
   mutant('a public deployment port needs no token', tokenLine, ' && isLoopback(host)', ''),
   mutant('a remote deployment needs no TLS', tokenLine, 'return isConfidential', 'return true'),

@@ -49,6 +49,18 @@ export const ownerCases: readonly Case[] = [
       }),
   },
   {
+    title: 'the modes that admit callers without credentials keep the check on loopback',
+    run: () => {
+      for (const mode of ['accept', 'connect'] as const) {
+        const store = { source: { security: { mode, tls: 'tls' } } };
+        const check = (ends: object) => findOwnerError(store, { ...ends, destroyed: true });
+        assert.match(check({ localAddress: '::ffff:127.0.0.1' }) ?? '', /Use a token/);
+        assert.match(check({}) ?? '', /Use a token/);
+        assert.equal(check({ localAddress: '10.0.0.1' }), undefined);
+      }
+    },
+  },
+  {
     title: 'a transaction changes services if either branch does',
     run: () => {
       const [put, deploy] = [{ op: 'keys.put' }, { op: 'services.deploy' }];

@@ -37,7 +37,7 @@ export type RouteContext = {
    * security is off.
    */
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
-  /** Returns why the caller may not change services. Absent outside a gateway. */
+  /** Returns why a caller without a token may not change services. Absent outside a gateway. */
   readonly findOwnerError?: (socket: Socket) => string | undefined;
   /** The gateway's own problems, which it adds to those of the servers. */
   readonly conditions: ConditionMonitor;

@@ -119,12 +119,12 @@ export class DeploymentListener {
     if (this.#sockets.size > connectionsMax) return ['rejected: too many connections; try again'];
     // The account is known only while the sender holds its socket.
     const ownerError = findOwnerError(this.#options.credentials, socket);
-    if (ownerError !== undefined) return [`rejected: ${ownerError}`];
     const receivedDocument = await this.#receive(socket);
     if (typeof receivedDocument === 'string') return [`rejected: ${receivedDocument}`];
     const submission = await this.#authenticate(socket, receivedDocument.text);
     if (typeof submission === 'string') return [`rejected: ${submission}`];
     const { document, userToken } = submission;
+    if (ownerError !== undefined && userToken === undefined) return [`rejected: ${ownerError}`];
     const senderAddress = socket.remoteAddress ?? 'an unknown address';
     return this.#options.handle(document, {
       by: senderAddress,

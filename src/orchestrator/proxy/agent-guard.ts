@@ -110,8 +110,7 @@ export class AgentGuard {
 
   /** Like a tunnel, a volume is only for other servers. It holds files of the server's account. */
   checkVolume(request: IncomingMessage): string | undefined {
-    const { credentials } = this.#security;
-    return this.checkTunnel(request) ?? findOwnerError(credentials, request.socket, 'copy volumes');
+    return this.checkTunnel(request) ?? this.#checkOwner(request, 'copy volumes');
   }
 
   /**
@@ -128,9 +127,15 @@ export class AgentGuard {
 
   /** Like `checkLogs`, for a session that runs a command. */
   async checkExec(request: IncomingMessage): Promise<AccessRefusal | Caller> {
-    const ownerError = findOwnerError(this.#security.credentials, request.socket);
-    if (ownerError !== undefined) return { status: 403, message: ownerError };
-    return await this.#admitUser(request, request.socket, this.#security.authorizeExec);
+    const caller = await this.#admitUser(request, request.socket, this.#security.authorizeExec);
+    const ownerError = this.#checkOwner(request);
+    return ownerError === undefined ? caller : { status: 403, message: ownerError };
+  }
+
+  /** Every account can read the shared token, so a request that it has admitted needs the owner. */
+  #checkOwner({ socket }: IncomingMessage, action?: string): string | undefined {
+    if (!this.#sharedTokenSockets.has(socket)) return undefined;
+    return findOwnerError(this.#security.credentials, socket, action);
   }
 
   async #admitUser(

@@ -72,11 +72,7 @@ export class ServerSecurity {
       warn: message => eventLog.log('warn', message),
     });
     this.members = new MemberCertificates(
-      {
-        store: this.credentials,
-        hasToken: false,
-        runsServices: configuration.workloads !== undefined,
-      },
+      { store: this.credentials, hasToken: false, isPeer: true },
       eventLog,
       this.#outputRoot,
     );

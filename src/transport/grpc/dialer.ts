@@ -27,8 +27,8 @@ import { tlsRequiredMessage } from './tls-required.ts';
 export type DialCredentials = {
   readonly store: CredentialStore;
   readonly hasToken: boolean;
-  /** Set for the peer connections of a server that runs services. */
-  readonly runsServices?: boolean;
+  /** Set for the connections of a server to its peers. */
+  readonly isPeer?: boolean;
 };
 
 const clientOptions = { ...channelOptions, interceptors: [repeatCancel] };
@@ -39,15 +39,16 @@ export const isDialingTls = (dial: DialCredentials | undefined): boolean =>
   selectTls(dial) !== undefined;
 
 /**
- * Returns why a server does not accept the account at the other end as a peer. A peer can supply
- * log entries, and so deploy, whichever side has connected.
+ * Returns why a server does not accept the account at the other end of a plaintext connection as a
+ * peer. A peer can supply log entries, and so deploy, whichever side has connected. A server without
+ * services checks too: it passes its entries on, and may run services after a restart.
  */
 export const findPeerAccountError = (
   dial: DialCredentials | undefined,
   connection: CallerConnection,
 ): string | undefined =>
-  dial?.runsServices === true
-    ? findOwnerError(dial.store, connection, 'run a peer of a server with services')
+  dial?.isPeer === true
+    ? findOwnerError(dial.store, connection, 'run a peer of this server')
     : undefined;
 
 /**
@@ -91,18 +92,18 @@ export function prepareChannel(
   });
   superviseHandshakes(tlsCredentials);
   return [
-    watchConnections(tlsCredentials, dial),
+    watchConnections(tlsCredentials),
     { ...clientOptions, 'grpc.ssl_target_name_override': options.servername },
   ];
 }
 
 function watchConnections(
   channelCredentials: ChannelCredentials,
-  dial: DialCredentials | undefined,
+  plaintextDial?: DialCredentials,
 ): ChannelCredentials {
   hookConnections(channelCredentials, () => ({
     async connect(socket, secure) {
-      const accountError = findPeerAccountError(dial, socket);
+      const accountError = findPeerAccountError(plaintextDial, socket);
       if (accountError !== undefined) {
         socket.destroy();
         throw new Error(accountError);

@@ -13,6 +13,7 @@ import type { AccessRule } from '../../access/access-control.ts';
 import type { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
 import { createRefusal } from '../rejections.ts';
+import { refuseOtherAccount } from './owner-access.ts';
 
 /** Requires ownership of a session, whose results and sequence numbers are private. */
 export const sessionOwnerRule = (context: ServerContext, session: number): AccessRule => ({
@@ -76,7 +77,8 @@ export class WriteBatch {
         return context.access.check(this.#callers[index] as RpcCaller, rule, isCurrent);
       });
     const firstRefusal = refusals.find(refusal => refusal !== undefined);
-    if (firstRefusal === undefined) return undefined;
+    if (firstRefusal === undefined)
+      return refuseOtherAccount(context, this.#sender, this.#commands, this.#callers);
     // A refusal carries a single reason, so list only the transactions denied for the first reason.
     // The others are refused when the client resends them.
     const transactions = [...refusals.keys()].filter(
