@@ -93,3 +93,14 @@ test.serial('running servers of a secured cluster stop when a restored one answe
   await expectStops();
   await write('30');
 });
+
+test.serial('old servers stop in mode accept, where peers connect without TLS', async t => {
+  const { cluster, run, write, expectStops } = await startCluster(t, { security: 'accept' });
+  await cluster.kill('n0', ...lost);
+  await run('recover', cluster.directoryOf('n0'), '--yes');
+  cluster.startServer('n0');
+  await write('70');
+  for (const id of lost) cluster.startServer(id);
+  await expectStops();
+  for (const id of lost) t.regex(cluster.output(id), /the address of n0\. .* has been replaced/);
+});

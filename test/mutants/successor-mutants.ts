@@ -19,10 +19,13 @@ export const successorMutants: readonly Mutant[] = [
     'successor: a cluster of another lineage replaces this one',
     inFile(lineage, 'isSameLineage(id, otherId) &&', ''),
   ),
-  mutant('successor: a caller stops a server', inFile(replacement, '!isAnswer || ', '')),
+  mutant(
+    'successor: a caller stops a server',
+    inFile(replacement, 'if (!isAnswer) return false;', ''),
+  ),
   mutant(
     'successor: a plaintext answer stops a secured server',
-    inFile(replacement, '(isSecured && !isDialingTls(dial))', 'false'),
+    inFile(replacement, '(await fetchClusterId()) === clusterId', 'true'),
   ),
   mutant(
     'successor: a copy at the address of a new member stops a server',
@@ -39,6 +42,14 @@ export const successorMutants: readonly Mutant[] = [
   mutant(
     'successor: a client follows a copy at the address of a new member',
     inFile(identity, 'this.#isJoining(server, electedId)', 'false'),
+  ),
+  mutant(
+    'successor: a running client stays with the first of two successors',
+    inFile(
+      'client/connection/server-directory.ts',
+      ' || hasPredecessor(this.cluster.clusterId)',
+      '',
+    ),
   ),
   mutant(
     'successor: a new client writes as soon as a majority has answered',

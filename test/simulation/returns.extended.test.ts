@@ -5,6 +5,7 @@ import { runReturns } from '../../src/simulation/restore/run-returns.ts';
 const requiredCoverage = [
   'recovered again from the same server',
   'recovered again from another server',
+  'first successor kept running',
   'successor first',
   'old servers first',
   'old leader avoided',

@@ -1,4 +1,5 @@
 import { resolveMemberAddress } from '../../common/addresses.ts';
+import { hasPredecessor } from '../../common/cluster-lineage.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { startPolling } from '../../common/platform/polling.ts';
 import { system, type Timer } from '../../common/platform/system.ts';
@@ -226,14 +227,17 @@ export class ServerDirectory {
     const connection = candidates[this.#pollIndex % candidates.length];
     if (connection === undefined) return;
     this.#failedPollCount += 1;
-    if (this.#failedPollCount > this.#entries.length) this.#pollOtherSeed().catch(() => undefined);
+    // A recovery drops members that were not removed, and a second one may start from any of them.
+    const mayBeReplaced =
+      this.#failedPollCount > this.#entries.length || hasPredecessor(this.cluster.clusterId);
+    if (mayBeReplaced) this.#pollOtherSeed().catch(() => undefined);
     if (await this.#poll(connection, voters)) this.#failedPollCount = 0;
   }
 
   /** All known members, or their cluster, may have been replaced by servers that only the seeds name. */
   async #pollOtherSeed(): Promise<void> {
     const others = this.#seedServers.filter(({ id }) => this.get(id) === undefined);
-    const seed = others[this.#failedPollCount % others.length];
+    const seed = others[this.#pollIndex % others.length];
     if (seed === undefined) return;
     const { connection } = this.#connect(seed);
     const { description, refused } = await connection

@@ -6,10 +6,13 @@ import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import { replacedMarkerName } from '../../storage/directory/owned-files.ts';
 import type { FileSystem } from '../../storage/fs/file-system.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { type DialCredentials, isDialingTls } from '../../transport/grpc/dialer.ts';
+import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
 import type { ForeignPeer } from '../../transport/peer/transport.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { callMember } from '../security/call-member.ts';
 import { resolvePeerAddresses } from './peer-addresses.ts';
 import { stopConsensus } from './shutdown.ts';
 
@@ -18,6 +21,8 @@ import { stopConsensus } from './shutdown.ts';
  * docs/internals/protocol.md.
  */
 
+const confirmationTimeoutMs = 5000;
+
 /** Stops consensus and calls `fatal` once the server meets its cluster's successor. */
 export function stopWhenReplaced(
   context: ServerContext,
@@ -25,29 +30,66 @@ export function stopWhenReplaced(
   directory: string,
   fatal: (message: string) => void,
 ): void {
-  context.foreignPeers.onContact = peer => {
-    if (!provesReplacement(context.host.view(), peer, context.security.members.dial)) return;
+  const { members } = context.security;
+  const doubtedPeers = new Set<string>();
+  context.foreignPeers.onContact = async peer => {
+    const view = context.host.view();
+    if (!claimsReplacement(view, peer) || doubtedPeers.has(peer.server)) return;
+    doubtedPeers.add(peer.server);
+    const fetchClusterId = () => fetchForeignClusterId(view, peer, members);
+    const isProven = await isAuthentic(peer, members.dial, fetchClusterId);
+    doubtedPeers.delete(peer.server);
+    if (!isProven || context.host.isStopped) return;
     stopConsensus(context);
     fatal(markReplaced(fileSystem, directory, peer));
   };
 }
 
-/** Whether the contact shows that this cluster's successor runs at a member's address. */
-export function provesReplacement(
+/** Whether the contact says that this cluster's successor runs at a member's address. */
+export function claimsReplacement(
   view: View,
   { server, clusterId, address, isAnswer }: ForeignPeer,
-  dial: DialCredentials | undefined,
 ): boolean {
   const config = view.newestConfig;
   if (config?.clusterId === undefined || !isSuccessor(clusterId, config.clusterId)) return false;
-  // A caller can claim any name, and a plaintext connection can reach anybody.
-  const isSecured = dial !== undefined && dial.store.current.mode !== 'off';
-  if (!isAnswer || (isSecured && !isDialingTls(dial))) return false;
+  // A caller can claim any name.
+  if (!isAnswer) return false;
   // A copy of this cluster may run at the mistyped address of a new member.
   if (findMember(config, server)?.directoryId === undefined) return false;
   // A link also tries the address that its member has left, where a copy may run by now.
   return resolvePeerAddresses(view).some(
     peer => peer.id === server && toGrpcAddress(peer) === address,
+  );
+}
+
+/**
+ * Whether a server may believe the answer. In mode `accept`, peers use plaintext connections, which
+ * can lead to a stranger, so the peer must repeat its answer over TLS.
+ */
+export async function isAuthentic(
+  { clusterId }: ForeignPeer,
+  dial: DialCredentials,
+  fetchClusterId: () => Promise<string | undefined>,
+): Promise<boolean> {
+  if (dial.store.current.mode === 'off' || isDialingTls(dial)) return true;
+  return (await fetchClusterId()) === clusterId;
+}
+
+/** Asks the peer over TLS. Resolves with the ID of its cluster, if it refuses to serve ours. */
+async function fetchForeignClusterId(
+  view: View,
+  { server }: ForeignPeer,
+  security: PeerSecurity,
+): Promise<string | undefined> {
+  const member = resolvePeerAddresses(view).find(({ id }) => id === server);
+  if (member === undefined) return undefined;
+  const { clusterId = '', clusterName } = view.cluster;
+  const options = { deadline: Date.now() + confirmationTimeoutMs };
+  return await callMember<{ refused?: Refused | null }>(member, security, (client, done) =>
+    client.DescribeServer({ clusterId, clusterName, isBrief: true }, options, done),
+  ).then(
+    () => undefined,
+    ({ cause }: Error) => (cause as Refused | undefined)?.clusterId,
   );
 }
 

@@ -9,7 +9,7 @@ import type { Message } from '../../consensus/state/types.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { keysSlot } from '../../machines/kv/state.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
-import { provesReplacement } from '../../server/lifecycle/replacement.ts';
+import { claimsReplacement } from '../../server/lifecycle/replacement.ts';
 import { getOutcome } from '../clients/application.ts';
 import { connectShippedClient, type ShippedClient } from '../clients/connect.ts';
 import type { Hop } from '../clients/connection.ts';
@@ -104,8 +104,9 @@ class Site {
     first.start();
     await this.#awaitWrites('the first successor');
     const [backup, firstId] = [await this.#backUp(first), getClusterId(first)];
-    first.crash(false);
     const isSameDirectory = this.#random.chance(0.5);
+    if (isSameDirectory || this.#random.chance(0.3)) first.crash(false);
+    else this.coverage.increment('first successor kept running');
     this.coverage.increment(
       `recovered again from ${isSameDirectory ? 'the same' : 'another'} server`,
     );
@@ -133,8 +134,10 @@ class Site {
     // Every server and client gets one turn at each address.
     await this.#timeline.runFor(5 * electionTimeoutMs + 2 * this.#machines.size * pollIntervalMs);
     this.#expected = { server: successor, sinceMs: this.#timeline.now() };
-    for (const server of oldServers)
-      if (order !== 'old servers first' || !oldMembers.includes(server)) server.start();
+    for (const server of oldServers) {
+      const hasStarted = order === 'old servers first' && oldMembers.includes(server);
+      if (!hasStarted && server.process === undefined) server.start();
+    }
     await this.#timeline.runFor(this.#random.between(0, 6) * electionTimeoutMs);
     this.#startNewClient(successor);
     await this.#timeline.runFor(6 * electionTimeoutMs);
@@ -209,7 +212,7 @@ class Site {
     process?.after(this.#options.network.delayMs, () => {
       if (clusterId === undefined) return;
       const answer = { server: id, clusterId, address: `${id}:1`, isAnswer: true };
-      if (!provesReplacement(process.host.host.view(), answer, undefined)) return;
+      if (!claimsReplacement(process.host.host.view(), answer)) return;
       this.coverage.increment(`old ${sender.isLeader ? 'leader' : 'server'} stopped`);
       sender.crash(true);
     });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { ClusterIdentity } from '../../../src/client/connection/cluster-identity.ts';
 import { createClusterId, isSuccessor } from '../../../src/common/cluster-lineage.ts';
 import type { ClusterId, NodeId } from '../../../src/common/types.ts';
-import { provesReplacement } from '../../../src/server/lifecycle/replacement.ts';
+import { claimsReplacement, isAuthentic } from '../../../src/server/lifecycle/replacement.ts';
 import type { ForeignPeer } from '../../../src/transport/peer/transport.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
@@ -19,15 +19,19 @@ const members = [
 const answer = { server: 'n1' as NodeId, clusterId: second, address: '10.0.0.1:1', isAnswer: true };
 
 /** Whether a server of the cluster `first` stops. */
-function stops(changes: Partial<ForeignPeer>, mode = 'off'): boolean {
+function stops(changes: Partial<ForeignPeer>): boolean {
   const view = {
     newestConfig: { clusterId: first, members },
     peers: ['n1', 'n2'],
     identity: { listedServers: [] },
   };
-  const current = { mode, tls: mode === 'off' ? undefined : { own: {} } };
-  const dial = { store: { current }, hasToken: false };
-  return provesReplacement(view as never, { ...answer, ...changes }, dial as never);
+  return claimsReplacement(view as never, { ...answer, ...changes });
+}
+
+/** Whether a server believes the answer, if the peer names `idOverTls` on a TLS connection. */
+function believes(mode: string, idOverTls?: string): Promise<boolean> {
+  const dial = { store: { current: { mode, tls: { own: {} } } }, hasToken: false };
+  return isAuthentic(answer, dial as never, async () => idOverTls);
 }
 
 function adopt(identity: ClusterIdentity, ...clusterIds: readonly string[]): string {
@@ -70,13 +74,12 @@ export const successorCases: readonly Case[] = [
     },
   },
   {
-    title: 'a secured server stops only for a peer that it has dialled with TLS',
-    run: () => {
-      const modes = ['accept', 'connect', 'require'];
-      assert.deepEqual(
-        modes.map(mode => stops({}, mode)),
-        [false, true, true],
-      );
+    title: 'a secured server stops only for an answer that it has received over TLS',
+    run: async () => {
+      for (const mode of ['off', 'connect', 'require']) assert.equal(await believes(mode), true);
+      assert.equal(await believes('accept'), false);
+      assert.equal(await believes('accept', original), false);
+      assert.equal(await believes('accept', second), true);
     },
   },
   {
