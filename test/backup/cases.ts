@@ -19,6 +19,7 @@ import { damageCases } from './maintenance/damage-cases.ts';
 import { purgeCases } from './maintenance/purge-cases.ts';
 import { clockCases } from './restore/clock-cases.ts';
 import { holeCases } from './restore/hole-cases.ts';
+import { laterRevocationCases } from './restore/revocation-cases.ts';
 import { s3Cases } from './stores/s3-cases.ts';
 import { breakCases } from './write/break-cases.ts';
 import { forkCases } from './write/fork-cases.ts';
@@ -61,6 +62,7 @@ export const continuousBackupCases: readonly Case[] = [
   ...breakCases,
   ...damageCases,
   ...holeCases,
+  ...laterRevocationCases,
   ...purgeCases,
   ...s3Cases,
   ...silenceCases,

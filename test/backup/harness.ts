@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
-import { type Point, type ReaderOptions, readPoint } from '../../src/backup/restore/read-point.ts';
+import {
+  locatePoint,
+  type Point,
+  type ReaderOptions,
+  readLocation,
+} from '../../src/backup/restore/read-point.ts';
+import type { RestoredPoint } from '../../src/backup/restore/replay.ts';
 import { verifyCatalog } from '../../src/backup/restore/verify.ts';
 import type { Source } from '../../src/backup/source/source.ts';
 import { type ObjectStore, StoreError } from '../../src/backup/stores/store.ts';
@@ -40,6 +46,12 @@ export const computeHash = (state: ReplicatedState): string =>
   runToEnd(hashState(state, () => createHash('sha256'))).hash;
 
 /** Returns a backup's state and the objects in its journal. */
+export const readPoint = async <Result>(
+  options: ReaderOptions,
+  point: Point,
+  save: (backup: RestoredPoint) => Promise<Result>,
+): Promise<Result> => readLocation(options, await locatePoint(options, point), save);
+
 export async function loadItems({ items }: Pick<DecodedBackup, 'items'>) {
   const builder = new StateBuilder();
   const journal: unknown[] = [];

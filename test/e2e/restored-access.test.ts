@@ -61,3 +61,40 @@ test("revoked tokens, removed users and the replaced admin token stay out after 
   await run('token', 'recover', 'n0', '--out', recovered);
   t.notRegex(await run('user', 'list', '--token-file', recovered), /former|restore/);
 });
+
+test('an earlier point of a continuous backup keeps later revocations on a fresh machine', async t => {
+  const cluster = await TestCluster.start(t, { security: 'require', count: 1 });
+  const cli = createCliRunner(() => cluster);
+  const { directory, tokenFile } = cluster.security;
+  const run = async (command: string, ...args: string[]): Promise<string> => {
+    const { code, text } = await cli.run(command, ...args);
+    t.is(code, 0, text);
+    return text;
+  };
+  const send = async (method: string, path: string, body?: object) =>
+    JSON.parse((await cluster.send(method, `/v1/${path}`, JSON.stringify(body))).body);
+  const leaked = await send('POST', 'auth/tokens', { user: 'admin' });
+  const [target, file] = [join(cluster.folder, 'backups/'), join(cluster.folder, 'point.backup')];
+  await run('backup', target, '--token-file', tokenFile);
+  const index = /log entries \d+ to (\d+)/.exec(await run('restore', target, '--dry-run'))?.[1];
+  await cluster.send('DELETE', `/v1/auth/tokens/${leaked.id}`);
+  await send('POST', 'auth/certificates/revoke', { certificate: '0abc', force: true });
+  await run('backup', target, '--token-file', tokenFile);
+  await run('restore', target, '--index', `${index}`, '--out', file);
+
+  await cluster.kill('n0');
+  for (const name of ['revoked.jsonl', 'revoked-access.jsonl'])
+    rmSync(join(directory, name), { force: true });
+  rmSync(join(cluster.folder, 'data'), { recursive: true });
+  const output = await run('restore', file);
+  t.regex(output, /repeats before it serves: 1/);
+  t.regex(output, /users and grants revoked after \S+ are valid again.*revoked-access\.jsonl/);
+  t.regex(output, /certificates revoked after \S+ are valid again.*revoked\.jsonl/);
+  cluster.startServer('n0');
+  await until('the admin token to work', async () => {
+    return (await cluster.send('GET', '/v1/auth/users')).status === 200;
+  });
+  const headers = { authorization: `Bearer ${leaked.token}` };
+  t.is((await cluster.send('GET', '/v1/auth/users', undefined, headers)).status, 401);
+  t.like((await send('GET', 'auth/certificates')).revoked, [{ serial: '0abc' }]);
+});

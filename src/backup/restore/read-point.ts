@@ -19,17 +19,23 @@ export type ReaderOptions = Pick<ReplayInput, 'store' | 'machines'> & {
   readonly allowsJournalLoss?: boolean | undefined;
 };
 
+/** A stored point, and all the clusters of its target. */
+export type Location = {
+  readonly catalogs: readonly Catalog[];
+  readonly catalog: Catalog;
+  readonly index: number;
+};
+
 /**
- * Calls `save` with the cluster's data at a point, by default the newest. After a damaged object,
+ * Calls `save` with the cluster's data at a point. After a damaged object,
  * it starts over if other objects lead to the same point. It never settles for another point.
  */
-export async function readPoint<Result>(
+export async function readLocation<Result>(
   options: ReaderOptions,
-  requested: Point,
+  { index, catalog: listed }: Location,
   save: (backup: RestoredPoint) => Promise<Result>,
 ): Promise<Result> {
   const { report } = options;
-  const { index, catalog: listed } = await locate(options, requested);
   const warn = (warning: string): void => report(`warning: ${warning}`);
   listed.listWarnings().forEach(warn);
   const damagedKeys = new Set<string>();
@@ -87,20 +93,18 @@ export function requireOneCluster(store: ObjectStore, catalogs: readonly Catalog
   throw new StartupError([problem, ...describeRanges(store, catalogs)].join('\n  '));
 }
 
-async function locate(
-  options: ReaderOptions,
-  point: Point,
-): Promise<{ catalog: Catalog; index: number }> {
+/** Throws a StartupError unless exactly one cluster of the target has the point. */
+export async function locatePoint(options: ReaderOptions, point: Point): Promise<Location> {
   const { store } = options;
   const { index, atMs } = point;
   const catalogs = await requireCatalogs(store);
-  if (atMs !== undefined) return locateTime(options, catalogs, atMs);
+  if (atMs !== undefined) return { catalogs, ...(await locateTime(options, catalogs, atMs)) };
   const matches = catalogs.filter(
     catalog => index === undefined || listBases(catalog, index).length > 0,
   );
   if (matches.length === 0) throw notStoredError(store, catalogs, point);
   const catalog = requireOneCluster(store, matches);
-  return { catalog, index: index ?? catalog.lastIndex };
+  return { catalogs, catalog, index: index ?? catalog.lastIndex };
 }
 
 async function locateTime(options: ReaderOptions, catalogs: readonly Catalog[], atMs: number) {

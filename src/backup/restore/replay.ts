@@ -10,7 +10,7 @@ import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { hashScheme, hashState } from '../../host/integrity/hash-state.ts';
 import { createBatchLookup, getJournalState } from '../../host/journal/journal-reader.ts';
 import { removeTrimmed } from '../../host/journal/trimmed-entries.ts';
-import { getAuthState } from '../../machines/auth/state.ts';
+import { type AuthState, getAuthState } from '../../machines/auth/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import type { BatchTable } from '../../machines/journal/batch-table.ts';
@@ -55,6 +55,7 @@ export type ReplayInput = {
 export type RestoredPoint = DecodedBackup & {
   readonly lost: readonly Interval[];
   readonly warnings: readonly string[];
+  readonly auth: AuthState;
 };
 
 /** A hash reads the whole state, so a replay checks only those that came with its last segments. */
@@ -97,6 +98,12 @@ export class Replay {
   /** The recent batches, as of the point that the replay has reached. */
   get batches(): BatchTable {
     return getJournalState(this.#state).byBatchId;
+  }
+
+  /** The users, tokens and certificates at the point that the replay has reached. */
+  get access(): { readonly auth: AuthState; readonly index: number; readonly wallMs: number } {
+    const { states, appliedIndex, clock } = this.#state;
+    return { auth: getAuthState(states), index: appliedIndex, wallMs: clock.wallMs };
   }
 
   /** Returns undefined if the state is known to differ from the servers', in its invitations. */
@@ -175,7 +182,7 @@ export class Replay {
       for await (const batch of removeTrimmed(journal, joinBatches(batches, header.firstSeq, lost)))
         yield { type: 'batch', batch };
     }
-    return { header, items: listItems(), lost, warnings: stored.warnings };
+    return { header, items: listItems(), lost, warnings: stored.warnings, auth: this.access.auth };
   }
 
   /** Yields the base's batches, which may repeat, and then those that the replay has appended. */

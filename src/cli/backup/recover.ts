@@ -75,9 +75,9 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
   const address = requireAddress(configuration, nodeId);
-  const { states } = inspection.sources.state;
-  printWarnings(checkRestoredSecurity(states, configuration));
-  printWarnings(describeRestoredAccess(states, inspection.clusterId, configuration, path));
+  const { state } = inspection.sources;
+  printWarnings(checkRestoredSecurity(state.states, configuration));
+  printWarnings(describeRestoredAccess(state, inspection, configuration, path));
   printWarnings(describeOwnLimits(configuration, nodeId));
   await requireConfirmation(options.yes === true, path);
   const clusterId = createClusterId(inspection.clusterId, Date.now(), randomUUID());

@@ -11,7 +11,7 @@ import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.t
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
-import { type BackupHeader, decodeBackup } from '../../storage/snapshot/backup-file.ts';
+import { decodeBackup } from '../../storage/snapshot/backup-file.ts';
 import { printResult } from '../support/print.ts';
 import { type BackupInput, openBackupInput } from './backup-input.ts';
 import {
@@ -20,7 +20,13 @@ import {
   restoreDirectory,
 } from './create-data-directory.ts';
 import { describeRestored } from './describe-restored.ts';
-import { checkRestoredSecurity, describeRestoredAccess, printWarnings } from './restored-access.ts';
+import type { PointHeader } from './later-revocations.ts';
+import {
+  checkRestoredSecurity,
+  describeRestoredAccess,
+  printWarnings,
+  saveLaterRevocations,
+} from './restored-access.ts';
 
 export type RestoreOptions = {
   readonly config: string;
@@ -58,16 +64,13 @@ export async function restoreBackup(
     const { states } = content.state;
     const warnings = [
       ...checkRestoredSecurity(states, configuration),
-      ...describeRestoredAccess(
-        states,
-        header.clusterId,
-        configuration,
-        directories[0] ?? dataRoot,
-      ),
+      ...describeRestoredAccess(content.state, header, configuration, directories[0] ?? dataRoot),
     ];
     progressBar.increment(backupSizeBytes);
     for (const [index, directory] of directories.entries()) {
       const owner = { clusterName: configuration.clusterName, nodeId: names[index] ?? '' };
+      // An interruption must not leave a directory that can start without them.
+      if (header.laterRevocations) saveLaterRevocations(header.laterRevocations, directory);
       await restoreDirectory(directory, owner, content);
       progressBar.increment(backupSizeBytes);
     }
@@ -116,7 +119,7 @@ function selectServers(
 }
 
 type LoadedBackup = {
-  readonly header: BackupHeader;
+  readonly header: PointHeader;
   readonly content: DirectoryContent;
   readonly journalEntryCount: number;
 };

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { listOperations, type Period } from '../../backup/restore/list-operations.ts';
-import { type ReaderOptions, readPoint, requireCatalogs } from '../../backup/restore/read-point.ts';
+import { type ReaderOptions, requireCatalogs } from '../../backup/restore/read-point.ts';
 import type { RestoredPoint } from '../../backup/restore/replay.ts';
 import { adviseRepair, verifyCatalog } from '../../backup/restore/verify.ts';
 import { isTarget, openStore } from '../../backup/stores/open-store.ts';
@@ -14,6 +14,7 @@ import { loadMachines } from '../machines/load-machines.ts';
 import { formatRow, printNotice, printResult, toJsonLine } from '../support/print.ts';
 import { saveBackup } from './backup.ts';
 import { writeTemporaryFile } from './backup-input.ts';
+import { readPointWithRevocations } from './later-revocations.ts';
 import { type RestoreOptions, restoreBackup } from './restore-backup.ts';
 
 type TargetOptions = RestoreOptions & {
@@ -54,10 +55,10 @@ export async function restoreTarget(target: string, options: TargetOptions): Pro
       : {};
   if (options.out !== undefined)
     return saveBackup(resolve(options.out), options, save =>
-      readPoint(reader, point, backup => save(backup, describeLoss(backup))),
+      readPointWithRevocations(reader, point, backup => save(backup, describeLoss(backup))),
     );
   await restoreBackup(target, options, (_, directory) =>
-    readPoint(reader, point, async backup => ({
+    readPointWithRevocations(reader, point, async backup => ({
       path: store.name,
       name: store.name,
       file: await writeTemporaryFile(directory, file =>

@@ -1,12 +1,19 @@
+import { existsSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { formatTime } from '../../backup/target/catalog.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { makeDirectories } from '../../common/platform/make-directory.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { getAuthState } from '../../machines/auth/state.ts';
 import type { States } from '../../machines/contract/draft.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { AccessRecord, listRevokedRights } from '../../security/access-record.ts';
-import { accessRecordFile } from '../../security/tls-files.ts';
+import { addRevocations } from '../../security/revocation-file.ts';
+import { accessRecordFile, revocationFile } from '../../security/tls-files.ts';
 import { listRights } from '../../server/security/rights.ts';
 import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
+import { inheritOwner } from './file-owner.ts';
+import type { LaterRevocations, PointHeader } from './later-revocations.ts';
 
 /**
  * Throws a StartupError if a configuration without `security` would expose the data of a secured
@@ -26,31 +33,64 @@ export function checkRestoredSecurity(
   );
 }
 
-/** Says which access the new cluster takes from the old one's data, and what this machine knows. */
+/** Saves the revocations where the server of `dataDirectory` reads them. */
+export function saveLaterRevocations(
+  { rights, certificates }: LaterRevocations,
+  dataDirectory: string,
+): void {
+  const root = findOutputRoot(dataDirectory);
+  if (!existsSync(root)) {
+    makeDirectories(root);
+    inheritOwner(root);
+  }
+  const record = openRecord([root]);
+  const saved = new Set(record.read().map(change => JSON.stringify(change)));
+  const unsaved = rights.filter(change => !saved.has(JSON.stringify(change)));
+  if (unsaved.length > 0) record.append(unsaved);
+  addRevocations(root, certificates);
+  [accessRecordFile(root), revocationFile(root)].filter(existsSync).forEach(inheritOwner);
+}
+
+/** Says which revoked access stays revoked in the new cluster, and which is valid again. */
 export function describeRestoredAccess(
-  states: States,
-  clusterId: string | undefined,
+  { states, clock }: Pick<ReplicatedState, 'states' | 'clock'>,
+  { clusterId = '', laterRevocations }: Pick<PointHeader, 'clusterId' | 'laterRevocations'>,
   { security }: Pick<LoadedConfiguration, 'security'>,
   dataDirectory: string,
 ): string[] {
   const auth = getAuthState(states);
   if (auth.users.size === 0) return [];
-  const outputRoot = resolveOutputRoot(dirname(dataDirectory), basename(dataDirectory));
-  const directories = security === undefined ? [outputRoot] : [security.tls, outputRoot];
-  const record = new AccessRecord(
+  const root = findOutputRoot(dataDirectory);
+  const directories = security === undefined ? [root] : [security.tls, root];
+  const recorded = openRecord(directories).read();
+  const revoked = listRevokedRights([...recorded, ...(laterRevocations?.rights ?? [])], clusterId);
+  const count = [...listRights(auth, 0).keys()].filter(right => revoked.has(right)).length;
+  const since = formatTime(laterRevocations?.untilMs ?? clock.wallMs);
+  const describeLack = (subject: string, file: string, commands: string): string =>
+    `any ${subject} revoked after ${since} are valid again, unless another server has a record of ` +
+    `them. Before you start the cluster, copy an old server's ${basename(file)} to ${file}. ` +
+    `If there is none, review ${commands}, and repeat those revocations`;
+  const [directory = root] = directories;
+  const lists = '"gossip-raft token list", "user list" and "role list"';
+  return [
+    count > 0 &&
+      `later revocations of tokens, users and grants that the leader repeats before it serves: ${count}`,
+    listRevokedRights(recorded, clusterId).size === 0 &&
+      describeLack('tokens, users and grants', accessRecordFile(directory), lists),
+    !directories.map(revocationFile).some(existsSync) &&
+      describeLack('certificates', revocationFile(directory), '"gossip-raft tls status"'),
+    'newer tokens do not work; "gossip-raft token recover SERVER" creates an admin token',
+  ].filter(warning => warning !== false);
+}
+
+const findOutputRoot = (dataDirectory: string): string =>
+  resolveOutputRoot(dirname(dataDirectory), basename(dataDirectory));
+
+const openRecord = (directories: readonly string[]): AccessRecord =>
+  new AccessRecord(
     () => directories,
     warning => printWarnings([warning]),
   );
-  const revoked = listRevokedRights(record.read(), clusterId ?? '');
-  const count = [...listRights(auth, 0).keys()].filter(right => revoked.has(right)).length;
-  return [
-    revoked.size > 0
-      ? `later revocations that this machine has recorded, and that the leader repeats before it serves: ${count}`
-      : `this machine has no record of revoked tokens, users or grants in ${directories.map(accessRecordFile).join(' or ')}. ` +
-        'If there were any, copy that file and revoked.jsonl from an old server before you start the cluster',
-    'newer tokens do not work; "gossip-raft token recover SERVER" creates an admin token',
-  ];
-}
 
 export function printWarnings(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);

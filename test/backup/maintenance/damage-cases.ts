@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
-import { readPoint } from '../../../src/backup/restore/read-point.ts';
 import { adviseRepair, verifyCatalog } from '../../../src/backup/restore/verify.ts';
 import {
   CredentialsError,
@@ -16,6 +15,7 @@ import {
   createHistory,
   listIntervals,
   loadItems,
+  readPoint,
   whileFollowing,
 } from '../harness.ts';
 

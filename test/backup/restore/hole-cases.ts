@@ -1,10 +1,16 @@
 import assert from 'node:assert/strict';
-import { readPoint } from '../../../src/backup/restore/read-point.ts';
 import { verifyCatalog } from '../../../src/backup/restore/verify.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { dayMs, hourMs } from '../../../src/common/units.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { BackedUpLog, expectAllPoints, interrupt, listIntervals, loadItems } from '../harness.ts';
+import {
+  BackedUpLog,
+  expectAllPoints,
+  interrupt,
+  listIntervals,
+  loadItems,
+  readPoint,
+} from '../harness.ts';
 
 const keepMs = hourMs;
 const namingLevel = featureLevels.journalObjectStates;

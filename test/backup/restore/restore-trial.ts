@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { type Point, readPoint } from '../../../src/backup/restore/read-point.ts';
+import type { Point } from '../../../src/backup/restore/read-point.ts';
 import { verifyCatalog } from '../../../src/backup/restore/verify.ts';
 import { StoreError } from '../../../src/backup/stores/store.ts';
 import { objectTargetBytes } from '../../../src/backup/target/objects.ts';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import { dayMs, hourMs } from '../../../src/common/units.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { BackedUpLog, computeHash, type JournalObject, loadItems } from '../harness.ts';
+import { BackedUpLog, computeHash, type JournalObject, loadItems, readPoint } from '../harness.ts';
 
 const [roundCount, keepMs] = [14, 20_000];
 const streams = [undefined, 'orders/1', 'orders/2', 'logs/a', 'logs/b', 'logs/audit/a'];

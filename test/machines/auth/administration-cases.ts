@@ -260,7 +260,7 @@ export const administrationCases: readonly Case[] = [
       assert.equal(getAuthState(log.state.states), emptyAuthState);
       assert.doesNotMatch(serializeState(log.state), /Owners/);
       assert.deepEqual(
-        describeRestoredAccess(log.state.states, 'id', { security: undefined }, 'n0'),
+        describeRestoredAccess(log.state, { clusterId: 'id' }, { security: undefined }, 'n0'),
         [],
       );
     },
