@@ -74,11 +74,15 @@ export const credentialMutants: readonly Mutant[] = [
     inFile('machines/auth/tokens.ts', 'Math.max(recordedAtMs, wallMs - ageMs)', 'wallMs - ageMs'),
   ),
   mutant(
-    'revocation: a wrong file revokes the certificate of a member',
+    'revocation: a peer may use a certificate from before its removal',
     inFile(
-      'server/security/revocation-mirror.ts',
-      '(findPresentedSerial(id) ?? (id === name && serial)) === serial',
-      'false',
+      'server/security/member-certificates.ts',
+      'findRemovalError(getRemovals(this.#certificateRecords), certificate)',
+      'undefined',
     ),
+  ),
+  mutant(
+    'revocation: a wrong file revokes the certificate of a member',
+    inFile('server/security/revocation-mirror.ts', 'mayUse(id, revocation)', 'false'),
   ),
 ];

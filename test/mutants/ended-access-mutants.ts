@@ -4,6 +4,7 @@ const [restoreMutant, accessMutant] = [withFocus('restore'), withFocus('access')
 const record = 'security/access-record.ts';
 const pending = 'host/auth/pending-revocations.ts';
 const plan = 'server/security/plan-revocations.ts';
+const later = 'cli/backup/later-revocations.ts';
 const accessControl = 'server/access/access-control.ts';
 
 /** Mutants that let access outlive its end, or end the wrong access. */
@@ -55,6 +56,26 @@ export const endedAccessMutants: readonly Mutant[] = [
   accessMutant(
     "ended access: an invitation's certificate is never revoked",
     inFile('server/security/member-certificates.ts', '!isInvitedCertificate(record)', 'true'),
+  ),
+  accessMutant(
+    'ended access: an unseen certificate works again when its name returns',
+    inFile('server/access/rpc-caller.ts', 'removalError !== undefined', 'false'),
+  ),
+  accessMutant(
+    'ended access: a refused removal revokes certificates',
+    inFile('server/security/removed-servers.ts', "removed.directoryId ?? ''", "''"),
+  ),
+  restoreMutant(
+    'ended access: an earlier point lacks the later revocations',
+    inFile(later, 'periods.push({ last: newest })', 'void 0'),
+  ),
+  restoreMutant(
+    'ended access: a right that a successor never had is revoked',
+    inFile(later, 'first?.auth ?? restored', 'restored'),
+  ),
+  withFocus('agentAccess')(
+    'ended access: a certificate from before a removal opens tunnels',
+    inFile('orchestrator/proxy/agent-guard.ts', 'parseRemovals(this.#revokedSerials)', 'new Map()'),
   ),
   withFocus('agentAccess')(
     'ended access: a removed server opens tunnels',

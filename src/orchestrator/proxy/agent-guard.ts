@@ -8,6 +8,7 @@ import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { isSharedIdentity } from '../../security/identity.ts';
 import { findOwnerError } from '../../security/owner-check.ts';
+import { findRemovalError, parseRemovals, type Removals } from '../../security/removal-record.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 
 /** The agent's credentials, and the checks that it delegates to the servers. */
@@ -54,6 +55,7 @@ export class AgentGuard {
    * never removed, because a lagging server may return an outdated list.
    */
   #revokedSerials: ReadonlySet<string> | undefined;
+  #removals: Removals = new Map();
   readonly #timer: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
 
@@ -71,7 +73,9 @@ export class AgentGuard {
       rejected: () => undefined,
       requestsCertificate: true,
       plaintextResponse,
-      isRevoked: ({ serial }) => this.#revokedSerials?.has(serial) === true,
+      isRevoked: certificate =>
+        this.#revokedSerials?.has(certificate.serial) === true ||
+        findRemovalError(this.#removals, certificate) !== undefined,
     });
     this.#timer = setInterval(() => this.#refreshRevokedSerials(), this.#recheckIntervalMs).unref();
     this.#refreshRevokedSerials();
@@ -206,6 +210,7 @@ export class AgentGuard {
       serials => {
         const knownSerials = this.#revokedSerials ?? new Set<string>();
         this.#revokedSerials = new Set([...knownSerials, ...serials]);
+        this.#removals = parseRemovals(this.#revokedSerials);
         if (this.#revokedSerials.size > knownSerials.size) this.#acceptor.recheck();
       },
       () => undefined,

@@ -4,6 +4,7 @@ import type { Denial, Principal } from '../../machines/auth/principal.ts';
 import { type AuthState, getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
 import { backdateMs } from '../../security/certificates.ts';
 import type { CallerConnection } from '../../security/owner-check.ts';
+import { findRemovalError } from '../../security/removal-record.ts';
 import { parseToken, type TokenDigest } from '../../security/token.ts';
 import { getCallSecurity } from '../../transport/grpc/call-security.ts';
 import {
@@ -11,6 +12,7 @@ import {
   gatewayMetadataKey,
   readForwardedCertificate,
 } from '../../transport/wire/access.ts';
+import { getRemovals } from '../security/removed-servers.ts';
 
 export type RpcCall = Parameters<typeof getCallSecurity>[0] &
   Pick<ServerUnaryCall<unknown, unknown>, 'metadata' | 'getPeer'>;
@@ -126,6 +128,8 @@ export class RpcCaller {
       const detail = `certificate ${serial} was issued before its user was added; issue a new one`;
       return { code: 'unauthenticated', detail };
     }
+    const removalError = findServerError(authContext, this.#getCredentials());
+    if (removalError !== undefined) return { code: 'unauthenticated', detail: removalError };
     return this.#forwarder?.verify(authContext) ?? (digest && verifyToken(authContext, digest));
   }
 
@@ -150,6 +154,15 @@ function predatesUser(
   if (principal?.kind !== 'user') return false;
   const user = getAuthState(states).users.get(principal.name);
   return user !== undefined && validFromMs + backdateMs + issuerSkewMaxMs < user.createdAtMs;
+}
+
+function findServerError(
+  { states }: AuthContext,
+  { server, validFromMs = 0 }: CallerCredentials,
+): string | undefined {
+  if (server === undefined) return undefined;
+  const removals = getRemovals(getAuthState(states).certificates);
+  return findRemovalError(removals, { identity: { kind: 'server', name: server }, validFromMs });
 }
 
 function readCredentials(call: RpcCall): CallerCredentials {

@@ -1,11 +1,13 @@
 import { parseAddress } from '../../common/addresses.ts';
 import { findCaseConflict } from '../../common/server-name.ts';
-import { type MemberChange, membersMax } from '../../common/types.ts';
+import { type MemberChange, membersMax, type NodeId } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import { proposeTick } from '../../host/core/propose-tick.ts';
+import { isServed } from '../../host/core/upgrading.ts';
 import { getAuthState } from '../../machines/auth/state.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { isSharedIdentity } from '../../security/identity.ts';
 import { findListenError } from '../../security/listen-check.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
 import type { ChangeMembersRequest__Output as ChangeMembersRequest } from '../../transport/generated/gossipraft/ChangeMembersRequest.ts';
@@ -15,6 +17,7 @@ import { explainListenError } from '../../transport/grpc/listen-retry.ts';
 import { readMemberChange } from '../../transport/wire/members.ts';
 import { getMalformedReason } from '../../transport/wire/validate.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { planRemovalRecords } from '../security/removed-servers.ts';
 import { MemberDrainer } from '../services/drain.ts';
 import { RequestAuditor } from './audit.ts';
 import type { UnaryHandler } from './handlers.ts';
@@ -48,7 +51,7 @@ export function changeMembers(
     const action = `MEMBERS ${changes.map(formatChange).join(', ')}`;
     const refusal =
       (await new Promise<Refused | undefined>(done => auditor.record(caller, action, done))) ??
-      (await cancelInvitations(context, idsWithType('remove')));
+      (await endAccess(context, idsWithType('remove')));
     if (refusal !== undefined) return reply({ refused: refusal });
     const isLeader = host.view().role === 'leader';
     const problem = isLeader ? drainer.drain(idsWithType('remove')) : undefined;
@@ -75,17 +78,25 @@ function readChanges({ changes }: ChangeMembersRequest): MemberChange[] | string
   }
 }
 
-/** A machine whose `join` left its invitation open could otherwise add itself again. */
-async function cancelInvitations(
+/** Ends the invitations and certificates with which a removed machine could return. */
+async function endAccess(
   context: ServerContext,
-  names: readonly string[],
+  names: readonly NodeId[],
 ): Promise<Refused | undefined> {
-  const { invitations } = getAuthState(context.applyLoop.state.states);
-  const operations = names
+  const { state } = context.applyLoop;
+  const { invitations } = getAuthState(state.states);
+  const cancellations = names
     .filter(name => invitations.has(name))
     .map(name => ({ op: 'auth.removeInvitation', name }) as const);
-  const isDone = operations.length === 0 || (await proposeTick(context, operations));
-  return isDone ? undefined : notLeaderRefusal(context.host.view().leader);
+  // A removal cannot end a shared certificate, and an upgrade can need one before the log is served.
+  const isShared = isSharedIdentity(context.credentials.current.tls?.own?.identity);
+  const canRecord = context.access.isEnabled && !isShared && isServed(state);
+  // In one entry, a full table of certificates would abort the cancellations too.
+  for (const operations of [cancellations, canRecord ? planRemovalRecords(context, names) : []]) {
+    if (operations.length > 0 && !(await proposeTick(context, operations)))
+      return notLeaderRefusal(context.host.view().leader);
+  }
+  return undefined;
 }
 
 function formatChange(change: MemberChange): string {

@@ -7,7 +7,8 @@ import { createToken } from '../../security/token.ts';
 const revocationsPerEntryMax = 200;
 /**
  * A temporary admin. No change may revoke the last valid admin token, but a backup's last one may
- * have been replaced since. Nobody knows the stand-in's token, which expires at once.
+ * have been replaced since. The leader discards the secret of the stand-in's token, which expires
+ * at once.
  */
 const standIn = 'gossip-raft.restore';
 

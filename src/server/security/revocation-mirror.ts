@@ -2,6 +2,8 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { readFileVersion } from '../../common/platform/read-file.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import { type AuthState, listValues } from '../../machines/auth/state.ts';
+import type { CertificateInfo } from '../../security/certificates.ts';
+import { appliesTo } from '../../security/removal-record.ts';
 import {
   addRevocations,
   type Revocation,
@@ -63,12 +65,13 @@ export class RevocationMirror {
    */
   listRepeatable(
     members: readonly { readonly id: string }[],
-    findPresentedSerial: (member: string) => string | undefined,
+    findPresented: (member: string) => CertificateInfo | undefined,
   ): Revocation[] {
-    return this.missing.filter(
-      ({ name, serial }) =>
-        !members.some(({ id }) => (findPresentedSerial(id) ?? (id === name && serial)) === serial),
-    );
+    const mayUse = (id: string, revocation: Revocation): boolean => {
+      const presented = findPresented(id);
+      return presented === undefined ? id === revocation.name : appliesTo(revocation, presented);
+    };
+    return this.missing.filter(revocation => !members.some(({ id }) => mayUse(id, revocation)));
   }
 
   #logFallback(tlsDirectory: string, problem: string | undefined): void {

@@ -7,6 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { DeploymentListener } from '../../../src/gateway/services/tcp-listener.ts';
 import { splitTokenLine, type TokenPolicy } from '../../../src/gateway/services/token-line.ts';
 import { CertificateAuthority } from '../../../src/security/issuing/certificate-authority.ts';
+import { createRemovalRecord } from '../../../src/security/removal-record.ts';
 import { createToken } from '../../../src/security/token.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
@@ -58,6 +59,16 @@ export const agentAccessCases: readonly Case[] = [
       cluster.revokedSerials.push(caller.tls?.own?.serial ?? '');
       await assertEnds(socket, cluster);
       await assert.rejects(tunnel(caller));
+    },
+  ),
+  agentCase(
+    "an agent refuses a member's certificate that was issued before a removal of its name",
+    'require',
+    async ({ tunnel, overTls, cluster }) => {
+      const socket = await tunnel(overTls(n1));
+      cluster.revokedSerials.push(createRemovalRecord('n1', Date.now() + 1000).serial);
+      await assertEnds(socket, cluster);
+      await assert.rejects(tunnel(overTls(n1)));
     },
   ),
   agentCase(

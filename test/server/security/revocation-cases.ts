@@ -9,9 +9,12 @@ import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { dayMs } from '../../../src/common/units.ts';
 import type { TokenUse } from '../../../src/host/auth/propose-record.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
+import { backdateMs } from '../../../src/security/certificates.ts';
+import { appliesTo, createRemovalRecord } from '../../../src/security/removal-record.ts';
 import { parseCertificateId } from '../../../src/security/revocable-certificate.ts';
 import { addRevocations } from '../../../src/security/revocation-file.ts';
 import { listAdminAccessConditions } from '../../../src/server/security/admin-access.ts';
+import { MemberCertificates } from '../../../src/server/security/member-certificates.ts';
 import { RefusedMembers } from '../../../src/server/security/refused-members.ts';
 import { RevocationMirror } from '../../../src/server/security/revocation-mirror.ts';
 import {
@@ -84,11 +87,50 @@ export const revocationCases: readonly Case[] = [
       const mirror = new RevocationMirror('', { log: () => assert.fail() });
       mirror.missing = [{ serial: 'old', name: 'n1', expiresAtMs: 1 }];
       const find = (id: string, serial?: string) =>
-        mirror.listRepeatable([{ id }], () => serial)[0]?.serial;
+        mirror.listRepeatable([{ id }], () => (serial ? ({ serial } as never) : undefined))[0]
+          ?.serial;
       assert.deepEqual(
         [find('n1'), find('n1', 'old'), find('n1', 'new'), find('n0')],
         [undefined, undefined, 'old', 'old'],
       );
+    },
+  },
+  {
+    title:
+      "a removal covers a name's earlier certificates, and waits while a restored member uses one",
+    run: () => {
+      const removedAtMs = 1.8e12;
+      const removal = createRemovalRecord('n1', removedAtMs + 999);
+      const issue = (name: string, afterMs: number, kind = 'server') =>
+        ({
+          serial: 'ab',
+          identity: { kind, name },
+          validFromMs: removedAtMs + afterMs - backdateMs,
+        }) as never;
+      const [earlier, later] = [issue('n1', -1000), issue('n1', 0)];
+      const certificates = [earlier, later, issue('n2', -1000), issue('n1', -1000, 'user')];
+      assert.deepEqual(
+        certificates.map(certificate => appliesTo(removal, certificate)),
+        [true, false, false, false],
+      );
+      const mirror = new RevocationMirror('', { log: () => assert.fail() });
+      mirror.missing = [removal];
+      assert.deepEqual(
+        mirror.listRepeatable([{ id: 'n1' }], () => earlier),
+        [],
+      );
+      assert.deepEqual(
+        mirror.listRepeatable([{ id: 'n1' }], () => later),
+        [removal],
+      );
+
+      const log = new SecuredLog();
+      log.tick([{ op: 'auth.revokeCertificate', ...removal }]);
+      const members = new MemberCertificates({} as never, {} as never, '');
+      members.start({ applyLoop: log, host: { now: () => 0 } } as never);
+      members.stop();
+      assert.match(members.findRevocation(earlier) ?? '', /issued before the removal of n1/);
+      assert.equal(members.findRevocation(later), undefined);
     },
   },
   {
