@@ -25,7 +25,7 @@ export const successorMutants: readonly Mutant[] = [
   ),
   mutant(
     'successor: a plaintext answer stops a secured server',
-    inFile(replacement, '(await fetchClusterId()) === clusterId', 'true'),
+    inFile(replacement, '(await askOverTls()) === clusterId', 'true'),
   ),
   mutant(
     'successor: a copy at the address of a new member stops a server',

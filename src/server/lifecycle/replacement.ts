@@ -6,13 +6,11 @@ import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import { replacedMarkerName } from '../../storage/directory/owned-files.ts';
 import type { FileSystem } from '../../storage/fs/file-system.ts';
-import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { type DialCredentials, isDialingTls } from '../../transport/grpc/dialer.ts';
-import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
+import { fetchClusterId } from '../../transport/peer/fetch-cluster-id.ts';
 import type { ForeignPeer } from '../../transport/peer/transport.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { callMember } from '../security/call-member.ts';
 import { resolvePeerAddresses } from './peer-addresses.ts';
 import { stopConsensus } from './shutdown.ts';
 
@@ -20,8 +18,6 @@ import { stopConsensus } from './shutdown.ts';
  * Stops a server whose cluster has been replaced by `recover` or `restore`. See "Successors" in
  * docs/internals/protocol.md.
  */
-
-const confirmationTimeoutMs = 5000;
 
 /** Stops consensus and calls `fatal` once the server meets its cluster's successor. */
 export function stopWhenReplaced(
@@ -35,9 +31,10 @@ export function stopWhenReplaced(
   context.foreignPeers.onContact = async peer => {
     const view = context.host.view();
     if (!claimsReplacement(view, peer) || doubtedPeers.has(peer.server)) return;
+    const member = resolvePeerAddresses(view).find(({ id }) => id === peer.server);
+    if (member === undefined) return;
     doubtedPeers.add(peer.server);
-    const fetchClusterId = () => fetchForeignClusterId(view, peer, members);
-    const isProven = await isAuthentic(peer, members.dial, fetchClusterId);
+    const isProven = await isAuthentic(peer, members.dial, () => fetchClusterId(member, members));
     doubtedPeers.delete(peer.server);
     if (!isProven || context.host.isStopped) return;
     stopConsensus(context);
@@ -69,28 +66,10 @@ export function claimsReplacement(
 export async function isAuthentic(
   { clusterId }: ForeignPeer,
   dial: DialCredentials,
-  fetchClusterId: () => Promise<string | undefined>,
+  askOverTls: () => Promise<string | undefined>,
 ): Promise<boolean> {
   if (dial.store.current.mode === 'off' || isDialingTls(dial)) return true;
-  return (await fetchClusterId()) === clusterId;
-}
-
-/** Asks the peer over TLS. Resolves with the ID of its cluster, if it refuses to serve ours. */
-async function fetchForeignClusterId(
-  view: View,
-  { server }: ForeignPeer,
-  security: PeerSecurity,
-): Promise<string | undefined> {
-  const member = resolvePeerAddresses(view).find(({ id }) => id === server);
-  if (member === undefined) return undefined;
-  const { clusterId = '', clusterName } = view.cluster;
-  const options = { deadline: Date.now() + confirmationTimeoutMs };
-  return await callMember<{ refused?: Refused | null }>(member, security, (client, done) =>
-    client.DescribeServer({ clusterId, clusterName, isBrief: true }, options, done),
-  ).then(
-    () => undefined,
-    ({ cause }: Error) => (cause as Refused | undefined)?.clusterId,
-  );
+  return (await askOverTls()) === clusterId;
 }
 
 /** Marks the data directory, so that its server does not start again. Returns why it stops. */

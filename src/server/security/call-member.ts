@@ -1,6 +1,5 @@
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
-import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { toChannelTarget } from '../../transport/grpc/channel-target.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
@@ -8,11 +7,8 @@ import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
 
 type Callback<Reply> = (error: Error | null, reply?: Reply) => void;
 
-/**
- * Makes one call to another member with this server's certificate. Rejects if it fails, or with the
- * refusal as the error's `cause`.
- */
-export function callMember<Reply extends { readonly refused?: Refused | null }>(
+/** Makes one call to another member with this server's certificate. Rejects if it fails or is refused. */
+export function callMember<Reply extends { readonly refused: { readonly detail: string } | null }>(
   member: PeerAddress,
   security: PeerSecurity,
   start: (client: ClientToServerClient, done: Callback<Reply>) => void,
@@ -24,8 +20,7 @@ export function callMember<Reply extends { readonly refused?: Refused | null }>(
   return new Promise((resolve, reject) =>
     start(client, (error, reply) => {
       client.close();
-      if (reply === undefined) reject(error);
-      else if (reply.refused) reject(new Error(reply.refused.detail, { cause: reply.refused }));
+      if (reply === undefined || reply.refused) reject(error ?? new Error(reply?.refused?.detail));
       else resolve(reply);
     }),
   );

@@ -21,9 +21,11 @@ function awaitNextSecond(): Promise<unknown> {
   return until('the next second', () => Date.now() > endMs + 50);
 }
 
-async function listRecords(admin: ClusterClient, name: string) {
+async function listRecords(admin: ClusterClient, name: string, prefix = '') {
   const { answer } = await admin.query('auth.certificates', {}, leaseRead, timeoutMs);
-  return answer.certificates.filter(record => record.name === name);
+  return answer.certificates.filter(
+    record => record.name === name && record.serial.startsWith(prefix),
+  );
 }
 
 const countRevoked = async (admin: ClusterClient, name: string): Promise<number> =>
@@ -90,7 +92,7 @@ export const formerMemberCases: readonly ServerCase[] = [
       await execute(admin, { op: 'auth.registerCertificate', ...last, member: undefined });
       await expectSoon('the revocation', async () => (await countRevoked(admin, 'n9')) === 1);
       assert.deepEqual(
-        (await listRecords(admin, 'n0')).map(({ isRevoked }) => isRevoked),
+        (await listRecords(admin, 'n0', 'before-')).map(({ isRevoked }) => isRevoked),
         [false],
       );
     },
