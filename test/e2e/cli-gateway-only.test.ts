@@ -110,6 +110,8 @@ const normalize = ({ code, stdout, stderr }: CliResult): string =>
     .replace(/(localhost|127\.0\.0\.1):\d+/g, 'ADDRESS')
     .replace(/\b[a-z]+-[a-z]+-\d+\b/g, 'INSTANCE')
     .replace(/\S+(?=\/new\.backup)/, 'FOLDER')
+    // Only the writes through a gateway leave idempotency keys in a backup.
+    .replace(/(?<=new\.backup: .*)[\d.]+ KiB/, 'SIZE')
     .replace(/\S+ lists no server/, 'SOURCE lists no server')
     .replace(/[\d.]+ s left|load \d+|\(n0 \d+\)|in \d+ ms|log entry \d+/g, 'MEASURED')
     .replace(/\b[0-9a-f]{30,}\b|test CA \w+/g, 'CERTIFICATE')

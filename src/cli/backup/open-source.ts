@@ -9,7 +9,7 @@ import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { Gateway } from '../support/gateway.ts';
 import { openClient } from '../support/with-client.ts';
-import { recordAtGateway, requireBinary, withBackupSource } from './backup-source.ts';
+import { recordAtGateway, withBackupSource } from './backup-source.ts';
 
 /** A connection to a machine that has vanished is not reset. It only goes silent. */
 const pageIdleTimeoutMs = 10_000;
@@ -47,8 +47,7 @@ async function downloadPage(gateway: Gateway, after: number | undefined): Promis
   const timer = setTimeout(timeOut, pageIdleTimeoutMs);
   try {
     const request = routeRequest('GET /v1/backup/log', { query: { after } });
-    const { headers, body } = await gateway.openStream(request, connection);
-    requireBinary(headers);
+    const { body } = await gateway.openStream(request, 'application/octet-stream', connection);
     const chunks: Uint8Array[] = [];
     timer.refresh();
     for await (const chunk of body) {

@@ -24,6 +24,7 @@ async function readGatewayLogs(gateway: Gateway, request: LogRequest): Promise<L
         params: { name: deployment },
         query: { service, instance, tail, follow, timestamps, since, until },
       }),
+      'text/plain',
     );
   let unreachable = '';
   let response = await open(request.tail).catch((error: unknown): undefined => {

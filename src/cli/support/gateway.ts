@@ -114,6 +114,7 @@ export class Gateway {
   /** Makes one attempt to open a response whose body has no time limit until `connection` aborts. */
   async openStream(
     request: RouteRequest,
+    mediaType: 'text/plain' | 'application/octet-stream',
     connection = new AbortController(),
   ): Promise<{ readonly headers: IncomingHttpHeaders; readonly body: AsyncIterable<Uint8Array> }> {
     const path = requirePath(request);
@@ -129,7 +130,7 @@ export class Gateway {
       const { signal } = connection;
       const response = await this.#fetch(`${this.url}${path}`, { headers: {}, signal });
       // A proxy may send its maintenance or login page with status 200.
-      if (!response.ok || response.headers['content-type']?.startsWith('text/html'))
+      if (!response.ok || !response.headers['content-type']?.startsWith(mediaType))
         throw toError(response.status, await response.text(), { url: this.url, path });
       recordGateway(this.url);
       async function* readBody(): AsyncGenerator<Uint8Array> {
