@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { isIPv4 } from 'node:net';
 import { endianness } from 'node:os';
 import { canonicalHost, unmapAddress } from '../addresses.ts';
 
@@ -33,9 +34,17 @@ export function findRemoteUserId(ends: ConnectionEnds): number | undefined {
   const { localAddress, localPort, remoteAddress, remotePort } = ends;
   if (!localAddress || !localPort || !remoteAddress || !remotePort) return undefined;
   const [ownEnd, otherEnd] = [toKey(localAddress, localPort), toKey(remoteAddress, remotePort)];
+  const isOtherEnd = ({ local, remote }: SocketRow): boolean =>
+    local === otherEnd && remote === ownEnd;
+  // A table takes about 10 ms to read, so begin with that of the connection's family.
+  const paths = isIPv4(unmapAddress(remoteAddress)) ? tablePaths : tablePaths.toReversed();
   for (let attempt = 0; attempt < readAttemptsMax; attempt += 1) {
-    const rows = readSockets(remotePort);
-    const row = rows.find(({ local, remote }) => local === otherEnd && remote === ownEnd);
+    const rows: SocketRow[] = [];
+    for (const path of paths) {
+      if (!rows.some(row => row.isHeld && isOtherEnd(row)))
+        rows.push(...readSockets(path, remotePort));
+    }
+    const row = rows.find(isOtherEnd);
     if (row === undefined) continue;
     if (row.isHeld) return row.uid;
     if (row.state !== establishedState) return undefined;
@@ -47,11 +56,11 @@ export function findRemoteUserId(ends: ConnectionEnds): number | undefined {
 }
 
 /** Lists the TCP sockets with a local port. See proc_net_tcp in the kernel's documentation. */
-function readSockets(port: number): SocketRow[] {
+function readSockets(path: string, port: number): SocketRow[] {
+  if (!existsSync(path)) return [];
   const suffix = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
-  return tablePaths
-    .filter(path => existsSync(path))
-    .flatMap(path => readFileSync(path, 'latin1').split('\n'))
+  return readFileSync(path, 'latin1')
+    .split('\n')
     .filter(line => line.includes(`${suffix} `))
     .flatMap(line => {
       const [, local = '', remote = '', state = '', , , , uid, , inode] = line.trim().split(/ +/);
