@@ -20,7 +20,6 @@ type SocketRow = {
   readonly isHeld: boolean;
 };
 
-const tablePaths = ['/proc/net/tcp', '/proc/net/tcp6'];
 const establishedState = '01';
 const listenState = '0A';
 /** The kernel lists the sockets page by page, and can skip one if others close meanwhile. */
@@ -36,14 +35,11 @@ export function findRemoteUserId(ends: ConnectionEnds): number | undefined {
   const [ownEnd, otherEnd] = [toKey(localAddress, localPort), toKey(remoteAddress, remotePort)];
   const isOtherEnd = ({ local, remote }: SocketRow): boolean =>
     local === otherEnd && remote === ownEnd;
-  // A table takes about 10 ms to read, so begin with that of the connection's family.
-  const paths = isIPv4(unmapAddress(remoteAddress)) ? tablePaths : tablePaths.toReversed();
+  const [firstPath, secondPath] = listTables(remoteAddress);
   for (let attempt = 0; attempt < readAttemptsMax; attempt += 1) {
-    const rows: SocketRow[] = [];
-    for (const path of paths) {
-      if (!rows.some(row => row.isHeld && isOtherEnd(row)))
-        rows.push(...readSockets(path, remotePort));
-    }
+    const rows = readSockets(firstPath, remotePort);
+    if (!rows.some(row => row.isHeld && isOtherEnd(row)))
+      rows.push(...readSockets(secondPath, remotePort));
     const row = rows.find(isOtherEnd);
     if (row === undefined) continue;
     if (row.isHeld) return row.uid;
@@ -54,6 +50,12 @@ export function findRemoteUserId(ends: ConnectionEnds): number | undefined {
   }
   return undefined;
 }
+
+/** A table takes about 10 ms to read, so that of the address's family comes first. */
+const listTables = (address: string): readonly [string, string] =>
+  isIPv4(unmapAddress(address))
+    ? ['/proc/net/tcp', '/proc/net/tcp6']
+    : ['/proc/net/tcp6', '/proc/net/tcp'];
 
 /** Lists the TCP sockets with a local port. See proc_net_tcp in the kernel's documentation. */
 function readSockets(path: string, port: number): SocketRow[] {
