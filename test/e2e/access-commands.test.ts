@@ -217,7 +217,7 @@ test('the recover and restore commands keep authentication enabled, and revoked 
     await refuse('restore', file('backup'), '-c', file('plain.json')),
     /no "security" section/,
   );
-  t.regex(await expectSuccess('restore', file('backup')), /this machine has recorded/);
+  t.regex(await expectSuccess('restore', file('backup')), /repeats before it serves: 4$/m);
   cluster.startServer('n0');
   await waitForService('two');
   for (const name of ['ann', 'admin']) t.regex(await refuse('whoami', ...as(name)), /revoked/);
