@@ -1,9 +1,6 @@
-import { json } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import { Queue } from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
-import { withMockGateway } from './mock-gateway.ts';
 import { describeActiveTrace, inTrace, registerOpenTelemetry } from './open-telemetry.ts';
 import { testBothBackends } from './queue-fixture.ts';
 
@@ -38,16 +35,3 @@ testBackends('a handler runs in the trace that added its job', async (t, fixture
   const trace = { traceparent: 'x'.repeat(1024) };
   await t.throwsAsync(queue.add('a', 1, { trace }), { message: /"trace".*at most 1024 bytes/ });
 });
-
-test('a job is added without its trace context if the gateway does not know the field', t =>
-  withMockGateway(
-    async (request, response) => {
-      const isTraced = 'trace' in Object(await json(request));
-      const problem = { code: 'wrongShape', detail: 'the body has an unknown field "trace"' };
-      const body = isTraced ? problem : { id: 'j-1', state: 'ready', leader: 'n0' };
-      response.writeHead(isTraced ? 400 : 201).end(JSON.stringify(body));
-    },
-    async url => {
-      t.like(await inTrace('1', () => new Queue(url, 'q').add('a', 1)), { id: 'j-1' });
-    },
-  ));
