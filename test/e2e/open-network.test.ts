@@ -103,7 +103,9 @@ testOnLinux('several loopback addresses').serial(
       writeFileSync(join(root, machine, fileName), JSON.stringify(configuration));
     }
     const cwd = join(root, 'operator');
-    const cli = (line: string) => runCli(line.split(' '), { cwd });
+    // Like another machine, the operator must not see which folders have claimed the ports.
+    const env = { TMPDIR: cwd };
+    const cli = (line: string) => runCli(line.split(' '), { cwd, env });
     const startAll = async () => {
       const servers = Object.entries(hosts).map(([id, ip]) =>
         start(t, join(root, ip), `server ${id} --http ${httpPort} --host ${ip}`),
