@@ -109,7 +109,7 @@ const normalize = ({ code, stdout, stderr }: CliResult): string =>
     .replace(/grt_[\w-]+|\b[0-9a-f]{16}\b/g, 'TOKEN')
     .replace(/(localhost|127\.0\.0\.1):\d+/g, 'ADDRESS')
     .replace(/\b[a-z]+-[a-z]+-\d+\b/g, 'INSTANCE')
-    .replace(/\S+(?=\/new\.backup)/, 'FOLDER')
+    .replace(/\S+(?=\/new\.backup)|(?<="folder":")[^"]+/g, 'FOLDER')
     // Only the writes through a gateway leave idempotency keys in a backup.
     .replace(/(?<=new\.backup: .*)[\d.]+ KiB/, 'SIZE')
     .replace(/\S+ lists no server/, 'SOURCE lists no server')

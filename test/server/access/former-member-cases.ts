@@ -56,6 +56,9 @@ export const formerMemberCases: readonly ServerCase[] = [
       await servers.admin.changeMembers([{ type: 'remove', id }], timeoutMs);
       await expectSoon('the removal', async () => (await recoverToken(joined)) !== 'ok');
       assert.equal(await recoverToken(connect()), 'unauthenticated');
+      // The removal has also ended the invitation, so a later certificate gives no rights.
+      await servers.cluster.security.issue(identity);
+      assert.equal(await recoverToken(connect()), 'unauthenticated');
     },
   },
   {
