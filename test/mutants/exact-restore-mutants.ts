@@ -119,7 +119,7 @@ export const exactRestoreMutants: readonly Mutant[] = [
   ),
   mutant(
     'exact restore: two runs share a temporary file',
-    inFile('common/platform/private-files.ts', 'randomInt(2 ** 47)', '0'),
+    inFile('storage/snapshot/backup-file.ts', 'createPartialPath(path)', "path + '.part'"),
   ),
   mutant(
     'exact restore: a listed archived object is reused',

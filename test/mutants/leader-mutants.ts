@@ -201,10 +201,6 @@ export const leaderMutants: readonly Mutant[] = [
     inFile(checkpointer, 'this.#isClockRunning ? logTimeNow', 'true ? logTimeNow'),
   ),
   mutant(
-    'lease checkpoint: deadlines are stored below the feature level',
-    inFile(table, 'firstCheckpointMs === undefined ? deadlines : ', ''),
-  ),
-  mutant(
     'lease checkpoint: a renewal undoes a later keep-alive',
     inFile(table, 'existingLease.ttlMs ? 0 : previousDeadlineMs', 'existingLease.ttlMs ? 0 : 0'),
   ),

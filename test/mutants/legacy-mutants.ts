@@ -156,6 +156,10 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
+    'old levels: leases have deadlines',
+    inFile('machines/leases/lease-table.ts', 'firstCheckpointMs === undefined ? deadlines : ', ''),
+  ),
+  legacyMutant(
     'old levels: retention rules have versions',
     inFile(
       'machines/journal/retention.ts',
