@@ -114,8 +114,10 @@ const listClaims = ({ nodes }: LoadedConfiguration): ServerClaim[] =>
 function isFromFolder(claim: Claim, { path, dataRoot }: LoadedConfiguration): boolean {
   const ownIds = identifyFolders(dirname(path), dirname(realpathSync.native(path)), dataRoot);
   if (claim.folderIds.some(id => ownIds.includes(id))) return true;
-  // `scripts/run.sh` keeps its configuration inside the data root.
-  return existsSync(dataRoot) && claim.path.startsWith(`${realpathSync.native(dataRoot)}${sep}`);
+  // `scripts/run.sh` and `scripts/deploy_local.sh` keep their servers' configurations in these.
+  return [dataRoot, join(dirname(path), 'servers')]
+    .filter(existsSync)
+    .some(folder => claim.path.startsWith(`${realpathSync.native(folder)}${sep}`));
 }
 
 const identifyFolders = (...folders: readonly string[]): string[] =>
