@@ -36,10 +36,18 @@ if (isIsolated) {
     t.deepEqual(Object.keys(after), ['mall-gossip-raft', 'mall-queue']);
     t.like(after, before);
   });
+
+  test.serial('an upgrade with replicas: null keeps the size', async t => {
+    const chart = 'scripts/helm/gossip-raft';
+    await run('helm', 'install', 'store', chart, '--set=replicas=5');
+    await run('helm', 'upgrade', 'store', chart, '--set=replicas=null');
+    const size = '-ojsonpath={.spec.replicas}';
+    t.is(await server.kubectl('get', 'statefulset/store-gossip-raft', size), '5');
+  });
 } else {
   await rerunIsolated(
-    'helm upgrade keeps the StatefulSet of each alias',
-    'chart-aliases.test.ts',
+    'helm upgrade keeps the StatefulSet of each alias, and its size',
+    'chart-upgrades.test.ts',
     ['kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'],
     missingEtcd() ?? missingRelease('0.9.0'),
   );
