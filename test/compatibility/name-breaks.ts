@@ -31,6 +31,12 @@ export function findNameBreaks(
   ];
 }
 
+/** Whether a line of `findTypeBreaks` is about a path in `entryPoint` that ends with the name. */
+export function isBreakOf(line: string, entryPoint: string, name: string): boolean {
+  const [module, , path = ''] = line.replaceAll(/\(\d*\)|<\d+>|: .*/g, '').split(' ');
+  return module === entryPoint && `.${path}`.endsWith(`.${name}`);
+}
+
 /** Whether the text has the name, other than as part of a longer word. */
 export const containsName = (text: string, name: string): boolean =>
   new RegExp(`(?<!\\w)${name.replaceAll(/\W/g, '\\$&')}(?!\\w)`).test(text);

@@ -2,7 +2,7 @@ import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { connect, createClient, keyRange, TextKeys } from '../../src/sdk/client.ts';
-import { type ActiveJob, Queue, Worker } from '../../src/sdk/jobs/index.ts';
+import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
 /* Programs written for a release, which differ from today's only in ways that types do not show. */
@@ -30,47 +30,27 @@ async function runJob(t: ExecutionContext, handler: AnyHandler) {
   return job;
 }
 
-const describeThird = (value: unknown): unknown =>
-  value instanceof AbortSignal ? 'signal' : value;
 const two = 2;
 const methods = {
   async scale(_job: unknown, _context: unknown, factor: unknown = 2) {
-    return describeThird(factor);
+    return factor;
   },
-  process: (_job: unknown, _token: unknown, third: unknown) => describeThird(third),
-  forward: (...args: unknown[]) => describeThird(args[2]),
 };
 
 const handlersWithDefault: Readonly<Record<string, AnyHandler>> = {
-  'an arrow function': (_job, _context, factor = 2 as never) => describeThird(factor),
+  'an arrow function': (_job, _context, factor = 2 as never) => factor,
   'a method': methods.scale,
   'a bound method': methods.scale.bind(methods),
   'a handler that destructures': (
     { id: _id, data: _data }: Fields,
     { signal: _signal, label: _label = ',)' }: Fields = {},
     /* not the signal, */ factor: unknown = two,
-  ) => describeThird(factor),
+  ) => factor,
   'a handler with options': (_job, _context, { factor = 0 } = { factor: 2 } as never) => factor,
 };
 for (const [kind, handler] of Object.entries(handlersWithDefault)) {
   test(`0.3.0: the third parameter of ${kind} keeps its default value`, async t => {
     t.is((await runJob(t, handler)).result, 2);
-  });
-}
-
-const handlersWithSignal: Readonly<Record<string, AnyHandler>> = {
-  '(job, token, signal)': methods.process,
-  'a bound (job, token, signal)': methods.process.bind(methods),
-  '(...args)': methods.forward,
-  'a bound (...args)': methods.forward.bind(methods),
-  '(job, token, ...rest)': (_job, _token, ...rest) => describeThird(rest[0]),
-  '(job, token, signal = null)': (_job, _token, signal = null as never) => describeThird(signal),
-  "(job, token = '', third)": (_job: unknown, _token: unknown = '', third?: unknown) =>
-    describeThird(third),
-};
-for (const [kind, handler] of Object.entries(handlersWithSignal)) {
-  test(`0.4.0: the handler ${kind} gets the abort signal`, async t => {
-    t.is((await runJob(t, handler)).result, 'signal');
   });
 }
 
@@ -106,20 +86,9 @@ test('0.3.0: a handler that overwrites the ID and token still reports progress',
   t.is(result, 'reported');
 });
 
-test("0.4.0: BullMQ's job fields are computed per job and are not serialized", async t => {
-  await runJob(t, (job: Fields) => Object.assign(job, { name: 'changed' }));
-  const { result, added_at: addedAt } = await runJob(t, (job: ActiveJob) => ({
-    name: job.name,
-    timestamp: job.timestamp,
-    serialized: computedFields.filter(name => Object.keys(job).includes(name)),
-  }));
-  t.deepEqual(result, { name: 'kind', timestamp: Date.parse(addedAt), serialized: [] });
-});
-
 test('0.3.0: fields assigned to an added job are serialized', async t => {
   const added = await new Queue(getCluster().url, 'annotated').add('kind', 1);
   const fields = { ...added };
-  t.deepEqual([added.name, added.data, Object.hasOwn(fields, 'name')], ['kind', 1, false]);
   Object.assign(added, { name: 'mine', data: 2 });
   t.deepEqual(JSON.parse(JSON.stringify(added)), { ...fields, name: 'mine', data: 2 });
 });
@@ -164,7 +133,7 @@ for (const [kind, args] of Object.entries(listenerArguments)) {
   });
 }
 
-for (const args of [[true], [{ graceMs: 0 }], [{ graceMs: 0 }, 'SIGTERM', 15]]) {
+for (const args of [[{ graceMs: 0 }], [{ graceMs: 0 }, 'SIGTERM', 15]]) {
   test(`0.4.0: Worker.close(${JSON.stringify(args)}) aborts the running job`, async t => {
     const { queue, worker } = startWorker(t, (_job, { signal }) => once(signal, 'abort'));
     const [{ id }] = await Promise.all([queue.add('kind', 1), once(worker, 'active')]);

@@ -6,12 +6,17 @@ export type Removal = {
    * another name in `surface.txt`.
    */
   readonly names: readonly string[];
+  /**
+   * Set for a deliberate break of types that the manual shows. Each name is then the end of a path
+   * in the types of this entry point, such as `backoff.type`.
+   */
+  readonly breaks?: { readonly entryPoint: string; readonly upgradeStep: string };
 };
 
 /**
  * The names of the previous release that this version removes or changes. The user manual of that
- * release must not show them, and its clients and servers must work without them. `npm run release`
- * empties this list.
+ * release must not show them unless they have an upgrade step, and its clients and servers must work
+ * without them. `npm run release` empties this list.
  */
 export const removals: readonly Removal[] = [
   {
@@ -40,6 +45,104 @@ export const removals: readonly Removal[] = [
       'patienceMs',
       'JobNews',
       'NewJobOfQueue',
+    ],
+  },
+  {
+    reason: "They were BullMQ's spellings, with which ported code ran under other rules.",
+    breaks: {
+      entryPoint: 'gossip-raft/jobs',
+      upgradeStep:
+        "Use the replacement that the error names, or BullMQ's classes with gossip-raft/bullmq.",
+    },
+    names: [
+      'Queue.addBulk',
+      'Queue.clean',
+      'Queue.count',
+      'Queue.drain',
+      'Queue.getActive',
+      'Queue.getActiveCount',
+      'Queue.getCompleted',
+      'Queue.getCompletedCount',
+      'Queue.getDelayed',
+      'Queue.getDelayedCount',
+      'Queue.getFailed',
+      'Queue.getFailedCount',
+      'Queue.getGlobalConcurrency',
+      'Queue.getGlobalRateLimit',
+      'Queue.getJob',
+      'Queue.getJobCountByTypes',
+      'Queue.getJobCounts',
+      'Queue.getJobLogs',
+      'Queue.getJobScheduler',
+      'Queue.getJobSchedulers',
+      'Queue.getJobSchedulersCount',
+      'Queue.getJobState',
+      'Queue.getJobs',
+      'Queue.getWaiting',
+      'Queue.getWaitingChildren',
+      'Queue.getWaitingChildrenCount',
+      'Queue.getWaitingCount',
+      'Queue.obliterate',
+      'Queue.promoteJobs',
+      'Queue.removeGlobalConcurrency',
+      'Queue.removeGlobalRateLimit',
+      'Queue.removeJobScheduler',
+      'Queue.retryJobs',
+      'Queue.setGlobalConcurrency',
+      'Queue.setGlobalRateLimit',
+      'Queue.upsertJobScheduler',
+      'ActiveJob',
+      'BullMqJobOptions',
+      'StoredJob',
+      'Worker.close',
+      'Worker.pause',
+      'lockDuration',
+      '[extends]',
+      '[extends].active',
+      '[extends].completed',
+      '[extends].delayed',
+      'retries-exhausted',
+      'stalled',
+      'waiting',
+      'waiting-children',
+      'attemptsMade',
+      'attemptsStarted',
+      'failedReason',
+      'getChildrenValues',
+      'getState',
+      'isActive',
+      'isCompleted',
+      'isDelayed',
+      'isFailed',
+      'isWaiting',
+      'isWaitingChildren',
+      'log',
+      'name',
+      'opts',
+      'promote',
+      'queueName',
+      'remove',
+      'retry',
+      'returnvalue',
+      'timestamp',
+      'updateProgress',
+      'waitUntilFinished',
+      'data',
+      'jobId',
+      'attempts',
+      'delay',
+      'add.backoff',
+      'defaultJobOptions.backoff',
+      'backoff.type',
+      'deduplication.extend',
+      'deduplication.replace',
+      'deduplication.ttl',
+      'add.queue',
+      'add.type',
+      'addBulk.queue',
+      'addBulk.type',
+      'children.queue',
+      'children.type',
     ],
   },
 ];

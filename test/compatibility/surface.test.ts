@@ -4,7 +4,7 @@ import { testUnless } from '../fixtures/prerequisites.ts';
 import { missingRelease } from '../fixtures/release-build.ts';
 import { findTypeBreaks } from './compare-types.ts';
 import { findEncodingBreaks, isStoredEncoding } from './encodings.ts';
-import { containsName, findNameBreaks } from './name-breaks.ts';
+import { containsName, findNameBreaks, isBreakOf } from './name-breaks.ts';
 import { listRecordedReleases, ReleaseFiles } from './release-files.ts';
 import { previousRelease, releases } from './release-table.ts';
 import { removals } from './removed-names.ts';
@@ -15,7 +15,12 @@ import { extractPackageTypes, extractTypes } from './type-graph.ts';
 
 const previous = new ReleaseFiles(previousRelease);
 const current = { types: extractPackageTypes(), surface: await listSurface() };
-const removed = removals.flatMap(({ names }) => names);
+const removed = removals.flatMap(({ names, breaks }) => (breaks ? [] : names));
+const broken = removals.flatMap(({ names, breaks }) =>
+  breaks ? names.map(name => [breaks.entryPoint, name] as const) : [],
+);
+const listBreaks = (names: string[], now = current): string[] =>
+  findNameBreaks(previous, now, names).filter(line => !broken.some(one => isBreakOf(line, ...one)));
 
 for (const release of listRecordedReleases()) {
   test(`operations, conditions and snapshot records have the same binary encoding as in release ${release.version}`, t => {
@@ -26,14 +31,18 @@ for (const release of listRecordedReleases()) {
 }
 
 test('the exports, routes, error codes, commands, settings, messages and queries of the previous release remain, unless they are listed as removed', t => {
-  t.deepEqual(findNameBreaks(previous, current, removed), []);
+  t.deepEqual(listBreaks(removed), []);
 });
 
 test('each name that is listed as removed has been removed or changed', t => {
   const countBreaks = (names: string[]) => findNameBreaks(previous, current, names).length;
-  const total = countBreaks([]);
+  const all = findNameBreaks(previous, current, []);
   t.deepEqual(
-    removed.filter(name => countBreaks([name]) === total),
+    removed.filter(name => countBreaks([name]) === all.length),
+    [],
+  );
+  t.deepEqual(
+    broken.filter(one => !all.some(line => isBreakOf(line, ...one))),
     [],
   );
 });
@@ -59,7 +68,7 @@ test('a listed name excuses only its own removal, and never that of an operation
   const gone = ['operation keys.put ', 'proto gossipraft.ConfigId.term '];
   const surface = current.surface.filter(line => !gone.some(start => line.startsWith(start)));
   const count = (...names: string[]) =>
-    findNameBreaks(previous, { ...current, surface }, [...removed, ...names]).length;
+    listBreaks([...removed, ...names], { ...current, surface }).length;
   t.deepEqual(
     [count(), count('ConfigId.ter'), count('keys.put'), count('ConfigId.term')],
     [2, 2, 2, 1],

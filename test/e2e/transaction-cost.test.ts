@@ -22,7 +22,8 @@ test('under the recommended cost limit, a larger transaction is refused and bulk
   const client = connect({ config: cluster.configurationPath });
   t.teardown(() => client.close());
   const jobs = times(21_000, () => ({ name: 'job', data: 1 }));
-  t.is((await new Queue(client, 'own').addBulk(jobs.slice(0, 10_000))).length, 10_000);
+  const ownJobs = times(10_000, () => ({ type: 'job', data: 1 }));
+  t.is((await new Queue(client, 'own').addBulk(ownJobs)).length, 10_000);
   const { queue } = new BullFixture(t, url);
   t.is((await queue.addBulk(jobs)).length, jobs.length);
   // The backend joins these calls into one transaction, which it must split again.

@@ -2,7 +2,6 @@ import { EventEmitter, once } from 'node:events';
 import test from 'ava';
 import { ClusterClient, connect, createClient, TextKeys } from '../../src/sdk/client.ts';
 import { FlowProducer, Queue, QueueEvents, Worker } from '../../src/sdk/jobs/index.ts';
-import { ActiveJob } from '../../src/sdk/jobs/worker/active-job.ts';
 import { respond, withMockGateways } from './client/mock-gateways.ts';
 
 const fence = { name: 'lock', token: 1 };
@@ -35,9 +34,9 @@ test('every public method refuses a surplus object of options', t =>
       ...Object.values(client),
       client.election('e'),
       ...Object.values(machine),
-      ...[...classes, ClusterClient, ActiveJob].map(({ prototype }) => prototype),
+      ...[...classes, ClusterClient].map(({ prototype }) => prototype),
     ];
-    const message = /further \{ fence \}|takes no options|is not supported|getJobCounts: /;
+    const message = /further \{ fence \}|takes no options|is not supported/;
     for (const owner of owners) {
       for (const name of listMethods(owner)) {
         const expected = { code: 'invalidArgument', message };
@@ -66,7 +65,6 @@ test('a promise is refused wherever an object of fields is expected', t =>
       () => queue.add('a', 1, promise),
       () => queue.add('a', 1, { backoff: promise }),
       () => queue.addBulk([promise]),
-      () => queue.addBulk([{ name: 'a', data: 1, opts: promise }]),
       () => queue.configure({ defaults: promise }),
       () => queue.list(promise),
     ])

@@ -8,14 +8,7 @@ const harmlessOptions = ['signal', 'timeoutMs', 'requestTimeoutMs'];
  * Their surplus object is an event or the details of a log line, rather than options. The same goes
  * for every method without parameters, which may be bound as a listener.
  */
-const lenientCalls = [
-  'Worker.close',
-  'Worker.pause',
-  'Job.log',
-  'Job.updateProgress',
-  'log',
-  'progress',
-];
+const lenientCalls = ['Worker.close', 'Worker.pause', 'log', 'progress'];
 
 /**
  * Throws an InvalidArgumentError if an object of options follows the `count` parameters of `call`,

@@ -2,12 +2,12 @@ import { z } from 'zod';
 import { assertArgument, optionsSchema } from '../../common/errors/arguments.ts';
 import { shareIdentity } from '../../common/errors/share-identity.ts';
 
-/** The fields of a claimed job. A handler receives an `ActiveJob`, which adds methods. */
-export type Job<Data = unknown> = {
+/** A claimed job, as its handler receives it. */
+export type Job<Data = unknown, Type extends string = string> = {
   readonly id: string;
   readonly queue: string;
   /** The job type given to `Queue.add`. */
-  readonly type: string;
+  readonly type: Type;
   readonly data: Data;
   /** `data` as JSON. Over gRPC this is the original text, so large numbers keep their precision. */
   readonly dataText: string;

@@ -106,8 +106,8 @@ overHttp(
     });
 
     fixture.work(async ({ data }) => data, {}, parts);
-    const own = new OwnWorker(getCluster().url, queueName, async parent =>
-      Object.values(await parent.getChildrenValues<number>()).reduce((a, b) => a + b, 0),
+    const own = new OwnWorker(getCluster().url, queueName, async (_, { dependencies }) =>
+      (await dependencies()).reduce((sum, { result }) => sum + result, 0),
     );
     t.teardown(() => own.close({ graceMs: 0 }));
     t.is((await fixture.untilState(job, 'completed')).returnvalue, 7);

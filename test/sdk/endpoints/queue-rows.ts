@@ -6,7 +6,6 @@ import {
   Queue,
   type QueueBody,
   type QueuedJob,
-  type StoredJob,
 } from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
 import {
@@ -116,7 +115,7 @@ const is =
 const hasJobs =
   (count: number): Check =>
   async view =>
-    (await view.getJobCountByTypes()) === count;
+    Object.values(await view.counts()).reduce((sum, one) => sum + one) === count;
 const hasSchedules =
   (count: number): Check =>
   async view =>
@@ -168,8 +167,6 @@ export const queueRows: Table<Queue> = {
     hasJobs(3),
   ),
   get: reads('ready', async (queue, id) => (await queue.get(id))?.payload, 1),
-  getJob: reads('ready', async (queue, id) => (await queue.getJob(id))?.data, 1),
-  getJobState: reads('ready', (queue, id) => queue.getJobState(id), 'waiting'),
   finished: {
     starting: reads('done', async (queue, id) => (await queue.finished(id)).result, 7),
     withLimit: reads(
@@ -181,30 +178,10 @@ export const queueRows: Table<Queue> = {
   },
   dependencies: lists('blocked', (queue, id) => queue.dependencies(id)),
   logs: reads('claimed', async (queue, id) => (await queue.logs(id))?.lines[0]?.text, 'started'),
-  getJobLogs: reads('claimed', (queue, id) => queue.getJobLogs(id), {
-    logs: ['started'],
-    count: 1,
-  }),
   list: lists('ready', async queue => (await queue.list()).jobs),
   jobs: reads('ready', async queue => (await queue.jobs().next()).value?.type, 'a'),
-  getJobs: lists('ready', queue => queue.getJobs('waiting')),
-  getWaiting: lists('ready', queue => queue.getWaiting()),
-  getWaitingChildren: lists('blocked', queue => queue.getWaitingChildren()),
-  getActive: lists('claimed', queue => queue.getActive()),
-  getDelayed: lists('scheduled', queue => queue.getDelayed()),
-  getCompleted: lists('done', queue => queue.getCompleted()),
-  getFailed: lists('dead', queue => queue.getFailed()),
   describe: counts('ready', async queue => (await queue.describe()).jobs.ready),
   counts: counts('ready', async queue => (await queue.counts()).ready),
-  count: counts('ready', queue => queue.count()),
-  getJobCounts: reads('ready', queue => queue.getJobCounts('waiting'), { waiting: 1 }),
-  getJobCountByTypes: counts('ready', queue => queue.getJobCountByTypes('waiting')),
-  getWaitingCount: counts('ready', queue => queue.getWaitingCount()),
-  getWaitingChildrenCount: counts('blocked', queue => queue.getWaitingChildrenCount()),
-  getActiveCount: counts('claimed', queue => queue.getActiveCount()),
-  getDelayedCount: counts('scheduled', queue => queue.getDelayedCount()),
-  getCompletedCount: counts('done', queue => queue.getCompletedCount()),
-  getFailedCount: counts('dead', queue => queue.getFailedCount()),
   waitUntilReady: reads('ready', queue => queue.waitUntilReady(), undefined),
 
   send: writes(
@@ -225,12 +202,8 @@ export const queueRows: Table<Queue> = {
     succeeds(async queue => (await queue.clean({ state: 'done' })).length),
     is(undefined),
   ),
-  drain: writes('ready', queue => queue.drain(), is(undefined)),
-  obliterate: writes('ready', queue => queue.obliterate(), is(undefined)),
   retryAll: requeuesAll('dead', queue => queue.retryAll({ state: 'dead' })),
-  retryJobs: requeuesAll('dead', queue => queue.retryJobs()),
   promoteAll: requeuesAll('scheduled', queue => queue.promoteAll({ state: 'scheduled' })),
-  promoteJobs: requeuesAll('scheduled', queue => queue.promoteJobs()),
   removeDeduplicationKey: after(
     view => view.add('b', 2, { deduplication: { id: 'd' } }),
     writes(
@@ -245,31 +218,14 @@ export const queueRows: Table<Queue> = {
     queue => queue.schedule(queue.name, { everyMs, type: 's', data: 1 }),
     hasSchedules(1),
   ),
-  upsertJobScheduler: writes(
-    'ready',
-    queue => queue.upsertJobScheduler(queue.name, { every: everyMs }),
-    hasSchedules(1),
-  ),
   getSchedule: withSchedule(
     reads('ready', async queue => (await queue.getSchedule(queue.name))?.type, 's'),
   ),
-  getJobScheduler: withSchedule(
-    reads('ready', async queue => (await queue.getJobScheduler(queue.name))?.name, 's'),
-  ),
   listSchedules: withSchedule(lists('ready', queue => queue.listSchedules())),
-  getJobSchedulers: withSchedule(lists('ready', queue => queue.getJobSchedulers())),
-  getJobSchedulersCount: withSchedule(counts('ready', queue => queue.getJobSchedulersCount())),
   removeSchedule: withSchedule(
     writes(
       'ready',
       succeeds(queue => queue.removeSchedule(queue.name)),
-      hasSchedules(0),
-    ),
-  ),
-  removeJobScheduler: withSchedule(
-    writes(
-      'ready',
-      succeeds(queue => queue.removeJobScheduler(queue.name)),
       hasSchedules(0),
     ),
   ),
@@ -289,71 +245,14 @@ export const queueRows: Table<Queue> = {
     ),
   ),
   isPaused: withLimits(reads('ready', queue => queue.isPaused(), true)),
-  setGlobalConcurrency: configures(
-    queue => queue.setGlobalConcurrency(5),
-    ({ concurrency }) => concurrency === 5,
-  ),
-  getGlobalConcurrency: withLimits(reads('ready', queue => queue.getGlobalConcurrency(), 2)),
-  removeGlobalConcurrency: withLimits(
-    configures(
-      queue => queue.removeGlobalConcurrency(),
-      ({ concurrency }) => concurrency === null,
-    ),
-  ),
-  setGlobalRateLimit: configures(
-    queue => queue.setGlobalRateLimit(5, 1000),
-    ({ rate }) => rate?.count === 5,
-  ),
-  getGlobalRateLimit: withLimits(
-    reads('ready', queue => queue.getGlobalRateLimit(), { max: 3, duration: 1000 }),
-  ),
-  removeGlobalRateLimit: withLimits(
-    configures(
-      queue => queue.removeGlobalRateLimit(),
-      ({ rate }) => rate === null,
-    ),
-  ),
   close: local,
 };
 
-/** A call on a job object that was read before the endpoint failed. */
-const onJob =
-  (state: Start, toStep: (job: StoredJob, fixture: Fixture) => Step): Row =>
-  async context => {
-    const fixture = await createFixture(context, state);
-    const job = await fixture.queue.getJob(fixture.id);
-    assert.ok(job);
-    return toStep(job, fixture);
-  };
-const readsJob = (
-  state: Start,
-  call: (job: StoredJob) => Promise<unknown>,
-  expected: unknown = true,
-): Row => onJob(state, job => read(() => call(job), expected));
-const writesJob = (state: Start, call: (job: StoredJob) => Promise<unknown>, check: Check): Row =>
-  onJob(state, (job, { view, id }) =>
-    write(
-      () => call(job),
-      () => check(view, id),
-    ),
-  );
-
-/** The methods that all job objects share. */
-export const jobRows: Table<StoredJob> & Table<QueuedJob> = {
-  getState: readsJob('ready', job => job.getState(), 'waiting'),
-  isWaiting: readsJob('ready', job => job.isWaiting()),
-  isWaitingChildren: readsJob('blocked', job => job.isWaitingChildren()),
-  isActive: readsJob('claimed', job => job.isActive()),
-  isDelayed: readsJob('scheduled', job => job.isDelayed()),
-  isCompleted: readsJob('done', job => job.isCompleted()),
-  isFailed: readsJob('dead', job => job.isFailed()),
+export const jobRows: Table<QueuedJob> = {
+  // The ID is taken, so `add` returns the fixture's job.
   waitUntilFinished: waitsForJob(async (queue, id) =>
-    (await queue.getJob(id))?.waitUntilFinished(),
+    (await queue.add('a', 1, { id })).waitUntilFinished(),
   ),
-  getChildrenValues: readsJob('blocked', job => job.getChildrenValues(), {}),
-  remove: writesJob('ready', job => job.remove(), is(undefined)),
-  retry: writesJob('dead', job => job.retry(), is('ready')),
-  promote: writesJob('scheduled', job => job.promote(), is('ready')),
 };
 
 type Flow = Parameters<FlowProducer['add']>[0];

@@ -2,12 +2,10 @@ import assert from 'node:assert/strict';
 import type { EventEmitter } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import {
-  type ActiveJob,
   type JobBody,
   type ProcessorContext,
   Queue,
   QueueEvents,
-  type StoredJob,
   Worker,
   type WorkerOptions,
 } from '../../../src/sdk/jobs/index.ts';
@@ -44,9 +42,9 @@ async function holdJob(context: RowContext, leaseMs = 600_000) {
   const view = new Queue(context.direct, context.name);
   const { id } = await view.add('a', 1, { leaseMs });
   const { opened, open: finish } = createGate();
-  let running: { readonly job: ActiveJob; readonly tools: ProcessorContext } | undefined;
-  const started = startWorker(context, async (job, tools) => {
-    running = { job, tools };
+  let running: { readonly tools: ProcessorContext } | undefined;
+  const started = startWorker(context, async (_, tools) => {
+    running = { tools };
     await Promise.race([opened, aborted(tools.signal)]);
     return 7;
   });
@@ -204,13 +202,8 @@ export const workerRows: Table<Worker, EventEmitter> &
 };
 
 export const handlerRows: {
-  readonly job: Table<ActiveJob, StoredJob>;
   readonly context: Table<ProcessorContext>;
 } = {
-  job: {
-    updateProgress: reportsProgress(({ job }) => job.updateProgress(50)),
-    log: logsLine(({ job }) => job.log('a')),
-  },
   context: {
     progress: reportsProgress(({ tools }) => tools.progress(50)),
     log: logsLine(({ tools }) => tools.log('a')),

@@ -36,7 +36,6 @@ testRejected('invalid constructor arguments', 'invalidArgument', url => [
   [() => new Worker(url, 'q', untyped('./processor.js')), /expected a function/],
   [() => new Worker(url, 'q', handler, untyped(5)), /expected an object/],
   [() => new Worker(url, 'q', handler, untyped({ limiter: {} })), /"limiter".*rate/],
-  [() => new Worker(url, 'q', handler, { lockDuration: 1, leaseMs: 2 }), /both set/],
   [() => new Worker(url, 'q', handler, untyped({ concurency: 1 })), /"concurrency"/],
   [() => new RetryError('later', untyped({ delay: 1 })), /"delayMs"/],
   [() => new JobEnded(untyped('timeout')), /timedOut/],
@@ -46,12 +45,11 @@ testRejected(
   'invalid job IDs and invalid timeout options of Queue.finished()',
   'invalidArgument',
   (_, queue) => [
-    ...(
-      ['get', 'finished', 'cancel', 'retry', 'promote', 'remove', 'logs', 'getJob'] as const
-    ).flatMap(method =>
-      [undefined, '', '.', '..', { id: 'a' }].map(
-        id => [() => queue[method](untyped(id)), /job ID/] as const,
-      ),
+    ...(['get', 'finished', 'cancel', 'retry', 'promote', 'remove', 'logs'] as const).flatMap(
+      method =>
+        [undefined, '', '.', '..', { id: 'a' }].map(
+          id => [() => queue[method](untyped(id)), /job ID/] as const,
+        ),
     ),
     [() => queue.finished('a', untyped(1000)), /waitMs/],
     [() => queue.finished('a', untyped({ timeout: 1 })), /waitMs/],
@@ -66,14 +64,10 @@ testRejected('a missing or misspelled selector', 'invalidArgument', (_, queue) =
   [() => queue.clean(untyped({ state: 'done', olderThan: 5 })), /"olderThanMs"/],
   [() => queue.clean({ state: 'done', olderThanMs: Number.NaN }), /olderThanMs/],
   [() => queue.clean({ state: 'done', limit: 0 }), /limit/],
-  [() => queue.clean(0, untyped(undefined)), /limit/],
-  [() => queue.clean(0, 0, untyped('complete')), /unknown state "complete"/],
-  [() => queue.drain(untyped({ delayed: false })), /delayed/],
   [() => queue.retryAll(untyped({})), /state/],
   [() => queue.promoteAll(untyped({ state: 'ready' })), /state/],
   [() => queue.list(untyped({ status: 'dead' })), /"state"/],
   [() => queue.list({ cursor: 'next' }), /cursor/],
-  [() => queue.getJobs(untyped('dead')), /queue\.list/],
   [() => queue.removeSchedule(untyped(undefined)), /id/],
   [() => queue.removeDeduplicationKey('..'), /id/],
 ]);
@@ -82,7 +76,6 @@ testRejected('invalid job options and queue settings', 'wrongShape', (url, queue
   [() => new Worker(url, untyped(undefined), handler), /"queues"/],
   [() => queue.addBulk(untyped([{ type: 'a', data: 1, attempts: 1 }])), /"maxAttempts"/],
   [() => queue.schedule('a', untyped({ pattern: '* * * * *', type: 'a' })), /"cron"/],
-  [() => queue.add('a', 1, { deduplication: { id: 'a', ttl: 5, extend: true } }), /debounceMs/],
   [() => queue.add('a', 1, untyped({ queue: 'other' })), /unknown option "queue"/],
   [() => queue.add('a', 1, untyped({ backoff: { type: 'custom' } })), /"kind"/],
   [() => queue.add('a', 1, untyped(3)), /expected an object/],

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import test from 'ava';
-import type { ActiveJob, FlowJob } from '../../../src/sdk/jobs/index.ts';
+import type { FlowJob, ProcessorContext } from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
 import { createGate, testBothBackends } from './queue-fixture.ts';
 
@@ -193,8 +193,8 @@ testBackends('a log is ordered, bounded and complete when its job ends', async (
 });
 
 testBackends('an earlier attempt cannot write to the log', async (t, fixture) => {
-  const attempts: ActiveJob[] = [];
-  const worker = fixture.work(job => attempts.push(job) === 1 && fail());
+  const attempts: ProcessorContext[] = [];
+  const worker = fixture.work((_, context) => attempts.push(context) === 1 && fail());
   const { id } = await fixture.queue.add('a', 1, { backoff: { ms: 0 } });
   await fixture.queue.finished(id);
   const reported = once(worker, 'error');

@@ -26,7 +26,6 @@ export async function checkQueue(queue: Queue<Mail, Receipt, MailType>): Promise
   expectType<Receipt>()(await job.waitUntilFinished());
   expectType<Mail>()((await queue.finished(job.id)).payload);
   expectType<Receipt | undefined>()((await queue.finished(job.id)).result);
-  expectType<Mail | undefined>()((await queue.getJob(job.id))?.data);
   expectType<Mail | undefined>()((await queue.getSchedule('daily'))?.payload);
   // @ts-expect-error The data has the wrong shape.
   await queue.add('welcome', { to: 7 });
@@ -34,8 +33,6 @@ export async function checkQueue(queue: Queue<Mail, Receipt, MailType>): Promise
   await queue.add('goodbye', { to: 'ada' });
   // @ts-expect-error The data has the wrong shape.
   await queue.addBulk([{ type: 'digest', data: 'ada' }]);
-  // @ts-expect-error The data has the wrong shape, in BullMQ's form.
-  await queue.addBulk([{ name: 'digest', data: 'ada' }]);
   // @ts-expect-error The data is missing.
   await queue.schedule('daily', { everyMs: 1000, type: 'digest' });
   // @ts-expect-error A running job cannot be removed.
@@ -53,7 +50,6 @@ export function checkWorker(url: string, events: QueueEvents<Receipt>): void {
   });
   worker.on('completed', (_, result) => expectType<Receipt>()(result));
   events.on('done', ({ result }) => expectType<Receipt | undefined>()(result));
-  events.on('completed', ({ returnvalue }) => expectType<Receipt>()(returnvalue));
   events.on('dead', ({ failedReason }) => expectType<string>()(failedReason));
 
   const inferred = new Worker(url, 'mail', (job: Job<Mail>) => job.data.to.length);

@@ -83,7 +83,6 @@ export class StepWorld {
       worker: worker as never,
       handler,
       backend,
-      passesSignal: false,
       canUseSteps: true,
       batcher: new SettleBatcher(backend),
       reporter: new WorkerReporter(worker),

@@ -25,7 +25,7 @@ test.serial(
     const chores = bull.createQueue();
     await chores.upsertJobScheduler('tidy', { every: 200 }, { opts: { removeOnComplete: true } });
     const ownCount = 100;
-    await own.queue.addBulk(Array.from({ length: ownCount }, () => ({ name: 'page', data: 1 })));
+    await own.queue.addBulk(Array.from({ length: ownCount }, () => ({ type: 'page', data: 1 })));
     const page = Array.from({ length: 10 }, () => ({ name: 'page', data: 'x'.repeat(20_000) }));
     while (await bull.queue.addBulk(page).catch(() => undefined));
     const total = ownCount + (await bull.queue.getWaitingCount());
@@ -75,7 +75,7 @@ test.serial('a held queue runs the jobs that read results, so that cleaning free
   const { own, readStatus } = await start(t);
   const flowCount = 40;
   for (let flow = 0; flow < flowCount; flow += 1) {
-    const parts = await own.queue.addBulk([1, 2, 3].map(data => ({ name: 'part', data })));
+    const parts = await own.queue.addBulk([1, 2, 3].map(data => ({ type: 'part', data })));
     await own.queue.add('total', flow, { after: parts.map(({ id }) => id) });
   }
   const runs: string[] = [];
@@ -145,8 +145,8 @@ test.serial(
       )
       .on('error', () => errors.add('bull'));
     own
-      .work((job, { progress, log }) =>
-        handle('own', () => Promise.all([progress(50), log('half'), job.getChildrenValues()])),
+      .work((_, { progress, log, dependencies }) =>
+        handle('own', () => Promise.all([progress(50), log('half'), dependencies()])),
       )
       .on('error', () => undefined);
     const watchful = own.createQueue();

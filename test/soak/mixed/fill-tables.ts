@@ -26,10 +26,10 @@ async function fillJournalIndex(client: Client): Promise<void> {
 }
 
 type Closable = { close(): Promise<void> | void };
-type BulkQueue = Closable & { addBulk(jobs: { name: string; data: number }[]): Promise<unknown> };
 
-async function fillEvents(
-  queue: BulkQueue,
+async function fillEvents<Job>(
+  queue: Closable & { addBulk(jobs: NoInfer<Job>[]): Promise<unknown> },
+  job: Job,
   startWorker: (handler: () => Promise<void>) => Closable,
 ): Promise<void> {
   let runCount = 0;
@@ -37,7 +37,7 @@ async function fillEvents(
     runCount += 1;
   });
   for (let addedCount = bulkSize; addedCount <= jobCount; addedCount += bulkSize) {
-    await queue.addBulk(Array.from({ length: bulkSize }, (_, data) => ({ name: 'fill', data })));
+    await queue.addBulk(Array.from({ length: bulkSize }, () => job));
     await until(`${addedCount} jobs to run`, () => runCount >= addedCount, drainMaxMs);
   }
   await worker.close();
@@ -49,12 +49,14 @@ export async function fillTables(client: Client): Promise<void> {
   await fillJournalIndex(client);
   await fillEvents(
     new Queue<number>(client, 'fill'),
+    { type: 'fill', data: 1 },
     handler => new Worker(client, 'fill', handler, { concurrency }),
   );
   const [factory, options] = [createBackendFactory(client) as never, { connection: {} }];
   const workerOptions = { ...options, concurrency, removeOnComplete: { count: 0 } };
   await fillEvents(
     new BullQueue<number>('fill-bull', options, factory),
+    { name: 'fill', data: 1 },
     handler => new BullWorker('fill-bull', handler, workerOptions, factory),
   );
 }

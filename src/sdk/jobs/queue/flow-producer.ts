@@ -16,26 +16,13 @@ import {
 } from '../argument-schemas.ts';
 import type { AddedJob, JobBackend } from '../backend/backend.ts';
 import { type Cluster, createBackend } from '../backend/create-backend.ts';
-import { unsupportedFlowMembers } from '../bullmq/advice.ts';
-import {
-  type BullMqJobOptions,
-  isObject,
-  renameOptions,
-  translateJobOptions,
-} from '../bullmq/options.ts';
-import { rejectMembers } from '../bullmq/unsupported.ts';
 import { type JobOptions, toJobInput } from '../job-options.ts';
-import { type QueuedJob, toQueuedJob } from './job-handle.ts';
+import { type QueuedJob, toQueuedJob } from './queued-job.ts';
 
 /** A job and the jobs that must finish before it. */
-export type FlowJob = (
-  | (Omit<JobOptions, 'deduplication'> & { readonly queue: string; readonly type: string })
-  | {
-      readonly queueName: string;
-      readonly name: string;
-      readonly opts?: Omit<BullMqJobOptions, 'deduplication'>;
-    }
-) & {
+export type FlowJob = Omit<JobOptions, 'deduplication'> & {
+  readonly queue: string;
+  readonly type: string;
   readonly data?: unknown;
   /** Up to 1,000 jobs that run first. The handler reads their results with `dependencies()`. */
   readonly children?: readonly FlowJob[];
@@ -49,12 +36,6 @@ export type FlowOptions = AccessOptions & {
   readonly requestTimeoutMs?: number;
 };
 
-type Node = JobOptions & {
-  readonly queue: string;
-  readonly type: string;
-  readonly data?: unknown;
-  readonly children?: readonly FlowJob[];
-};
 /** A job's index in the batch, and those of its children. */
 type Placed = { readonly id: string; readonly index: number; readonly children: readonly Placed[] };
 
@@ -106,12 +87,9 @@ export class FlowProducer {
     const place = (flow: FlowJob, path: string, depth: number): Placed => {
       jobCount += 1;
       checkSize(call, jobCount, depth);
-      const {
-        queue,
-        children: subflows = [],
-        id = system.randomUUID(),
-        ...job
-      } = parseNode(call, path, flow);
+      assertRequestFields(call, path, flowNodeSchema, flow);
+      assertRequestFields(call, `${path}.queue`, queueNameSchema, flow.queue);
+      const { queue, children: subflows = [], id = system.randomUUID(), ...job } = flow;
       const children = subflows.map((child, index) =>
         place(child, `${path}.children.${index}`, depth + 1),
       );
@@ -124,8 +102,7 @@ export class FlowProducer {
     const roots = flows.map((flow, index) => place(flow, getPath(index), 1));
     const added = await this.#backend.add(addTrace(jobs));
     const toNode = ({ index, children }: Placed): FlowNode => {
-      const { type = '', payload: data } = jobs[index] as JobInput;
-      const job = toQueuedJob(this.#backend, added[index] as AddedJob, { type, data });
+      const job = toQueuedJob(this.#backend, added[index] as AddedJob);
       return children.length === 0 ? { job } : { job, children: children.map(toNode) };
     };
     return roots.map(toNode);
@@ -137,19 +114,6 @@ export class FlowProducer {
 }
 guardMethods(FlowProducer.prototype, 'FlowProducer', { add: variadic, addBulk: 1 }, ['close']);
 shareIdentity(FlowProducer, 'FlowProducer');
-rejectMembers(FlowProducer.prototype, 'FlowProducer', unsupportedFlowMembers);
-
-function parseNode(call: string, path: string, flow: FlowJob): Node {
-  let node: unknown = flow;
-  if (isObject(flow) && 'name' in flow) {
-    const { opts = {}, ...fields } = flow;
-    const renamed = renameOptions(call, fields, { name: 'type', queueName: 'queue' });
-    node = { ...translateJobOptions(call, opts, true), ...renamed };
-  }
-  assertRequestFields(call, path, flowNodeSchema, node);
-  assertRequestFields(call, `${path}.queue`, queueNameSchema, (node as Node).queue);
-  return node as Node;
-}
 
 function checkSize(call: string, jobCount: number, depth: number): void {
   if (depth > depthMax) {

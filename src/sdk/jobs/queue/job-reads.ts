@@ -51,14 +51,6 @@ export async function readDependencies<Result>(
   return all as Dependency<Result>[];
 }
 
-/** Returns the results of the dependencies that are done, by their IDs. */
-export function toChildrenValues<Value>(
-  dependencies: readonly Dependency[],
-): Record<string, Value> {
-  const done = dependencies.filter(({ state }) => state === 'done');
-  return Object.fromEntries(done.map(({ id, result = null }) => [id, result as Value]));
-}
-
 /** Resolves with undefined instead of rejecting with the given error code. */
 export const unlessMissing = <Value>(
   code: 'jobNotFound' | 'scheduleNotFound',

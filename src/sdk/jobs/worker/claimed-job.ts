@@ -29,8 +29,6 @@ export type AttemptContext<Data, Result, Type extends string> = {
   /** Emits the job's events, and is the handler's `this`. */
   readonly worker: EventEmitter<WorkerEvents<Data, Result, Type>>;
   readonly handler: Processor<Data, Result, Type>;
-  /** Whether the handler gets the abort signal as its third argument. */
-  readonly passesSignal: boolean;
   readonly canUseSteps: boolean;
   readonly backend: JobBackend;
   readonly batcher: SettleBatcher;

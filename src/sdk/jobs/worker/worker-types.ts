@@ -3,7 +3,6 @@ import type { Untyped } from '../../untyped.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
 import type { Job, JobEnded } from '../job.ts';
 import type { DurableFunctions } from '../steps/step-types.ts';
-import type { ActiveJob } from './active-job.ts';
 import type { CompleteJob } from './transactional-completion.ts';
 
 export type HandlerContext = {
@@ -38,7 +37,7 @@ export type ProcessorContext = HandlerContext &
 
 /** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
 export type Processor<Data, Result, Type extends string = string> = (
-  job: ActiveJob<Data, unknown, Type>,
+  job: Job<Data, Type>,
   context: ProcessorContext,
 ) => Promise<Result> | Result;
 
@@ -63,25 +62,23 @@ export type WorkerOptions = AccessOptions & {
   readonly abortGraceMs?: number;
   /** Whether to start claiming at once. If false, call `run` or `resume`. Defaults to true. */
   readonly autorun?: boolean;
-  /** BullMQ's name for `leaseMs`. */
-  readonly lockDuration?: number;
 };
 
 export type WorkerEvents<Data, Result, Type extends string> = {
   /** The handler is about to start. */
-  active: [job: ActiveJob<Data, Result, Type>];
+  active: [job: Job<Data, Type>];
   /** The cluster has committed a progress value. */
-  progress: [job: ActiveJob<Data, Result, Type>, progress: unknown];
+  progress: [job: Job<Data, Type>, progress: unknown];
   /** The cluster has committed the job's result. */
-  completed: [job: ActiveJob<Data, Result, Type>, result: Result];
+  completed: [job: Job<Data, Type>, result: Result];
   /** The cluster has committed a failed attempt, whether or not the job will be retried. */
-  failed: [job: ActiveJob<Data, Result, Type>, error: Error];
+  failed: [job: Job<Data, Type>, error: Error];
   /** The cluster has committed a postponement or a suspension, which used no attempt. `delayMs` is Infinity if only a message can wake the job. */
-  postponed: [job: ActiveJob<Data, Result, Type>, delayMs: number];
+  postponed: [job: Job<Data, Type>, delayMs: number];
   /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
-  ended: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
+  ended: [job: Job<Data, Type>, reason: JobEnded];
   /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
-  stuck: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
+  stuck: [job: Job<Data, Type>, reason: JobEnded];
   /** The worker has processed jobs, has a free slot, and found no further job to claim. */
   drained: [];
   paused: [];

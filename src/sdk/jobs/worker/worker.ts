@@ -14,9 +14,8 @@ import {
 } from '../argument-schemas.ts';
 import type { JobBackend } from '../backend/backend.ts';
 import { type Cluster, createBackend } from '../backend/create-backend.ts';
-import { unsupportedWorkerEvents, unsupportedWorkerMembers } from '../bullmq/advice.ts';
-import { renameOptions } from '../bullmq/options.ts';
-import { rejectMembers, warnAboutEvents } from '../bullmq/unsupported.ts';
+import { unsupportedWorkerEvents } from '../bullmq/advice.ts';
+import { rejectEvents, rejectUsage } from '../bullmq/unsupported.ts';
 import { canUseSteps } from '../steps/handler-scope.ts';
 import { closeAbortGraceMs } from './await-handler.ts';
 import { ClaimLoop } from './claim-loop.ts';
@@ -24,7 +23,6 @@ import { EventLoopMonitor } from './event-loop-monitor.ts';
 import { JobAttempt } from './job-attempt.ts';
 import { JobPool } from './job-pool.ts';
 import { SettleBatcher } from './settle-batcher.ts';
-import { mayReadThirdArgument, takesSignalArgument } from './signal-parameter.ts';
 import { validateWorkerOptions } from './worker-options.ts';
 import { WorkerReporter } from './worker-reporter.ts';
 import type { Processor, WorkerEvents, WorkerOptions } from './worker-types.ts';
@@ -70,17 +68,16 @@ export class Worker<
     assertArgument('new Worker', 'cluster', clusterSchema, cluster);
     assertArgument('new Worker', 'handler', functionSchema, handler);
     assertArgument('new Worker', 'options', workerOptionsSchema, options);
-    const renamed: WorkerOptions = renameOptions('new Worker', options, {
-      lockDuration: 'leaseMs',
-    });
-    const { concurrency = 1, prefetch = 0, name = `${hostname()}/${process.pid}` } = renamed;
-    const { leaseMs, token, ca } = renamed;
+    if (handler.length > 2)
+      rejectUsage('a handler with a third parameter', 'take "signal" from the second');
+    const { concurrency = 1, prefetch = 0, name = `${hostname()}/${process.pid}` } = options;
+    const { leaseMs, token, ca } = options;
     validateWorkerOptions({ queues, concurrency, prefetch, name, leaseMs });
     this.name = name;
     this.#queues = typeof queues === 'string' ? [queues] : [...queues];
     const { signal: closed } = this.#closedController;
     setMaxListeners(0, closed, this.#changes);
-    warnAboutEvents(this as EventEmitter, 'Worker', unsupportedWorkerEvents);
+    rejectEvents(this as EventEmitter, 'Worker', unsupportedWorkerEvents);
     const backend = createBackend('new Worker', cluster, { token, ca, signal: closed });
     const reporter = this.#reporter;
     this.#backend = backend;
@@ -103,7 +100,6 @@ export class Worker<
       ...shared,
       handler,
       canUseSteps: canUseSteps(handler),
-      passesSignal: mayReadThirdArgument(handler) && takesSignalArgument(handler),
       abortGraceMs,
     };
     this.#claimLoop = new ClaimLoop({
@@ -129,21 +125,22 @@ export class Worker<
 
   /**
    * Stops this worker from starting jobs. Resolves once its running jobs have ended, or the worker
-   * is resumed. With `wait: false` (`true` in BullMQ's form), resolves at once; a handler must use
+   * is resumed. With `wait: false`, resolves at once; a handler must use
    * that, or it would wait for itself.
    */
-  pause(options?: { readonly wait?: boolean } | boolean): Promise<void>;
+  pause(options?: { readonly wait?: boolean }): Promise<void>;
   async pause(...args: unknown[]): Promise<void> {
-    const options = selectOptions(args, ['wait']) as { readonly wait?: boolean } | boolean;
-    const given = typeof options === 'boolean' ? { wait: !options } : options;
-    assertArgument('Worker.pause', 'options', pauseOptionsSchema, given);
+    const options = selectOptions(args, ['wait']) as { readonly wait?: boolean };
+    if (typeof options === 'boolean') rejectUsage('Worker.pause(boolean)', 'pass { wait }');
+    assertArgument('Worker.pause', 'options', pauseOptionsSchema, options);
     if (!this.isPaused()) {
       this.#claimLoop.pause();
       this.#pool.pause();
       this.emit('paused');
     }
     const isBusy = (): boolean => this.#pool.size > 0 || this.#claimLoop.isClaimInFlight;
-    while (given.wait !== false && this.isPaused() && isBusy()) await once(this.#changes, 'change');
+    while (options.wait !== false && this.isPaused() && isBusy())
+      await once(this.#changes, 'change');
   }
 
   /** Starts claiming jobs again. Has no effect on a running or closed worker. */
@@ -179,12 +176,12 @@ export class Worker<
    * Stops claiming and waits up to `graceMs` (default 30000) for running jobs. It then aborts their
    * handlers and requeues the jobs without counting the attempt; a started job with
    * `maxAttempts: 1` becomes `dead` instead. Returns within `graceMs` + 5 s, even in an outage.
-   * BullMQ's `close(true)` means `graceMs: 0`. It can be bound as a signal or event listener.
+   * It can be bound as a signal or event listener.
    */
-  close(given?: { graceMs?: number | undefined } | boolean): Promise<void>;
+  close(options?: { graceMs?: number | undefined }): Promise<void>;
   async close(...args: unknown[]): Promise<void> {
-    const given = selectOptions(args, ['graceMs']) as { graceMs?: number | undefined } | boolean;
-    const options = typeof given === 'boolean' ? { graceMs: given ? 0 : undefined } : given;
+    const options = selectOptions(args, ['graceMs']) as { graceMs?: number | undefined };
+    if (typeof options === 'boolean') rejectUsage('Worker.close(boolean)', 'pass { graceMs }');
     assertArgument('Worker.close', 'options', closeOptionsSchema, options);
     const { graceMs = 30_000 } = options;
     const isFirstCall = !this.#claimLoop.isStopped;
@@ -219,5 +216,3 @@ guardMethods<Omit<Worker, keyof EventEmitter>>(Worker.prototype, 'Worker', { pau
   'isRunning',
 ]);
 shareIdentity(Worker, 'Worker');
-rejectMembers(Worker.prototype, 'Worker', unsupportedWorkerMembers);
-rejectMembers(Worker, 'Worker', { RateLimitError: 'throw a PostponeError or RetryError' });
