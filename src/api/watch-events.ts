@@ -1,4 +1,5 @@
 import { toBuffer } from '../common/codec/byte-string.ts';
+import { toHolderName } from '../common/lock-holder.ts';
 import { getJobId } from '../machines/jobs/job.ts';
 import { parseLockName } from '../machines/kv/reserved.ts';
 import type { WatchChange } from '../machines/runtime/registry.ts';
@@ -52,7 +53,7 @@ export const serializeLockEvent: EventSerializer = ({ key, revision, item }) => 
   const lock = parseLockName(key);
   if (item?.value === undefined) return ['free', { lock, revision }, revision];
   const { value, token, lease } = item;
-  const holder = toBuffer(value).toString();
+  const holder = toHolderName(toBuffer(value).toString());
   return ['held', { lock, holder, token, lease, revision }, revision];
 };
 

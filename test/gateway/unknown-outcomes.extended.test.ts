@@ -25,7 +25,7 @@ const cases: readonly Case[] = [
   ['POST', '/v1/txn', json, '{"then":[{"op":"incr","key":"a"}]}', /before retrying/],
   ['PUT', '/v1/members/n3', json, '{"address":"localhost:1"}', /"changes".*safe to retry/],
   ['POST', '/v1/leader/transfer', json, undefined, /Check the current leader/],
-  ['POST', '/v1/locks/l/acquire', json, '{"holder":"me","ttl":10}', /as the same holder/],
+  ['POST', '/v1/locks/l/acquire', json, '{"holder":"me","ttl":10}', /a retry returns its token/],
   ['POST', '/v1/leases/keepalive', json, '{"leases":[1]}', /keep-alive is safe to retry/],
   ['POST', '/v1/leases/1/keepalive', csrf, undefined, /keep-alive is safe to retry/],
   ['POST', '/v1/leases', json, '{"ttlMs":10000}', /expires on its own/],

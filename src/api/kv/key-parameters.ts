@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
@@ -110,9 +111,15 @@ export const lockName = z
   .max(lockNameMaxLength)
   .refine(name => !hasLoneSurrogate(name), { error: 'which contains an unpaired surrogate' });
 
+/** Node.js reads a header as Latin-1, which is how `fetch` sends it. curl sends UTF-8. */
+function decodeHeader(text: unknown): string {
+  const bytes = Buffer.from(String(text), 'latin1');
+  return bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1');
+}
+
 /** Headers that fence a write with a lock and its token. */
 const lockFields = {
-  'X-Lock': lockName.optional(),
+  'X-Lock': z.preprocess(decodeHeader, lockName).optional(),
   'X-Fencing-Token': integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
 };
 type LockHeaders = z.output<z.ZodObject<typeof lockFields>>;

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { holderSuffixLength } from '../../common/lock-holder.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { lockNameMaxLength } from '../../machines/runtime/input-rules.ts';
@@ -27,7 +28,7 @@ export const token = z
 export const holder = z
   .string({ error: 'expected a name' })
   .min(1)
-  .max(lockNameMaxLength)
+  .max(lockNameMaxLength - holderSuffixLength)
   .refine(name => !hasLoneSurrogate(name), { error: 'which contains an unpaired surrogate' });
 
 export const secondsToMs = (seconds: number): number =>

@@ -45,9 +45,10 @@ export const locksGroup = {
       params: lockParamsSchema,
       body: jsonBody(acquireSchema, '{"holder":"me","ttl":10}'),
       isWrite: true,
-      retryHint: 'Retry as the same holder. If it already holds the lock, its token is returned.',
+      retryHint:
+        'The lock may stay held until its TTL ends. Send an Idempotency-Key, so that a retry returns its token.',
       inputs: {
-        holder: 'A name that is unique to the caller.',
+        holder: 'The name that readers of the lock see. It need not be unique.',
         lease: 'Attach the lock to this lease. Either `ttl` or `lease` is required.',
         waitMs: 'How long to wait for a held lock.',
       },

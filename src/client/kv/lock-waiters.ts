@@ -34,7 +34,7 @@ export type HeldLock = {
 
 /**
  * The result of waiting for a lock. `late`: the wait timed out or was aborted. `lost`: the wait
- * queue entry is gone, because its lease expired or another request of the same holder removed it.
+ * queue entry is gone, because its lease expired or another attempt of the acquisition removed it.
  */
 export type LockWaitResult = HeldLock | { readonly type: 'late' } | { readonly type: 'lost' };
 
@@ -279,7 +279,7 @@ class LockWaitGroup {
   /** Leaves the wait queue. Returns the lock if it was granted in the meantime. */
   async #leaveQueue(entry: LockQueueEntry): Promise<HeldLock | undefined> {
     const { lock, holder, ticket } = entry;
-    // Concurrent requests of the same holder share one queue entry.
+    // Concurrent attempts of one acquisition share one queue entry.
     const isShared = [...this.#waiters].some(
       ({ entry: other }) => other.lock === lock && other.holder === holder,
     );

@@ -1,6 +1,7 @@
 import { locksGroup } from '../../api/routes/locks.ts';
 import { formatEvent, serializeLockEvent } from '../../api/watch-events.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
+import { toHolderName } from '../../common/lock-holder.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
@@ -11,7 +12,7 @@ import { streamEvents } from '../http/sse.ts';
 type HeldLock = NonNullable<QueryResult<'keys.lock'>['found']>;
 
 const toLockBody = ({ holder, token, lease, remainingMs, revision, waiting }: HeldLock) => ({
-  holder,
+  holder: toHolderName(holder),
   token,
   lease,
   remaining_ms: remainingMs ?? null,
@@ -48,7 +49,7 @@ export const lockQueryRoutes: readonly Route[] = [
         held: found !== undefined,
         ...(found === undefined ? {} : toLockBody(found)),
         waiters: waiters.map(({ holder, lease, remainingMs }) => ({
-          holder,
+          holder: toHolderName(holder),
           lease,
           remaining_ms: remainingMs ?? null,
         })),
@@ -80,7 +81,7 @@ export const lockQueryRoutes: readonly Route[] = [
           ? formatEvent('free', newestRevision, { lock, revision: newestRevision })
           : formatEvent('held', newestRevision, {
               lock,
-              holder: found.holder,
+              holder: toHolderName(found.holder),
               token: found.token,
               lease: found.lease,
               revision: found.revision,

@@ -8,6 +8,7 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { gatewayRoute, type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 import { keepLeasesAlive } from './keep-alive.ts';
+import { createHolder } from './unique-holders.ts';
 
 const hasToken = <Held extends { readonly token: number | undefined }>(
   held: Held,
@@ -59,7 +60,8 @@ export const lockRoutes: readonly Route[] = [
     locksGroup,
     'POST /v1/locks/{name}/acquire',
     async (ctx, context, { params: { name: lock }, body, ...options }) => {
-      const { holder, ttl, lease, waitMs } = body;
+      const { ttl, lease, waitMs } = body;
+      const holder = createHolder(body.holder, context, options);
       const leaseOptions = {
         ttlMs: ttl === undefined ? undefined : secondsToMs(ttl),
         lease,

@@ -6,6 +6,7 @@ import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { readTraceHeaders } from '../http/request/trace-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { sendTransaction } from '../http/transact.ts';
+import { withUniqueHolders } from '../kv/unique-holders.ts';
 
 /** The transaction route. It atomically runs `then` if all comparisons hold, otherwise `else`. */
 export const transactionRoutes: readonly Route[] = [
@@ -14,7 +15,7 @@ export const transactionRoutes: readonly Route[] = [
     // A group merges the calls of several traces, so its request belongs to none of them.
     const trace = request.query.batch === undefined ? readTraceHeaders(ctx) : undefined;
     const transaction = withAppendOrder(
-      traceAppends(request.body.transaction, trace),
+      traceAppends(withUniqueHolders(request.body.transaction, context, request), trace),
       request.query,
     );
     ctx.body = toTransactionBody(body, await sendTransaction(ctx, context, transaction, request));

@@ -111,7 +111,7 @@ test('GET /v1/locks lists held locks sorted by name, paginated with the start an
   });
 });
 
-test('two lock acquire requests with the same holder name share one wait queue entry, which remains when one of them times out', async t => {
+test('two lock acquire requests with the same holder name wait separately, so one remains when the other times out', async t => {
   const heldLock = await acquire('twice', { holder: 'a' });
   const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
   await waitUntilQueued('twice', 'b');
@@ -126,8 +126,7 @@ test('a waiting lock acquire request rejoins the wait queue when the lease creat
   const heldLock = await acquire('again', { holder: 'a' });
   const pendingAcquire = acquire('again', { holder: 'b', ttl: 2, waitMs: 30_000 });
   await waitUntilQueued('again', 'b');
-  // Another gateway revokes this lease when a request from the same holder disconnects there.
-  // The TTL identifies it among the leases of concurrent tests.
+  // The TTL identifies the lease among the leases of concurrent tests.
   const { leases } = (await ask('GET', '/v1/leases?limit=1000')).body as {
     leases: { lease: number; ttl_ms: number }[];
   };

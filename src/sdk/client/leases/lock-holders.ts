@@ -1,4 +1,5 @@
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { toHolderName } from '../../../common/lock-holder.ts';
 import { system } from '../../../common/platform/system.ts';
 import type { StreamCall } from '../../session/subscription.ts';
 import type { CallOptions } from '../arguments/call-options.ts';
@@ -27,7 +28,7 @@ export function createHolderId(name: string): string {
 }
 
 export const decodeHolder = ({ holder, token }: HolderBody): LockHolder => ({
-  holder: holder.replace(/#[0-9a-f]{16}$/, ''),
+  holder: toHolderName(holder).replace(/#[0-9a-f]{16}$/, ''),
   token,
 });
 
