@@ -102,6 +102,11 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'the cluster was restored or replaced, and no longer has the entries that were read',
     "Nothing was changed. Read again from the consumer's stored position.",
   ],
+  scheduleTaken: [
+    'idConflict',
+    'a schedule with this ID belongs to another queue',
+    'Schedule IDs are cluster-wide. Choose another ID, or delete that schedule first.',
+  ],
   tooManySchedules: [
     'tooManySchedules',
     'the cluster has reached the maximum number of schedules',

@@ -223,6 +223,10 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
+    'a schedule replaces that of another queue',
+    inFile('machines/schedules/machine.ts', 'owner === queue ||', 'true ||'),
+  ),
+  jobMutant(
     'a scheduled run fires again under a new leader',
     inFile(
       'machines/schedules/machine.ts',

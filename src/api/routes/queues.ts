@@ -126,7 +126,7 @@ export const queuesGroup = {
         200: json('Replaced', changedSchedule),
         201: changedSchedule,
       }),
-      errors: ['tooManySchedules'],
+      errors: ['idConflict', 'tooManySchedules'],
     },
     'GET /v1/schedules': {
       id: 'listSchedules',

@@ -73,7 +73,8 @@ const putSchedule = operation({
       existingSchedule !== undefined || schedules.size < schedulesMax,
       'tooManySchedules',
     );
-    const { fires: runs = [] } = existingSchedule ?? {};
+    const { fires: runs = [], queue: owner = queue } = existingSchedule ?? {};
+    draft.require(owner === queue || draft.level < featureLevels.scheduleOwners, 'scheduleTaken');
     const job = { queue, type, group, payload, priority, ttlMs, rules };
     // If the cron pattern or interval changed, the schedule starts now and fires no past
     // occurrences. Otherwise it keeps its progress, so an application can register its schedules at

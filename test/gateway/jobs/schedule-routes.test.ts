@@ -1,4 +1,5 @@
 import test from 'ava';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { InMemoryGateway } from '../in-memory-gateway.ts';
 
 /* Tests the schedule routes. The host's timer that fires schedules is not involved. */
@@ -39,4 +40,25 @@ test('the /v1/schedules routes create, read, list, replace and delete recurring 
   t.like((await app.get(`/v1/jobs/${job}`)).body, { state: 'ready', payload: 1 });
   t.is((await app.request({ method: 'DELETE', path: '/v1/schedules/often' })).status, 200);
   t.like((await app.get('/v1/schedules')).body, { count: 1 });
+});
+
+test('a schedule cannot replace that of another queue, except below the level of that rule', async t => {
+  const app = new InMemoryGateway();
+  const put = (queue: string) =>
+    app.request({
+      method: 'PUT',
+      path: '/v1/schedules/daily',
+      body: JSON.stringify({ ...daily, queue, payload: 1 }),
+      headers: { 'content-type': 'application/json' },
+    });
+  const setLevel = (level: number): void => {
+    app.log.state = { ...app.log.state, level };
+  };
+  setLevel(featureLevels.scheduleOwners - 1);
+  await put('mail');
+  t.is((await put('backups')).status, 200);
+  setLevel(featureLevels.scheduleOwners);
+  t.like((await put('reports')).body, { status: 409, code: 'idConflict' });
+  t.like((await app.get('/v1/schedules/daily')).body, { queue: 'backups' });
+  t.is((await put('backups')).status, 200);
 });

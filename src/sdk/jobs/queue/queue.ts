@@ -1,4 +1,3 @@
-import { RequestProblem } from '../../../api/core/problem.ts';
 import { deduplicationId } from '../../../api/jobs/deduplication.ts';
 import type { JobBody } from '../../../api/jobs/job-body.ts';
 import { queueNameSchema } from '../../../api/jobs/job-fields.ts';
@@ -351,18 +350,7 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
     assertRequestFields('Queue.schedule', 'options', scheduleOptionsSchema, options);
     const { delayMs: _, ...defaults } = this.#defaults ?? {};
     const { data = null, ...fields } = copyJson(withDefaults(options, defaults));
-    const { admin } = this.#backend;
-    const { queue = this.name } =
-      (await unlessMissing('scheduleNotFound', admin.getSchedule(id))) ?? {};
-    if (queue !== this.name) {
-      const detail = `the schedule ${JSON.stringify(id)} belongs to the queue ${JSON.stringify(queue)}`;
-      throw new RequestProblem(
-        'idConflict',
-        detail,
-        'Schedule IDs are cluster-wide. Choose another ID.',
-      );
-    }
-    await admin.putSchedule(id, { ...fields, queue, payload: data });
+    await this.#backend.admin.putSchedule(id, { ...fields, queue: this.name, payload: data });
   }
 
   /** Returns a schedule of this queue as `GET /v1/schedules/{id}` does, or undefined. */

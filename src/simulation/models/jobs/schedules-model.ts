@@ -1,4 +1,5 @@
 import { encodeUtf8 } from '../../../common/codec/byte-string.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import type { ScheduleRecord } from '../../../machines/schedules/schedule.ts';
 import { toCanonicalJson } from '../canonical.ts';
 import type { GeneratorContext, MachineModel } from '../model.ts';
@@ -60,6 +61,8 @@ export const schedulesModel: MachineModel<'schedules'> = {
   operations: {
     'schedules.put': (draft, { op: _, id, ...spec }) => {
       const existingSchedule = getSchedules(draft).get(id);
+      if (existingSchedule !== undefined && draft.at.level >= featureLevels.scheduleOwners)
+        draft.require(existingSchedule.queue === spec.queue, 'scheduleTaken');
       const isSameTiming =
         toCanonicalJson(existingSchedule?.timing) === toCanonicalJson(spec.timing);
       const throughMs =
