@@ -111,7 +111,11 @@ for (const release of listRecordedReleases()) {
 
       if (release.version === previousRelease) {
         const metrics = new Set(await listMetrics(cluster));
-        const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
+        const missingMetrics = release
+          .readLines('metrics.txt')
+          // A series may gain the label `server`, and no counter may sum the counts of several servers.
+          .filter(line => !metrics.has(line) && !metrics.has(`${line} server`))
+          .filter(line => !line.startsWith('gossip_raft_troubled_messages_total'));
         t.deepEqual(missingMetrics, []);
       }
 

@@ -49,8 +49,8 @@ testUnless(missingProgram('promtool'))('/metrics passes promtool check metrics',
   const check = spawnSync('promtool', ['check', 'metrics'], { input: body, encoding: 'utf8' });
   t.is(check.status, 0, check.stderr);
   t.regex(body, /^# TYPE gossip_raft_job_start_seconds histogram$/m);
-  t.regex(body, /^gossip_raft_job_start_seconds_bucket\{queue="q",le="\+Inf"\} 0$/m);
-  t.regex(body, /^gossip_raft_queue_events_total\{queue="q",event="added"\} 1$/m);
+  t.regex(body, /^gossip_raft_job_start_seconds_bucket\{queue="q",server="n\d",le="\+Inf"\} 0$/m);
+  t.regex(body, /^gossip_raft_queue_events_total\{queue="q",event="added",server="n\d"\} 1$/m);
   t.regex(body, /^nodejs_active_handles_total \d+$/m);
 });
 

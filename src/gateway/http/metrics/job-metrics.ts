@@ -9,7 +9,11 @@ const bucketBoundsSeconds = jobDurationBoundsMs.map(ms => ms / 1000);
 
 type QueueActivity = ClusterView['queues'][number];
 
-/** Queue gauges from the replicated state, and job counters since the reporting server started. */
+/**
+ * Queue gauges from the replicated state, and job counters since the reporting server started. Each
+ * server has its own counter series, because Prometheus would take a step from one server's count to
+ * another's for new jobs.
+ */
 export class JobMetrics {
   readonly #queueDepth: Gauge;
   readonly #oldestReadyAge: Gauge;
@@ -27,7 +31,7 @@ export class JobMetrics {
     const histogram = (name: string, help: string): RemoteHistogram =>
       new RemoteHistogram(
         registry,
-        { name: `gossip_raft_${name}`, help, labelNames: ['queue'] },
+        { name: `gossip_raft_${name}`, help, labelNames: ['queue', 'server'] },
         bucketBoundsSeconds,
       );
     this.#omittedQueuesGauge = gauge(
@@ -42,8 +46,8 @@ export class JobMetrics {
     );
     this.#eventCounter = counter(
       'queue_events_total',
-      "Jobs added and job state transitions since the leader's process started",
-      ['queue', 'event'],
+      'Jobs added and job state transitions since the server started',
+      ['queue', 'event', 'server'],
     );
     this.#waitingWorkersGauge = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', [
       'queue',
@@ -51,6 +55,7 @@ export class JobMetrics {
     this.#staleTokenCounter = counter(
       'job_stale_tokens_total',
       'Worker requests rejected for a stale token',
+      ['server'],
     );
     this.#durationHistograms = {
       toStart: histogram('job_start_seconds', 'Time from adding a job to its first claim'),
@@ -58,38 +63,51 @@ export class JobMetrics {
     };
   }
 
-  *observe({ queues, staleJobTokens, omittedQueues = 0 }: ClusterView): Steps<void> {
+  *observe({
+    queues,
+    staleJobTokens,
+    omittedQueues = 0,
+    queuesServer: server,
+  }: ClusterView): Steps<void> {
     this.#omittedQueuesGauge.set(omittedQueues);
-    this.#staleTokenCounter.reset();
-    this.#staleTokenCounter.inc(staleJobTokens);
     // Reset to drop the series of removed queues and the values from a previous leader.
     const durations = Object.values(this.#durationHistograms);
     for (const gauge of [
       this.#queueDepth,
       this.#oldestReadyAge,
       this.#eventCounter,
+      this.#staleTokenCounter,
       this.#waitingWorkersGauge,
       ...durations,
     ]) {
       gauge.reset();
     }
+    if (server === undefined) return;
+    this.#staleTokenCounter.inc({ server }, staleJobTokens);
     for (const activity of queues) {
-      this.#observeQueue(activity);
+      this.#observeQueue(server, activity);
       yield;
     }
   }
 
-  #observeQueue({ queue, depths, marks, waitingWorkers, ...activity }: QueueActivity): void {
+  #observeQueue(
+    server: string,
+    { queue, depths, marks, waitingWorkers, ...activity }: QueueActivity,
+  ): void {
     for (const [state, count] of Object.entries(depths))
       this.#queueDepth.set({ queue, state }, count);
     for (const [event, count] of Object.entries(marks))
-      this.#eventCounter.inc({ queue, event }, count);
+      this.#eventCounter.inc({ queue, event, server }, count);
     this.#waitingWorkersGauge.set({ queue }, waitingWorkers);
     this.#oldestReadyAge.set({ queue }, activity.oldestReadyAgeMs / 1000);
     for (const kind of ['toStart', 'toDone'] as const) {
       const durations = activity[kind];
       if (durations === null) continue;
-      this.#durationHistograms[kind].add({ queue }, durations.counts, durations.sumMs / 1000);
+      this.#durationHistograms[kind].add(
+        { queue, server },
+        durations.counts,
+        durations.sumMs / 1000,
+      );
     }
   }
 }

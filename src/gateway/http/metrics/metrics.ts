@@ -51,7 +51,6 @@ export class GatewayMetrics {
   readonly #readIndexRoundCounter: Counter;
   readonly #peerMessageCounter: Counter;
   readonly #logSyncCounter: Counter;
-  readonly #injectedFaults: Readonly<Record<'each' | 'all', Counter>>;
   readonly #machineStats: Gauge;
   /** The metrics that have a `server` label. */
   readonly #perServerMetrics: (Gauge | Counter)[] = [];
@@ -67,6 +66,11 @@ export class GatewayMetrics {
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   readonly #latencyMetrics = new LatencyMetrics(this.#registry);
   readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
+  readonly #injectedFaults = this.#createCounter(
+    'server_troubled_messages_total',
+    'Messages dropped or delayed by fault injection',
+    ['server', 'how'],
+  );
 
   constructor(sources: MetricSources) {
     const registers = [this.#registry];
@@ -113,7 +117,6 @@ export class GatewayMetrics {
       'Log batches synced to disk',
       ['server'],
     );
-    this.#injectedFaults = this.#createFaultCounters();
     this.#machineStats = gauge(
       'server_machine',
       "State machine statistics at the server's applied index",
@@ -133,26 +136,11 @@ export class GatewayMetrics {
     this.#registerGatewayMetrics(sources);
   }
 
-  #createFaultCounters(): Record<'each' | 'all', Counter> {
-    return {
-      each: this.#createCounter(
-        'server_troubled_messages_total',
-        'Messages dropped or delayed by fault injection',
-        ['server', 'how'],
-      ),
-      all: this.#createCounter(
-        'troubled_messages_total',
-        'Messages dropped or delayed by fault injection on all servers',
-        ['how'],
-      ),
-    };
-  }
-
   /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
   #createCounter(name: string, help: string, labelNames: string[]): Counter {
     const registers = [this.#registry];
     const counter = new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers });
-    if (labelNames.includes('server')) this.#perServerMetrics.push(counter);
+    this.#perServerMetrics.push(counter);
     return counter;
   }
 
@@ -209,11 +197,6 @@ export class GatewayMetrics {
     this.#faultTolerance.set(survives);
     this.#healthGauge.set(healthValues[health]);
     this.#termGauge.set(term);
-    const sumFaults = (count: 'messagesDropped' | 'messagesDelayed'): number =>
-      members.reduce((sum, { counters }) => sum + (counters?.[count] ?? 0), 0);
-    this.#injectedFaults.all.reset();
-    this.#injectedFaults.all.inc({ how: 'dropped' }, sumFaults('messagesDropped'));
-    this.#injectedFaults.all.inc({ how: 'delayed' }, sumFaults('messagesDelayed'));
     // Reset to drop the series of removed members.
     for (const gauge of this.#perServerMetrics) gauge.reset();
     for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
@@ -245,8 +228,8 @@ export class GatewayMetrics {
     for (const [kind, count] of Object.entries(counters.messagesByKind)) {
       this.#peerMessageCounter.inc({ server, kind }, count);
     }
-    this.#injectedFaults.each.inc({ server, how: 'dropped' }, counters.messagesDropped);
-    this.#injectedFaults.each.inc({ server, how: 'delayed' }, counters.messagesDelayed);
+    this.#injectedFaults.inc({ server, how: 'dropped' }, counters.messagesDropped);
+    this.#injectedFaults.inc({ server, how: 'delayed' }, counters.messagesDelayed);
     const { keys, bytes, window } = this.#idempotencyGauges;
     keys.set({ server }, counters.idempotencyKeys);
     bytes.set({ server }, counters.idempotencyBytes);

@@ -12,8 +12,8 @@ const members = (...ids: readonly string[]): ClusterView =>
     Object.fromEntries(ids.map(id => [id, id === ids[0] ? { own: { role: 'leader' } } : {}])),
   );
 
-test('the gateway stops exporting Prometheus metrics for a server that has left the cluster', async t => {
-  const metrics = new GatewayMetrics({
+const createMetrics = () =>
+  new GatewayMetrics({
     client: { pendingBytes: 0, sent: { commands: 0, messages: 0 } },
     ...{
       watches: { upstreamCount: 0 },
@@ -23,12 +23,36 @@ test('the gateway stops exporting Prometheus metrics for a server that has left 
     limiter: permissiveLimiter,
     slowRequests: { count: 0 },
   } as never);
+
+test('the gateway stops exporting Prometheus metrics for a server that has left the cluster', async t => {
+  const metrics = createMetrics();
   runToEnd(metrics.observeCluster(members('n0', 'n1')));
   t.regex(await metrics.text(), /^gossip_raft_server_leads\{server="n0"\} 1$/m);
   runToEnd(metrics.observeCluster(members('n3', 'n1')));
   const text = await metrics.text();
   t.false(text.includes('server="n0"'));
   t.regex(text, /^gossip_raft_server_leads\{server="n3"\} 1$/m);
+});
+
+test('no counter or histogram moves when the leader changes in an idle cluster', async t => {
+  const metrics = createMetrics();
+  const scrape = async (view: ClusterView, count: number): Promise<Map<string, string>> => {
+    const durations = { counts: [count], sumMs: count };
+    const queue = { queue: 'mail', depths: {}, marks: { added: count }, waitingWorkers: 0 };
+    const queues = [{ ...queue, oldestReadyAgeMs: 0, toStart: durations, toDone: durations }];
+    runToEnd(metrics.observeCluster({ ...view, queues: queues as never, staleJobTokens: count }));
+    const samples = (await metrics.text()).matchAll(
+      /^(gossip_raft_\w+_(?:total|bucket|sum|count)\b.*) (\S+)$/gm,
+    );
+    return new Map([...samples].map(([, series = '', value = '']) => [series, value]));
+  };
+  const before = await scrape(members('n0', 'n1'), 1000);
+  const after = await scrape(members('n1', 'n0'), 900);
+  t.is(after.get('gossip_raft_queue_events_total{queue="mail",event="added",server="n1"}'), '900');
+  t.deepEqual(
+    [...after].filter(([series, value]) => (before.get(series) ?? value) !== value),
+    [],
+  );
 });
 
 test('formatting in turns gives the text of prom-client', async t => {
