@@ -79,13 +79,14 @@ test('only values with uniform line endings can be edited', t => {
   ]);
 });
 
-test('grants apply to their prefix, and imply read except on keys and the journal', t => {
+test('grants apply to their prefix, and imply read only where using a resource involves reading it', t => {
   const grants = ['keys:write:a:b/', 'queues:submit:mail', 'queues:work:mail', 'journal:write'];
   t.deepEqual(listPrefixes(grants, 'queues:read'), ['mail']);
   t.true(isGranted(grants, 'keys:write', 'a:b/c'));
   t.false(isGranted(grants, 'keys:write', 'a:c'));
   t.false(isGranted(grants, 'keys:read', 'a:b/c'));
   t.false(isGranted(grants, 'queues:read'));
+  t.deepEqual(listPrefixes(['queues:submit', 'queues:manage'], 'queues:read'), []);
   t.false(isGranted(grants, 'journal:read'));
   t.true(isGranted(['cluster:admin'], 'services:deploy'));
 });

@@ -87,6 +87,10 @@ export const authMutants: readonly Mutant[] = [
     inFile('machines/auth/rights.ts', 'name.startsWith(grant.prefix)', 'true'),
   ),
   machineMutant(
+    'auth state: a submitter reads the jobs of others',
+    inFile('machines/auth/rights.ts', "grant.action === 'work'", "grant.resource === 'queues'"),
+  ),
+  machineMutant(
     'auth state: previous values need no read grant',
     inFile('machines/kv/permissions.ts', 'return wantsPrevious ?', 'return false ?'),
   ),

@@ -6,8 +6,8 @@ export type Permission =
   | `services:${'read' | 'deploy'}`
   | `cluster:${'monitor' | 'admin'}`;
 
-/** Every grant on these resources includes `read`. */
-const resourcesWithImpliedRead = new Set(['locks', 'queues', 'services', 'machines']);
+/** Every grant on these resources includes `read`, and so does `queues:work`. */
+const resourcesWithImpliedRead = new Set(['locks', 'services', 'machines']);
 
 /**
  * Lists the name prefixes for which the grants give a permission; the empty prefix covers all
@@ -16,9 +16,10 @@ const resourcesWithImpliedRead = new Set(['locks', 'queues', 'services', 'machin
 export function listPrefixes(grants: readonly string[], permission: Permission): string[] {
   if (grants.includes('cluster:admin')) return [''];
   const [resource = '', action] = permission.split(':');
-  const isImplied = action === 'read' && resourcesWithImpliedRead.has(resource);
   const prefixes = grants.flatMap(grant => {
     const [grantResource, grantAction, ...prefix] = grant.split(':');
+    const isImplied =
+      action === 'read' && (resourcesWithImpliedRead.has(resource) || grantAction === 'work');
     const matches = grantResource === resource && (isImplied || grantAction === action);
     return matches ? [prefix.join(':')] : [];
   });

@@ -104,8 +104,8 @@ function findFirstMissingRight(states: States, caller: Caller, permissions: read
 const quoteName = (name: string): string => JSON.stringify(name.slice(0, deniedNameMaxLength));
 
 function findMissingGrant(rights: Rights, permission: PermissionOf<'grant'>) {
-  const { resource, action, name, isNameHidden } = permission;
-  if (rights.allows(resource, action, name)) return undefined;
+  const { resource, action, name, isNameHidden, acceptsAnyAction } = permission;
+  if (rights.allows(resource, acceptsAnyAction ? undefined : action, name)) return undefined;
   if (isNameHidden) return `${resource}:${action} for the given ID`;
   const isWhole = resource === 'journal' ? name === '' : !supportsPrefix(resource);
   if (name === undefined || isWhole) return `${resource}:${action}`;

@@ -7,9 +7,13 @@ import type { Grant } from './grant.ts';
 const resourcesImplyingRead: ReadonlySet<Resource> = new Set([
   'locks',
   'machines',
-  'queues',
   'services',
 ] as const);
+
+const includesAction = (grant: Grant, action: Action): boolean =>
+  grant.action === action ||
+  // A worker receives payloads anyway. Submitting and managing jobs involve no other user's content.
+  (action === 'read' && (resourcesImplyingRead.has(grant.resource) || grant.action === 'work'));
 
 /** A set of grants, prepared for repeated checks. */
 export class Rights {
@@ -31,15 +35,14 @@ export class Rights {
 
   /**
    * Whether a grant allows the action on the key, lock or queue called `name`. If `name` is
-   * undefined, a grant with any prefix suffices.
+   * undefined, a grant with any prefix suffices, and likewise for `action`.
    */
-  allows(resource: Resource, action: Action, name: string | undefined): boolean {
+  allows(resource: Resource, action: Action | undefined, name: string | undefined): boolean {
     if (this.isAdmin) return true;
-    const isReadImplied = action === 'read' && resourcesImplyingRead.has(resource);
     return this.#grants.some(
       grant =>
         grant.resource === resource &&
-        (isReadImplied || grant.action === action) &&
+        (action === undefined || includesAction(grant, action)) &&
         (name === undefined || name.startsWith(grant.prefix)),
     );
   }

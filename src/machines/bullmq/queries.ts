@@ -13,7 +13,7 @@ import { mebibyte } from '../../common/types.ts';
 import type { States } from '../contract/draft.ts';
 import { getState } from '../contract/draft.ts';
 import { type QueryContext, type QueryRule, query, unitCost } from '../contract/machine.ts';
-import { needs } from '../contract/permission.ts';
+import { needs, type Permission } from '../contract/permission.ts';
 import {
   bullIdCodec,
   bullJobRefFields,
@@ -38,6 +38,7 @@ import {
 } from '../jobs/job.ts';
 import { logLineMaxBytes } from '../jobs/job-log.ts';
 import type { JobTable } from '../jobs/job-table.ts';
+import { needsResults } from '../jobs/permissions.ts';
 import { settingsFields } from '../jobs/settings.ts';
 import { type JobsState, jobsSlot } from '../jobs/state.ts';
 import {
@@ -70,6 +71,7 @@ import {
 import { toScheduledJobId } from './scheduler-jobs.ts';
 import {
   type BullmqState,
+  bullmqSlot,
   getQueueRecord,
   type JobRef,
   toRefKey,
@@ -80,7 +82,7 @@ type Source = { readonly state: BullmqState; readonly jobs: JobsState; readonly 
 
 type Tables = Omit<Source, 'nowMs'>;
 
-/** Defines a query on one queue, which reads the jobs machine too. */
+/** Defines a query on the status of one queue, which reads the jobs machine too. */
 const queueQuery = <Input extends FieldCodecs, Output extends FieldCodecs>(
   input: Input,
   output: Output,
@@ -93,12 +95,18 @@ const queueQuery = <Input extends FieldCodecs, Output extends FieldCodecs>(
   query({
     input: { ...input, queue: queueNameCodec },
     output,
-    permission: ({ queue }) => needs.queue('read', queue as string),
+    permission: ({ queue }) => needs.queueStatus(queue as string),
     cost: (state: BullmqState, fields, states) =>
       cost({ state, jobs: getState(states, jobsSlot) }, fields as never),
     execute: (state: BullmqState, fields, { nowMs }: QueryContext, states) =>
       execute({ state, jobs: states?.[jobsSlot.name] as JobsState, nowMs }, fields as never),
   });
+
+/** Restricts a query that returns data, results, errors or logs to the readers of its queue. */
+const withContent = <Rule extends object>(rule: Rule): Rule => ({
+  ...rule,
+  permission: ({ queue }: { readonly queue: string }) => needs.queue('read', queue),
+});
 
 const id = bullIdCodec;
 /** A page ends at either limit. `total` tells the client whether to ask for more. */
@@ -269,28 +277,41 @@ function listOwnChildren(table: JobTable, { flow }: JobRecord, status: ChildStat
   });
 }
 
+const childPageFields = { id, status: childStatusCodec, ...pageFields };
+type ChildPage = ValuesOf<typeof childPageFields>;
+
+function readChildren(
+  { state, jobs: { table } }: Tables,
+  { status, skip, limit, ...ref }: ChildPage & JobRef,
+) {
+  const parent = findJob(table, ref);
+  if (parent === undefined) return { items: [], total: 0 };
+  const own = listOwnChildren(table, parent, status);
+  const links = listChildren(state, parent.number, status, Math.max(0, skip - own.length));
+  const all = (function* chain(): Generator<Child> {
+    yield* own.slice(skip);
+    for (const { queue, id, value } of links) yield { queue, id, value };
+  })();
+  const items = takePage(all, { skip: 0, limit }, ({ id, value = '' }) => id.length + value.length);
+  return { items, total: own.length + countChildren(state, parent.number, status) };
+}
+
 const [children, childPages] = listQueries(
-  { id, status: childStatusCodec, ...pageFields },
+  childPageFields,
   { items: list(fields({ ...bullJobRefFields, value: optional(resultCodec) })), total: count() },
   ({ state, jobs }, { limit, ...ref }) =>
     Math.min(limit, state.links.size) + (findJob(jobs.table, ref)?.flow?.parents.length ?? 0),
-  ({ state, jobs: { table } }, { status, skip, limit, ...ref }) => {
-    const parent = findJob(table, ref);
-    if (parent === undefined) return { items: [], total: 0 };
-    const own = listOwnChildren(table, parent, status);
-    const links = listChildren(state, parent.number, status, Math.max(0, skip - own.length));
-    const all = (function* chain(): Generator<Child> {
-      yield* own.slice(skip);
-      for (const { queue, id, value } of links) yield { queue, id, value };
-    })();
-    const items = takePage(
-      all,
-      { skip: 0, limit },
-      ({ id, value = '' }) => id.length + value.length,
-    );
-    return { items, total: own.length + countChildren(state, parent.number, status) };
-  },
+  readChildren,
 );
+
+function needsChildren(states: States, queue: string, pages: readonly ChildPage[]): Permission {
+  const tables = { state: getState(states, bullmqSlot), jobs: getState(states, jobsSlot) };
+  const listQueues = () =>
+    pages
+      .flatMap(page => readChildren(tables, { ...page, queue }).items)
+      .flatMap(child => (child.value === undefined ? [] : child.queue));
+  return needs.all([needs.queue('read', queue), needsResults(listQueues)]);
+}
 
 const logs = queueQuery(
   { id },
@@ -370,7 +391,7 @@ const schedulerPage = query({
     ),
     next: optional(schedulerKeyCodec),
   },
-  permission: ({ queue = '' }) => needs.queue('read', queue),
+  permission: ({ queue = '' }) => needs.queueStatus(queue),
   cost: ({ schedulers }: BullmqState, { limit }) => Math.min(limit, schedulers.size),
   execute: ({ schedulers }: BullmqState, { queue: only, start, limit }, _, states) => {
     const { table } = (states as States)[jobsSlot.name] as JobsState;
@@ -395,21 +416,27 @@ const schedulerPage = query({
 });
 
 export const queries = {
-  job,
-  jobs: manyJobs,
+  job: withContent(job),
+  jobs: withContent(manyJobs),
   state,
   queue,
   priorities,
   delayed,
   range,
   ranges,
-  children,
-  childPages,
-  logs,
+  children: {
+    ...children,
+    permission: ({ queue, ...page }, states) => needsChildren(states, queue, [page]),
+  } satisfies typeof children,
+  childPages: {
+    ...childPages,
+    permission: ({ queue, pages }, states) => needsChildren(states, queue, pages),
+  } satisfies typeof childPages,
+  logs: withContent(logs),
   metrics,
   clients,
   key,
-  scheduler,
+  scheduler: withContent(scheduler),
   schedulers,
   schedulerPage,
 };

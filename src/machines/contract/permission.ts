@@ -31,6 +31,8 @@ export type Permission =
       readonly name: string | undefined;
       /** Omits `name` from the error message, which would reveal a name the caller never sent. */
       readonly isNameHidden?: true;
+      /** A grant of any action on the resource suffices. */
+      readonly acceptsAnyAction?: true;
     }
   | {
       readonly type: 'range';
@@ -107,7 +109,7 @@ export const needs = {
   lock: (action: Action<'locks'>, name: string): Permission => needsGrant('locks', action, name),
   /**
    * Requires a grant on the named queue. An empty `name` means all queues, and undefined means at
-   * least one queue.
+   * least one queue. `read` guards the content of jobs, and `work` includes it.
    */
   queue: (action: Action<'queues'>, name: string | undefined): Permission =>
     needsGrant('queues', action, name),
@@ -118,6 +120,15 @@ export const needs = {
     action,
     name,
     isNameHidden: true,
+  }),
+  /** Like `queue`, for counts, states and settings, which every grant on a queue may read. */
+  queueStatus: (name: string | undefined, { isNameHidden = false } = {}): Permission => ({
+    type: 'grant',
+    resource: 'queues',
+    action: 'read',
+    name,
+    acceptsAnyAction: true,
+    ...(isNameHidden && { isNameHidden }),
   }),
   /** Requires a grant on the named custom state machine, or on all if `name` is empty. */
   machine: (action: Action<'machines'>, name: string): Permission =>

@@ -8,6 +8,7 @@ import type { JobTable } from './job-table.ts';
 
 export type Dependency = {
   readonly id: string;
+  readonly queue: string | undefined;
   /** Undefined if the job has been removed, and its outcome with it. */
   readonly state: JobState | undefined;
   getResult(): ByteString | undefined;
@@ -29,7 +30,8 @@ export function* listDependencies(
   for (const number of prerequisites.slice(from)) {
     const prerequisite = table.get(number);
     const id = getJobId(prerequisite ?? { number, name: undefined });
-    yield { id, state: prerequisite?.state, getResult: () => prerequisite?.run.result };
+    const { queue, state, run } = prerequisite ?? {};
+    yield { id, queue, state, getResult: () => run?.result };
   }
   let count = Math.max(0, prerequisites.length - from);
   if (states === undefined) return;
@@ -54,6 +56,7 @@ function describeChild(
   const isDone = status === 'processed';
   return {
     id: fits ? fullId : truncateUtf8(fullId, customIdMaxBytes - suffix.length) + suffix,
+    queue,
     state: isDone ? 'done' : (child?.state ?? 'dead'),
     getResult: () => (isDone && value !== undefined ? encodeUtf8(value) : undefined),
   };

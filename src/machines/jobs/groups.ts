@@ -8,7 +8,7 @@ import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { type GroupRules, groupRuleFields } from './group-rules.ts';
 import { type JobRecord, queueNameCodec, toQueueKey } from './job.ts';
-import { needsQueues } from './permissions.ts';
+import { needsQueueStatus } from './permissions.ts';
 import type { GroupLimit } from './queue-index.ts';
 import { getSettingsQuotaFactor } from './quota-rules.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -57,7 +57,7 @@ export const configureGroups = operation({
 export const groupRulesQuery = query({
   input: { queues: list(queueNameCodec, { max: 10_000 }) },
   output: { rules: list(fields(groupRuleFields)) },
-  permission: ({ queues }) => needs.any([needsQueues('read', queues), needs.monitor()]),
+  permission: ({ queues }) => needs.any([needsQueueStatus(queues), needs.monitor()]),
   cost: (_: JobsState, { queues }) => queues.length,
   execute: (state: JobsState, { queues }) => ({
     rules: queues.map(queue => describeRules(state, queue)),

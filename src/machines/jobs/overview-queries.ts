@@ -3,7 +3,7 @@ import { selectNamePage } from '../../common/collections/name-page.ts';
 import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { queueNameCodec, workerNameCodec } from './job.ts';
-import { needsQueues } from './permissions.ts';
+import { needsQueueStatus } from './permissions.ts';
 import { describeQueue, listQueueNames, queueCodec, rowsPerQueue } from './queries.ts';
 import { countQueues, type JobsState } from './state.ts';
 
@@ -22,7 +22,7 @@ export const queuePage = query({
     bytes: count(),
     bytesMax: count(),
   },
-  permission: ({ prefix = '' }) => needs.any([needs.queue('read', prefix), needs.monitor()]),
+  permission: ({ prefix = '' }) => needs.any([needs.queueStatus(prefix), needs.monitor()]),
   cost: (state: JobsState, { limit }) =>
     countQueues(state) + rowsPerQueue * Math.min(limit, countQueues(state)),
   execute: (state: JobsState, { prefix = '', ...page }) => {
@@ -44,7 +44,7 @@ export const activity = query({
       fields({ added: recentCounts, claimed: recentCounts, done: recentCounts, waiting: count() }),
     ),
   },
-  permission: ({ queues }) => needs.any([needsQueues('read', queues), needs.monitor()]),
+  permission: ({ queues }) => needs.any([needsQueueStatus(queues), needs.monitor()]),
   cost: (_: JobsState, { queues }) => rowsPerQueue * queues.length,
 });
 
@@ -65,6 +65,6 @@ export const workerPage = query({
     count: count(),
     next: optional(workerNameCodec),
   },
-  permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
+  permission: () => needs.any([needs.queueStatus(''), needs.monitor()]),
   cost: ({ table }: JobsState) => table.claimCount,
 });

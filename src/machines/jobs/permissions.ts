@@ -23,10 +23,28 @@ export function needsJobs(
   action: Action<'queues'>,
   ids: readonly string[],
   states: States,
+  needsQueue = needs.hiddenQueue,
 ): Permission {
   const queues = ids.map(id => getTable(states).find(id)?.queue);
-  return needsQueues(action, queues, needs.hiddenQueue);
+  return needsQueues(action, queues, needsQueue);
 }
+
+/** Requires a grant of any action on each of the queues, or if there are none, on at least one. */
+export const needsQueueStatus = (queues: readonly string[]): Permission =>
+  needsQueues('read', queues, (_, queue) => needs.queueStatus(queue));
+
+/** Like `needsQueueStatus`, for the queues of jobs. */
+export const needsJobStatus = (ids: readonly string[], states: States): Permission =>
+  needsJobs('read', ids, states, (_, queue) => needs.queueStatus(queue, { isNameHidden: true }));
+
+/**
+ * Requires `queues:read` on the queues whose results a job has received. Otherwise a user who may only
+ * submit to a queue could read its results through a dependent job in a queue of their own.
+ */
+export const needsResults = (listQueues: () => readonly string[]): Permission =>
+  needs.lookedUp(needs.queue('read', ''), () =>
+    needsQueues('read', listQueues(), needs.hiddenQueue),
+  );
 
 /**
  * Returns the permission needed to add jobs. It also covers the queues of their prerequisites,

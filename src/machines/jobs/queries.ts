@@ -1,7 +1,7 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import type { States } from '../contract/draft.ts';
+import { getState, type States } from '../contract/draft.ts';
 import { type QueryContext, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { getQueueSettings } from './configure.ts';
@@ -20,10 +20,10 @@ import {
   workerNameCodec,
 } from './job.ts';
 import { jobCursorCodec } from './operations/admin-operations.ts';
-import { needsClaims, needsJobs } from './permissions.ts';
+import { needsClaims, needsJobs, needsResults } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields, withDefaultCounts } from './settings.ts';
-import { countQueues, type JobsState } from './state.ts';
+import { countQueues, type JobsState, jobsSlot } from './state.ts';
 import { estimateStepScan } from './steps/step-operations.ts';
 
 /** A job summary for listings, without the payload and execution state. */
@@ -110,6 +110,13 @@ export const getJobQuery = query({
   },
 });
 
+function listDependencyQueues(states: States, id: string, from: number): string[] {
+  const { table } = getState(states, jobsSlot);
+  const job = table.find(id);
+  const dependencies = job === undefined ? [] : [...listDependencies(table, job, states, from)];
+  return dependencies.flatMap(({ queue }) => queue ?? []);
+}
+
 const resultsMaxBytes = 4 * mebibyte;
 
 /** Returns one page of the results of the jobs that a job waits for, starting at index `from`. */
@@ -123,7 +130,11 @@ export const parents = query({
       }),
     ),
   },
-  permission: ({ id }, states) => needsJobs('read', [id], states),
+  permission: ({ id, from }, states) =>
+    needs.all([
+      needsJobs('read', [id], states),
+      needsResults(() => listDependencyQueues(states, id, from)),
+    ]),
   cost: estimateDependencies,
   execute: ({ table }: JobsState, { id, from }, _, states) => {
     const job = table.find(id);
@@ -262,7 +273,7 @@ export function describeQueue(state: JobsState, name: string): ValueOf<typeof qu
 export const queues = query({
   input: { queue: optional(queueNameCodec) },
   output: { queues: list(queueCodec), bytes: count(), bytesMax: count() },
-  permission: ({ queue = '' }) => needs.any([needs.queue('read', queue), needs.monitor()]),
+  permission: ({ queue = '' }) => needs.any([needs.queueStatus(queue), needs.monitor()]),
   cost: (state: JobsState, { queue }) =>
     queue === undefined ? rowsPerQueue * countQueues(state) : 1,
   execute: (state: JobsState, { queue }) => {
@@ -314,7 +325,7 @@ export function countJobsByWorker(table: JobsState['table'], limit: number): Map
 export const workers = query({
   input: {},
   output: { workers: list(fields({ worker: workerNameCodec, jobs: count() })) },
-  permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
+  permission: () => needs.any([needs.queueStatus(''), needs.monitor()]),
   cost: ({ table }: JobsState) => table.claimCount,
   execute: ({ table }: JobsState) => {
     const counts = countJobsByWorker(table, workersMax);

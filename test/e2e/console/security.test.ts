@@ -49,6 +49,7 @@ consoleTest(
     const grants = [
       'keys:read:shop/',
       'keys:write:shop/cart/',
+      'queues:read:mail',
       'queues:submit:mail',
       'locks:read:shop',
     ];

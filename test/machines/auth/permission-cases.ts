@@ -16,7 +16,12 @@ import type { Case } from '../../fixtures/cases.ts';
 import { putKey, txn } from '../../fixtures/commands.ts';
 import { addJob, putSchedule } from '../../fixtures/state-fillers.ts';
 import { conditions, operations, queries } from '../runtime/generators.ts';
-import { defaultInput, type PermissionRow, permissionTable } from './permission-table.ts';
+import {
+  defaultInput,
+  type PermissionRow,
+  permissionTable,
+  queueStatusNames,
+} from './permission-table.ts';
 import { admin, createToken, grants, SecuredLog, server, token } from './secured-log.ts';
 
 type Kind = keyof typeof permissionTable;
@@ -71,13 +76,15 @@ function findDenial(
 }
 
 /** Replacements for a grant that must not suffice: none, a narrower prefix, or another action. */
-function listWeakerGrants(grant: string): string[][] {
+function listWeakerGrants(grant: string, name: string): string[][] {
   const [{ resource, action, prefix } = assert.fail()] = grants(grant);
-  const isImplied =
-    action === 'read' && ['locks', 'machines', 'queues', 'services'].includes(resource);
-  const otherActions = isImplied
-    ? []
-    : actionsByResource[resource].filter(other => other !== action);
+  const includesRead = (other: string): boolean =>
+    ['locks', 'machines', 'services'].includes(resource) ||
+    other === 'work' ||
+    queueStatusNames.includes(name);
+  const otherActions = actionsByResource[resource].filter(
+    other => other !== action && !(action === 'read' && includesRead(other)),
+  );
   const narrower = supportsPrefix(resource) ? [`${resource}:${action}:${prefix}z`] : [];
   return [[], narrower, otherActions.map(other => `${resource}:${other}`)];
 }
@@ -98,9 +105,12 @@ function checkRule(log: SecuredLog, kind: Kind, name: string, row: PermissionRow
     log.expect('done', admin, { op: 'auth.putRole', name: 'custom', grants: grants(...granted) });
     return findDenial(log, token('custom'), kind, name, row.input) === undefined;
   };
+  if (queueStatusNames.includes(name))
+    for (const action of actionsByResource.queues)
+      assert.ok(allows([`queues:${action}`]), `${name} with queues:${action}`);
   for (const [index, grant] of row.grants.entries()) {
     assert.ok(allows(row.grants), `${name} with ${row.grants}`);
-    for (const weaker of listWeakerGrants(grant)) {
+    for (const weaker of listWeakerGrants(grant, name)) {
       assert.ok(!allows(row.grants.toSpliced(index, 1, ...weaker)), `${name} without ${grant}`);
     }
   }

@@ -30,6 +30,8 @@ export const defaultInput = {
   id: 'x',
   ids: ['x'],
   claim: 'x',
+  from: 0,
+  pages: [],
   leases: [0],
   words: [{ id: 'x' }],
   reports: [{ id: 'x' }],
@@ -48,6 +50,14 @@ const readWrite = ['keys:read:app/', 'keys:write:app/'];
 const allQueues = { queue: undefined };
 const change = (type: string) => ({ change: { type } });
 const etcdStep = (fields: object) => ({ steps: [{ ...defaultInput, ...fields }] });
+
+/** The reads that any grant on a queue allows. None may return a payload, result, error or log. */
+export const queueStatusNames = [
+  'jobs.holds jobs.held jobs.countMany jobs.queues jobs.queuePage jobs.workers jobs.workerPage',
+  'jobs.activity jobs.groupRules bullmq.state bullmq.queue bullmq.priorities bullmq.delayed',
+  'bullmq.range bullmq.ranges bullmq.metrics bullmq.clients bullmq.key bullmq.schedulers',
+  'bullmq.schedulerPage',
+].flatMap(names => names.split(' '));
 
 export const permissionTable = {
   operations: [

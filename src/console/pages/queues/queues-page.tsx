@@ -60,7 +60,10 @@ export function QueuesPage() {
   const { param } = useLocation();
   const access = useAccess();
   const [queue, job] = [param('queue'), param('job')];
-  const prefixes = access.can('cluster:monitor') ? [''] : access.prefixes('queues:read');
+  // Every grant on a queue allows reading its counts.
+  const grants = ['cluster:monitor', 'queues:read', 'queues:submit', 'queues:manage'] as const;
+  const granted = grants.flatMap(grant => access.prefixes(grant));
+  const prefixes = granted.includes('') ? [''] : [...new Set(granted)];
   if (prefixes.length === 0) return <Forbidden permission="queues:read" />;
   if (job !== undefined) return <JobPage key={job} id={job} />;
   if (queue !== undefined) return <QueuePage key={queue} name={queue} />;

@@ -171,7 +171,7 @@ export const manageMatchingJobs = operation({
 export const countMatchingJobs = query({
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },
-  permission: ({ queue }) => needs.queue('read', queue),
+  permission: ({ queue }) => needs.queueStatus(queue),
   cost: ({ table }: JobsState) => Math.min(table.size, jobsPerActionMax),
   execute: (state: JobsState, { action, ...selector }, { wallMs }) => {
     const { jobs, next } = selectJobs(state, selector, wallMs);

@@ -55,7 +55,7 @@ import {
 } from '../lifecycle.ts';
 import { jobsPerClaimMax } from '../limits.ts';
 import { errorDetailsCodec } from '../notes.ts';
-import { needsClaims, needsJobs } from '../permissions.ts';
+import { needsClaims, needsJobStatus, needsJobs } from '../permissions.ts';
 import { type ClaimAllowance, getDraftAllowance, getOutputQuotaFactor } from '../quota-rules.ts';
 import { type JobsState, jobsSlot } from '../state.ts';
 
@@ -301,7 +301,7 @@ function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['t
 export const claimHeldCondition = condition({
   code: 1,
   input: claimRefFields,
-  permission: ({ id }, states) => needsJobs('read', [id], states),
+  permission: ({ id }, states) => needsJobStatus([id], states),
   cost: unitCost,
   holds: (draft, { id, token }) => isHeldUnder(draft.get(jobsSlot).table.find(id), token),
 });
@@ -340,8 +340,7 @@ export const checkClaims = query({
   input: { jobs: list(fields(claimRefFields), { max: jobsPerClaimMax }) },
   output: { standings: list(claimStatusCodec) },
   permission: ({ jobs }, states) =>
-    needsJobs(
-      'read',
+    needsJobStatus(
       jobs.map(({ id }) => id),
       states,
     ),

@@ -111,10 +111,13 @@ export class BullmqImport {
   }
 
   async #checkOperation(queue: string): Promise<void> {
-    if (await isPermitted(this.#client, { op: 'bullmq.import', queue, records: [] })) return;
-    throw new StartupError(
-      `this user needs queues:submit and queues:manage on ${describeQueue(queue)}`,
-    );
+    if (!(await isPermitted(this.#client, { op: 'bullmq.import', queue, records: [] }))) {
+      throw new StartupError(
+        `this user needs queues:read, queues:submit and queues:manage on ${describeQueue(queue)}`,
+      );
+    }
+    // The verification reads the jobs back, so a denial must come before the first write.
+    await new TargetQueue(this.#client, queue).read('bullmq.jobs', { ids: [] });
   }
 
   /** The servers enforce the quota. This only refuses early what certainly cannot fit. */

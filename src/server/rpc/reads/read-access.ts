@@ -1,10 +1,11 @@
 import type { QueryReply, ReadOptions } from '../../../host/queries.ts';
 import { authorizeQuery } from '../../../machines/runtime/access/authorize.ts';
-import type { QueryFields, QueryName } from '../../../machines/runtime/registry.ts';
+import type { QueryFields, QueryName, QueryResult } from '../../../machines/runtime/registry.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
 import type { AccessRule } from '../../access/access-control.ts';
 import type { RpcCaller } from '../../access/rpc-caller.ts';
 import type { ServerContext } from '../../core/server-context.ts';
+import { hideConsumerErrors } from './consumer-errors.ts';
 
 type Query<Name extends QueryName> = {
   readonly name: Name;
@@ -65,5 +66,8 @@ async function runAdmittedQuery<Name extends QueryName>(
   const pendingReply = queries.run(name, fields, { isAllowed, ...options }, caller);
   hasWaited = true;
   const reply = await pendingReply;
-  return denial === undefined ? reply : { denial };
+  if (denial !== undefined) return { denial };
+  if (name !== 'journal.consumerProgress' || reply.answer === undefined) return reply;
+  const progress = reply.answer as QueryResult<'journal.consumerProgress'>;
+  return { ...reply, answer: hideConsumerErrors(access, caller, progress) } as QueryReply<Name>;
 }
