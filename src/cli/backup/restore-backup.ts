@@ -3,6 +3,7 @@ import { Presets, SingleBar } from 'cli-progress';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { supportedFeatureLevel } from '../../common/feature-levels.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { findServer } from '../../config/stateful-set-settings.ts';
 import { BackupCounter, countEntries } from '../../formats/backup-items.ts';
@@ -81,7 +82,7 @@ export async function restoreBackup(
     const startAdvice =
       dataRoot === configuration.dataRoot
         ? ''
-        : `\nto use this data, always start the servers with --data-dir ${dataRoot}, or set "dataDirectory"; otherwise they use ${configuration.dataRoot}`;
+        : `\nto use this data, always start the servers with --data-dir ${quoteForShell(dataRoot)}, or set "dataDirectory"; otherwise they use ${configuration.dataRoot}`;
     printResult(
       options,
       {

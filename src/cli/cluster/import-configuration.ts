@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { readTextFile } from '../../common/platform/read-file.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import {
   completeConfiguration,
   joinXmlConfigurations,
@@ -31,5 +32,5 @@ export function importConfiguration(
   }
   const names = Object.keys(mergedConfig.nodes);
   print(`${path}: ${names.length} servers, ${names.join(', ')}`);
-  print(`start a server with: gossip-raft server ${names[0]} --config ${config}`);
+  print(`start a server with: gossip-raft server ${names[0]} --config ${quoteForShell(config)}`);
 }

@@ -5,6 +5,7 @@ import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { type Api, createApiRunner } from '../support/api.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
@@ -104,7 +105,7 @@ export async function replaceMember(
   if (address !== undefined && replacement === undefined) {
     throw new StartupError(
       '--address requires --with NAME; to change the address of a member, use ' +
-        `"gossip-raft member add ${name} ${address}"`,
+        `"gossip-raft member add ${name} ${quoteForShell(address)}"`,
     );
   }
   if (replacement === name) {

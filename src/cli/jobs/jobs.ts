@@ -6,6 +6,7 @@ import { stepNameSchema } from '../../api/jobs/steps.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { requireText } from '../../common/platform/decode-text.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { isTerminal, type JobState, jobStates } from '../../machines/jobs/job.ts';
@@ -200,11 +201,13 @@ async function warnOfWait(jobs: JobBackend, id: string): Promise<void> {
   const [wait] = (await readJob(jobs, id).catch(() => undefined))?.waiting_for ?? [];
   if (wait !== undefined)
     printNotice(
-      `warning: job ${id} will wait for ${wait.name} again; to end that wait, pass --step ${wait.name}`,
+      `warning: job ${id} will wait for ${wait.name} again; to end that wait, pass --step ${quoteForShell(wait.name)}`,
     );
 }
 
 function warnOfKeptFailures(id: string, steps: readonly string[] | undefined): void {
   if (steps)
-    printNotice(`warning: ${describeKeptFailures(id, steps, step => `pass --from ${step}`)}`);
+    printNotice(
+      `warning: ${describeKeptFailures(id, steps, name => `pass --from ${quoteForShell(name)}`)}`,
+    );
 }

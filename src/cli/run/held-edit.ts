@@ -1,6 +1,7 @@
 import type { ServerCalls } from '../../client/connection/server-calls.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import type { MemberChange } from '../../common/types.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
 import type { Config } from '../../consensus/state/types.ts';
@@ -77,5 +78,5 @@ function toEffect(change: MemberChange): string {
 
 const toCommand = (change: MemberChange): string =>
   change.type === 'put'
-    ? `member add ${change.id} ${change.address}`
+    ? `member add ${change.id} ${quoteForShell(change.address)}`
     : `member ${toEffect(change)}`;

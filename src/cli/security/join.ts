@@ -6,6 +6,7 @@ import { planVoting } from '../../client/write/change-members.ts';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { readAsciiFile } from '../../common/platform/read-file.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import { mebibyte, type NodeId } from '../../common/types.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import {
@@ -53,7 +54,7 @@ export async function joinCluster({ dir }: { readonly dir: string }): Promise<vo
   await withClient({ config: configPath }, addSelfToCluster, { identity });
   const role = voter === false ? 'non-voter' : 'voter';
   print(`${name} was added at ${address}. It becomes a ${role} after you start it:`);
-  print(`  gossip-raft server ${name} --config ${configPath}`);
+  print(`  gossip-raft server ${name} --config ${quoteForShell(configPath)}`);
 }
 
 /** Reads the first non-empty line of stdin. A terminal does not echo it. */

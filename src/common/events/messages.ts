@@ -1,3 +1,4 @@
+import { quoteForShell } from '../shell-quote.ts';
 import type { MemberChange, Position, Timing } from '../types.ts';
 import type { ClusterEvent, SourceReason } from './cluster-event.ts';
 import { describeTransferReason } from './transfer-reason.ts';
@@ -61,7 +62,7 @@ const eventFormatters: EventFormatters = {
   waitingToBeAdded: ({ by, id, address = 'HOST:PORT', staysNonVoter }) =>
     info(
       `waiting to be added: this server is not a member of the cluster of ${by}; run ` +
-        `"gossip-raft member add ${id} ${address}${staysNonVoter ? ' --non-voter' : ''}". ` +
+        `"gossip-raft member add ${id} ${quoteForShell(address)}${staysNonVoter ? ' --non-voter' : ''}". ` +
         'Servers apply only those edits of the configuration file that they see while they run',
     ),
   learnerAdded: ({ id }) => info(`${id} joined as a learner and will vote once it has caught up`),

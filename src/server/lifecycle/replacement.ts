@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isSuccessor } from '../../common/cluster-lineage.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import { replacedMarkerName } from '../../storage/directory/owned-files.ts';
@@ -98,6 +99,6 @@ export function assertNotReplaced(directory: string): void {
 const explainReplacement = (directory: string): string =>
   `The cluster of ${directory} has been replaced by a recovered or restored one, so this server ` +
   'does not serve. Its data may have writes that the new cluster lacks: save them with ' +
-  `"gossip-raft export ${directory} FILE". Then move the directory away, start the server with ` +
+  `"gossip-raft export ${quoteForShell(directory)} FILE". Then move the directory away, start the server with ` +
   'an empty one, and add it with "gossip-raft member add". If the new cluster was a mistake, ' +
   `stop all its servers and delete ${join(directory, replacedMarkerName)}`;

@@ -2,6 +2,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { rmSync } from '../../../common/platform/held-files.ts';
+import { quoteForShell } from '../../../common/shell-quote.ts';
 import { print } from '../../support/print.ts';
 import { listStoredJobs, measureGeneratorLimit, runLoad, type TrialLoad } from './load.ts';
 import { drawPlots } from './plots.ts';
@@ -36,7 +37,7 @@ export async function evaluate({ title, trials, servers, results }: Evaluation):
   process.once('SIGINT', interrupt);
   process.once('SIGTERM', interrupt);
   const trialResults: TrialResult[] = [];
-  const command = `gossip-raft ${process.argv.slice(2).join(' ')}`;
+  const command = `gossip-raft ${process.argv.slice(2).map(quoteForShell).join(' ')}`;
   try {
     for (const trial of trials) {
       if (controller.signal.aborted) break;

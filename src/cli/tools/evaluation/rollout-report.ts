@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { quoteForShell } from '../../../common/shell-quote.ts';
 import { chartLayout, drawCharts } from './plots.ts';
 import { percentile } from './trial-result.ts';
 
@@ -101,7 +102,7 @@ export async function writeRollouts(
   folder: string,
   rollouts: readonly DeploymentTrial[],
 ): Promise<void> {
-  const command = `gossip-raft ${process.argv.slice(2).join(' ')}`;
+  const command = `gossip-raft ${process.argv.slice(2).map(quoteForShell).join(' ')}`;
   const lines = [
     '# Service deployments by request rate and gateway count',
     '',

@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import { describeValue } from '../../../common/errors/validation-message.ts';
+import { quoteForShell } from '../../../common/shell-quote.ts';
 import { composeNameSchema } from '../../spec/field-rules.ts';
 import { createFatalError, Diagnostics } from '../diagnostics.ts';
 import { type Dialect, selectDialect } from '../dialect.ts';
@@ -154,7 +155,7 @@ function selectServices(
       continue;
     }
     inactiveServices.add(name);
-    const advice = `"gossip-raft deploy --profile ${names[0]}" includes it`;
+    const advice = `"gossip-raft deploy --profile ${quoteForShell(names[0] ?? '')}" includes it`;
     diagnostics.warn(service.position, `"services.${name}" is not deployed: ${advice}`);
   }
   if (entries.size === 0 && inactiveServices.size > 0) {

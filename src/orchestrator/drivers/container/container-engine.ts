@@ -1,6 +1,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import type Docker from 'dockerode';
+import { quoteForShell } from '../../../common/shell-quote.ts';
 
 /** Socket idle timeout for engine requests. Log streams that time out are reopened. */
 const idleTimeoutMs = 30_000;
@@ -47,7 +48,7 @@ export function describeDeniedSocket(sockets: readonly string[]): string | undef
   if (path === undefined) return undefined;
   const user = getUserName();
   const remedy = path.endsWith('docker.sock')
-    ? `run "usermod -aG docker ${user}"`
+    ? `run "usermod -aG docker ${quoteForShell(user)}"`
     : `give ${user} write access to it`;
   // `node list` shows only the first 100 bytes.
   return `access to ${path} is denied: ${remedy} and restart the server. That lets ${user} act as root`;

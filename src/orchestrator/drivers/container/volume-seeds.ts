@@ -5,6 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Container } from 'dockerode';
 import type { Headers } from 'tar-stream';
+import { quoteForShell } from '../../../common/shell-quote.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { isSeed } from '../../spec/container-settings.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
@@ -43,7 +44,7 @@ export async function seedVolumes(container: Container, service: ServiceSpec): P
     if (plan.copies.length > 0 || plan.manifest !== manifest) await write(container, target, plan);
     for (const path of plan.keptPaths.map(keptPath => posix.join(target, keptPath)))
       notices.push(
-        `gossip-raft: kept ${path}, which the service has changed; to replace it with yours, deploy with --overwrite ${path}`,
+        `gossip-raft: kept ${path}, which the service has changed; to replace it with yours, deploy with --overwrite ${quoteForShell(path)}`,
       );
   }
   return notices;

@@ -260,7 +260,11 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
     const kept = await this.#backend.applyAction(id, 'retry', this.name);
     if (kept === undefined) return;
     process.emitWarning(
-      describeKeptFailures(id, kept, step => `call queue.retry(id, { from: ${step} })`),
+      describeKeptFailures(
+        id,
+        kept,
+        step => `call queue.retry(id, { from: ${JSON.stringify(step)} })`,
+      ),
     );
   }
 
