@@ -1,7 +1,6 @@
 import { EventEmitter, once } from 'node:events';
-import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { connect, createClient, keyRange, TextKeys } from '../../src/sdk/client.ts';
+import { createClient } from '../../src/sdk/client.ts';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
@@ -151,24 +150,3 @@ test('0.4.0: Worker.close and pause reject mistaken options', async t => {
   }
   t.true(worker.isRunning());
 });
-
-// Serial, because `connect` blocks the event loop while it loads gRPC.
-test.serial(
-  '0.3.0: a read treats undefined options as omitted, and a delete rejects them',
-  async t => {
-    const client = connect({ config: join(getCluster().folder, 'client.json') });
-    t.teardown(() => client.close());
-    const keys = new TextKeys(client, { timeoutMs: 30_000 });
-    await Promise.all([keys.set('a', '1'), keys.set('b', '2')]);
-    const unset = { start: undefined, end: undefined, prefix: undefined };
-    for (const selector of [unset, ...Object.keys(unset).map(name => ({ [name]: undefined }))]) {
-      await t.throwsAsync(keys.deleteRange(selector), { code: 'invalidArgument' });
-    }
-    const first = { items: [{ key: 'a', value: '1' }], count: 2, isMore: true };
-    const defaults = keyRange({ limit: 1 });
-    for (const name of ['prefix', ...Object.keys(defaults)]) {
-      t.deepEqual(await keys.read({ [name]: undefined, limit: 1 }), first, name);
-      if (name !== 'prefix') t.deepEqual(keyRange({ [name]: undefined, limit: 1 }), defaults, name);
-    }
-  },
-);

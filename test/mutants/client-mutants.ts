@@ -72,7 +72,7 @@ export const clientMutants: readonly Mutant[] = [
     ),
   ),
   clientMutant(
-    'client transactions: a list is shortened beside a write',
-    inFile('sdk/client/transactions/short-lists.ts', "op === 'get' || op === 'list'", 'op'),
+    'client transactions: a list without a limit is cut short',
+    inFile('sdk/client/transactions/operations.ts', 'limit ?? pageMaxItems', 'limit ?? 100'),
   ),
 ];

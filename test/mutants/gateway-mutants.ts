@@ -175,6 +175,6 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'deleteRange takes an empty prefix for all keys',
-    inFile('client/arguments/key-arguments.ts', 'if (prefix ||', 'if (prefix !== undefined ||'),
+    inFile('client/arguments/key-arguments.ts', 'prefix || start', 'prefix !== undefined || start'),
   ),
 ];

@@ -148,7 +148,8 @@ const operationSchema = z.discriminatedUnion('op', [
   z.strictObject({
     op: z.literal('range'),
     ...rangeFields,
-    limit: z.number().int().min(0).max(itemsMax).default(100),
+    // A result cannot hold this many keys, so a range without a limit is whole or aborts.
+    limit: z.number().int().min(0).max(itemsMax).default(itemsMax),
     keys_only: booleanSchema.default(false),
   }),
   z.strictObject({

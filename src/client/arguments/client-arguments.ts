@@ -38,10 +38,10 @@ const serversSchema = z.array(
 const journalRangeFields = {
   from: integerSchema(0),
   limit: integerSchema(0),
-  stream: codecSchema(streamFilterFields.stream),
-  prefix: codecSchema(streamFilterFields.prefix),
-  sinceMs: z.int().optional(),
-  untilMs: z.int().optional(),
+  stream: codecSchema(streamFilterFields.stream).exactOptional(),
+  prefix: codecSchema(streamFilterFields.prefix).exactOptional(),
+  sinceMs: z.int().exactOptional(),
+  untilMs: z.int().exactOptional(),
   isDescending: z.boolean().optional(),
   isGrouped: z.boolean().optional(),
   history: codecSchema(historyCodec).optional(),
@@ -107,8 +107,8 @@ const checkQuery = createArgumentCheck('ClusterClient.query', {
   options: optionsSchema({
     consistency: nameSchema(['lease', 'quorum', 'bounded', 'local']),
     maxStalenessMs: durationSchema.optional(),
-    minIndex: integerSchema(0).optional(),
-    server: idSchema.optional(),
+    minIndex: integerSchema(0).exactOptional(),
+    server: idSchema.exactOptional(),
   } satisfies FieldSchemas<ReadOptions>),
   timeoutMs: timeoutSchema,
 });
@@ -134,7 +134,7 @@ export const clientArgumentChecks = {
     transaction: z.lazy(() => codecSchema(transactionCodec)),
     options: optionsSchema({
       timeoutMs: timeoutSchema,
-      idempotency: codecSchema(idempotencyCodec),
+      idempotency: codecSchema(idempotencyCodec).exactOptional(),
     } satisfies FieldSchemas<TransactOptions>),
   }),
   query(name: string, query: unknown, options: unknown, timeout: unknown): void {
@@ -164,7 +164,7 @@ export const clientArgumentChecks = {
       ...journalRangeFields,
       consistency: z.enum(['lease', 'quorum', 'bounded']).optional(),
       maxStalenessMs: z.number().min(0).optional(),
-      minIndex: integerSchema(0).optional(),
+      minIndex: integerSchema(0).exactOptional(),
     } satisfies FieldSchemas<LeaderRange>).check(checkContinuation),
     timeoutMs: timeoutSchema,
   }),

@@ -16,27 +16,31 @@ import type {
 const keySchema = stringSchema;
 const revisionSchema = integerSchema(0);
 const selectorFields = {
-  prefix: keySchema.optional(),
-  start: keySchema.optional(),
-  end: keySchema.optional(),
+  prefix: keySchema.exactOptional(),
+  start: keySchema.exactOptional(),
+  end: keySchema.exactOptional(),
 } satisfies FieldSchemas<KeySelector>;
 type Selector = { readonly [Name in keyof typeof selectorFields]?: unknown };
 
+const queryFields = fieldSchemas(queryCodec('keys.range')) as FieldSchemas<KeyRangeQuery>;
+
 /** The fields of a `keys.range` query, all optional. */
-export const rangeQueryFields = z
-  .object(fieldSchemas(queryCodec('keys.range')) as FieldSchemas<KeyRangeQuery>)
-  .partial().shape;
+export const rangeQueryFields = {
+  start: queryFields.start.exactOptional(),
+  end: queryFields.end.exactOptional(),
+  revision: queryFields.revision.exactOptional(),
+  limit: queryFields.limit.exactOptional(),
+  createdFrom: queryFields.createdFrom.exactOptional(),
+  createdThrough: queryFields.createdThrough.exactOptional(),
+  modifiedFrom: queryFields.modifiedFrom.exactOptional(),
+  modifiedThrough: queryFields.modifiedThrough.exactOptional(),
+  withValues: queryFields.withValues.optional(),
+  countOnly: queryFields.countOnly.optional(),
+  sort: queryFields.sort.optional(),
+  isDescending: queryFields.isDescending.optional(),
+} satisfies FieldSchemas<KeyRangeQuery>;
 
 const allKeysHint = "to select all keys, pass { start: '', end: '' }";
-
-/**
- * Lists the selector fields that are explicitly set to undefined, which usually means that the
- * caller passed an unset variable.
- */
-const listUndefinedFields = (selector: Selector): string[] =>
-  (['prefix', 'start', 'end'] as const).filter(
-    name => name in selector && selector[name] === undefined,
-  );
 
 const hasBound = ({ start, end }: Selector): boolean => start !== undefined || end !== undefined;
 
@@ -45,23 +49,10 @@ const findSelectorProblem = (selector: Selector): string | undefined =>
     ? 'expected either "prefix" or "start" and "end", not both'
     : undefined;
 
-/** A read treats an undefined field as omitted. For a delete, that would select all keys. */
-function findUnsetSelector(selector: Selector): string | undefined {
-  const [unsetField] = listUndefinedFields(selector);
-  return selector.prefix !== undefined || hasBound(selector) || unsetField === undefined
+const findDeleteProblem = ({ prefix, start, end }: Selector): string | undefined =>
+  prefix || start || end || (start === '' && end === '')
     ? undefined
-    : `but "${unsetField}" is undefined; ${allKeysHint}`;
-}
-
-function findDeleteProblem(selector: Selector): string | undefined {
-  const { prefix, start, end } = selector;
-  if (prefix || (start === '' && end === '')) return undefined;
-  if (!start && !end) return `expected a non-empty "prefix", "start" or "end"; ${allKeysHint}`;
-  const unsetField = listUndefinedFields(selector).find(name => name !== 'prefix');
-  return unsetField === undefined
-    ? undefined
-    : `but "${unsetField}" is undefined; pass '' for no bound`;
-}
+    : `expected a non-empty "prefix", "start" or "end"; ${allKeysHint}`;
 
 const toRefinement =
   (findProblem: (selector: Selector) => string | undefined) =>
@@ -82,15 +73,15 @@ export const keyArgumentChecks = {
   get: createArgumentCheck('TextKeys.get', {
     key: keySchema,
     options: optionsSchema({
-      revision: revisionSchema.optional(),
+      revision: revisionSchema.exactOptional(),
     } satisfies FieldSchemas<TextGetOptions>),
   }),
   set: createArgumentCheck('TextKeys.set', {
     key: keySchema,
     value: stringSchema,
     options: optionsSchema({
-      ttlMs: integerSchema(1, ttlMaxMs).optional(),
-      lease: integerSchema(1).optional(),
+      ttlMs: integerSchema(1, ttlMaxMs).exactOptional(),
+      lease: integerSchema(1).exactOptional(),
       prev: z.boolean().optional(),
     } satisfies FieldSchemas<TextSetOptions>),
   }),
@@ -98,7 +89,6 @@ export const keyArgumentChecks = {
   deleteRange: createArgumentCheck('TextKeys.deleteRange', {
     range: optionsSchema(selectorFields)
       .superRefine(toRefinement(findSelectorProblem))
-      .superRefine(toRefinement(findUnsetSelector))
       .superRefine(toRefinement(findDeleteProblem)),
   }),
   compact: createArgumentCheck('TextKeys.compact', { revision: revisionSchema }),
@@ -118,7 +108,7 @@ export const keyArgumentChecks = {
           [integerSchema(1), z.literal(Number.POSITIVE_INFINITY)],
           'expected a positive integer',
         )
-        .optional(),
+        .exactOptional(),
     } satisfies FieldSchemas<TextReadOptions>).superRefine(toRefinement(findSelectorProblem)),
   }),
 };

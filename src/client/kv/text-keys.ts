@@ -113,12 +113,12 @@ export class TextKeys {
   async read(options: TextReadOptions): Promise<{
     readonly items: readonly TextItem[];
     readonly count: number;
-    /** More keys match. Only reads in ascending key order continue past the first page. */
+    /** More than `limit` keys match, or a read in another than ascending key order filled its page. */
     readonly isMore: boolean;
   }> {
     keyArgumentChecks.read(options);
-    const { prefix, start: from, end: to, limit = Number.POSITIVE_INFINITY, ...fields } = options;
-    const { start, end } = toBounds({ prefix, start: from, end: to });
+    const { prefix: _prefix, limit = Number.POSITIVE_INFINITY, ...fields } = options;
+    const { start, end } = toBounds(options);
     const items: TextItem[] = [];
     const readPage = (cursor: ByteString, revision: number | undefined): Promise<KeyRangePage> => {
       const pageSize = Math.min(pageLimit, limit - items.length);
@@ -137,6 +137,11 @@ export class TextKeys {
         items.push({ key: toBuffer(key).toString(), value: decodeValue(value) });
       }
       const { next, isMore } = page;
+      if (next === undefined && isMore && options.limit === undefined) {
+        throw new KeyValueError(
+          `more than ${items.length} keys match, and only a read in ascending key order has further pages; pass a limit, or narrow the range`,
+        );
+      }
       if (next === undefined || items.length >= limit) return { items, count, isMore };
       page = await readPage(next, revision);
     }

@@ -5,6 +5,7 @@ import {
   describeValue,
   InvalidArgumentError,
   rejectPromise,
+  rejectUndefined,
   suggestName,
 } from './invalid-argument.ts';
 import { validateValue } from './validation-message.ts';
@@ -38,7 +39,7 @@ export function assertArgument<Schema extends z.ZodType, Value>(
   schema: Schema,
   value: CheckedBy<Schema, Value>,
 ): void {
-  rejectPromises(`${functionName}: ${name}`, schema, value);
+  rejectUnsetValues(`${functionName}: ${name}`, schema, value);
   if (schema.safeParse(value).success) return;
   const describePath = (path: string): string => (path === '' ? name : `${name}.${path}`);
   const result = validateValue(schema, value, { describePath, noun: 'option' });
@@ -46,16 +47,22 @@ export function assertArgument<Schema extends z.ZodType, Value>(
     throw new InvalidArgumentError(`${functionName}: ${result.problem}`);
 }
 
-/** Throws if `value` has a promise where `schema` has an object, which zod accepts. */
-export function rejectPromises(path: string, schema: z.core.$ZodType, value: unknown): void {
+/**
+ * Throws if `value` has a promise where `schema` has an object, which zod accepts, or undefined in an
+ * `exactOptional` field. Declare a field in that way if it selects, guards or bounds the call.
+ */
+export function rejectUnsetValues(path: string, schema: z.core.$ZodType, value: unknown): void {
   if (typeof value !== 'object' || value === null) return;
   const { def } = (schema as z.core.$ZodTypes)._zod;
-  if ('innerType' in def) rejectPromises(path, def.innerType, value);
+  if ('innerType' in def) rejectUnsetValues(path, def.innerType, value);
   if (def.type === 'object') rejectPromise(path, value);
   else if (def.type !== 'array') return;
   for (const [name, member] of Object.entries(value)) {
     const inner = def.type === 'array' ? def.element : def.shape[name];
-    if (typeof member === 'object' && inner?._zod) rejectPromises(`${path}.${name}`, inner, member);
+    if (member === undefined && inner instanceof z.ZodExactOptional)
+      rejectUndefined(`${path}.${name}`);
+    if (typeof member === 'object' && inner?._zod)
+      rejectUnsetValues(`${path}.${name}`, inner, member);
   }
 }
 

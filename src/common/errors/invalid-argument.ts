@@ -20,6 +20,13 @@ export function rejectPromise(path: string, value: unknown): void {
     throw new InvalidArgumentError(`${path} is a promise, expected an object; await it first`);
 }
 
+/** Throws for a field that is present but undefined, if the call would do more without that field. */
+export function rejectUndefined(path: string): never {
+  throw new InvalidArgumentError(
+    `${path} is undefined, but it selects, guards or bounds the call; give it a value, or leave the field out`,
+  );
+}
+
 /**
  * Returns a hint for an unknown name: the closest valid name (`ttlMs` for `ttl`), or the list of
  * valid names if none is close.

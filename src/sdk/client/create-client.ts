@@ -63,7 +63,7 @@ const checkEndpoint: Check = (value, path) => {
   throw new InvalidArgumentError(`${path} is invalid, expected ${expected}`);
 };
 /** `resolveAccess` checks the secrets, and does not quote them. */
-const secret: Check = () => undefined;
+const secret = optional(() => undefined);
 export const isClusterClient = (value: unknown): boolean =>
   isRecord(value) && typeof value['transact'] === 'function';
 const urlAdvice = 'use "endpoints", an array of gateway URLs';

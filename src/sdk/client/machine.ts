@@ -2,15 +2,8 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { guardFunction } from '../../common/errors/surplus-arguments.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { type CallOptions, callFields } from './arguments/call-options.ts';
-import {
-  expect,
-  isRecord,
-  json,
-  milliseconds,
-  object,
-  oneOf,
-  optional,
-} from './arguments/checks.ts';
+import { expect, isRecord, milliseconds, object, oneOf, optional } from './arguments/checks.ts';
+import { json } from './arguments/json-checks.ts';
 import type { KeyReadOptions } from './keys/key-pages.ts';
 import type { MachineOperation } from './transactions/operations.ts';
 import { encodeOperation } from './transactions/operations.ts';

@@ -9,19 +9,20 @@ import {
 } from './arguments/call-options.ts';
 import {
   boolean,
+  exactOptional,
   integer,
   isRecord,
-  json,
   nonEmptyText,
   object,
   optional,
   pathName,
 } from './arguments/checks.ts';
+import { json } from './arguments/json-checks.ts';
 import type { ClientSession, DeploymentBody, DeploymentChange } from './transport/transport.ts';
 
 export type DeployOptions = WriteOptions & {
   /** The name of the deployment. In a file with `ServiceType`, the file's own `name` wins. */
-  readonly name?: string | undefined;
+  readonly name?: string;
 };
 
 export type DeployResult = {
@@ -59,7 +60,7 @@ export type Deployment = {
 
 export type RestartOptions = WriteOptions & {
   /** The service to restart. Defaults to all services of the deployment. */
-  readonly service?: string | undefined;
+  readonly service?: string;
   /** Use the images that the tags name now, as a new release. By default, the images stay the same. */
   readonly updateImages?: boolean | undefined;
 };
@@ -70,9 +71,9 @@ export type RemoveOptions = WriteOptions & {
 };
 
 const checkRemove = object<RemoveOptions>({ volumes: optional(boolean), ...writeFields });
-const checkDeploy = object<DeployOptions>({ name: optional(nonEmptyText), ...writeFields });
+const checkDeploy = object<DeployOptions>({ name: exactOptional(nonEmptyText), ...writeFields });
 const checkRestart = object<RestartOptions>({
-  service: optional(nonEmptyText),
+  service: exactOptional(nonEmptyText),
   updateImages: optional(boolean),
   ...writeFields,
 });

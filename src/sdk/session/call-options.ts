@@ -13,7 +13,7 @@ export type WriteOptions = CallOptions & {
    * Makes it safe to repeat the call, for example after `outcomeUnknown` or a restart: calls with
    * the same key take effect once. By default, only the client's own retries are deduplicated.
    */
-  readonly idempotencyKey?: string | undefined;
+  readonly idempotencyKey?: string;
 };
 
 /** Idempotency keys are kept for at least ten minutes. A later retry could apply a write twice. */

@@ -4,7 +4,7 @@ import { AbortScope, sleep, unlessAborted } from '../../common/platform/abort.ts
 import { system } from '../../common/platform/system.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Endpoints } from './attempt.ts';
-import type { WriteOptions } from './call-options.ts';
+import type { CallOptions } from './call-options.ts';
 import { CallSlots } from './call-slots.ts';
 import { ClientClosedError } from './client-closed-error.ts';
 import {
@@ -22,8 +22,9 @@ export type SessionOptions = {
   readonly onRetry: ((error: ClusterError) => void) | undefined;
 };
 
-export type RequestOptions = WriteOptions &
+export type RequestOptions = CallOptions &
   RetryOptions & {
+    readonly idempotencyKey?: string | undefined;
     /**
      * Sends a write without an idempotency key. If true, applying it twice does no harm. If false, it
      * is not sent again after an attempt with an unknown outcome.

@@ -29,4 +29,14 @@ export const keySelectorCases: readonly Case[] = [
       }
     },
   },
+  {
+    title: 'a read without a limit fails if its order has no further pages and keys remain',
+    async run() {
+      const answer = { items: [], count: 20_000, revision: 1, next: undefined, isMore: true };
+      const reader = { transact: client.transact, query: async () => ({ answer }) };
+      const keys = new TextKeys(reader as unknown as ClusterClient, { timeoutMs: 1000 });
+      await assert.rejects(keys.read({ isDescending: true }), /pass a limit/);
+      assert.equal((await keys.read({ isDescending: true, limit: 5 })).isMore, true);
+    },
+  },
 ];

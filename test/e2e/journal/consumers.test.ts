@@ -161,7 +161,11 @@ test.serial(
     await cluster.send('PATCH', '/v1/queues/q', '{"groupOrdered":true}');
     for (const stream of streams) await log.append([{}, {}], { stream });
     void log.consume('dispatch', (entries, { commit }) => {
-      const jobs = entries.map(({ stream: group, seq }) => ({ queue: 'q', group, payload: seq }));
+      const jobs = entries.map(({ stream: group = '', seq }) => ({
+        queue: 'q',
+        group,
+        payload: seq,
+      }));
       return commit({ success: [{ op: 'addJobs', jobs }] });
     });
     const started: unknown[] = [];

@@ -153,7 +153,7 @@ testUnless(missingRelease('0.6.0'))(
     await cluster.waitForHealth('GREEN');
     await log.append([{}]);
     const { entries } = await log.read();
-    const period = { since: entries[1]?.time, until: entries[4]?.time };
+    const period = { since: entries[1]?.time ?? '', until: entries[4]?.time ?? '' };
     t.deepEqual((await log.read(period)).entries, entries.slice(1, 4));
   },
 );

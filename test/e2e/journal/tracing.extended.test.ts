@@ -42,11 +42,12 @@ function connect(
 
 /** Appends in every way that the SDK has. The entries then have `expectedTraces`. */
 async function appendAll(client: ReturnType<typeof connect>, stream?: string): Promise<void> {
-  const append = (options = {}) => client.log.append([{}], { stream, ...options });
+  const target = stream === undefined ? {} : { stream };
+  const append = (options = {}) => client.log.append([{}], { ...target, ...options });
   await inTrace('1', append);
   await Promise.all([inTrace('2', append), append(), inTrace('3', append), inTrace('3', append)]);
   await inTrace('4', () =>
-    client.transaction({ success: [{ op: 'append', entries: [{}], stream }] }),
+    client.transaction({ success: [{ op: 'append', entries: [{}], ...target }] }),
   );
   await inTrace('f', () => append({ trace: { traceparent: toTraceparent('5') } }));
   const idempotencyKey = crypto.randomUUID();

@@ -38,7 +38,9 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
     await t.throwsAsync(log.trim({ ...filter, before: 9 } as never));
   }
   t.is((await cluster.send('POST', '/v1/entries/trim?stream=b', '{"before":9}')).status, 400);
-  await t.throwsAsync(log.trim({ stream: undefined, before: 9 }), { message: /is undefined/ });
+  await t.throwsAsync(log.trim({ stream: undefined as never, before: 9 }), {
+    message: /is undefined/,
+  });
   t.not((await cli.run('trim', '--prefix', '', '--before', '9')).code, 0);
   t.deepEqual(await log.trim({ prefix: 'a/', dryRun: true }), {
     trimmed: 6,

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import type { StreamFilter } from '../../../src/common/journal-filter.ts';
 import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { beginHistory } from '../../../src/machines/journal/histories.ts';
 import type { Client } from '../../../src/sdk/client/client.ts';
+import type { StreamSelection } from '../../../src/sdk/client/journal/journal-checks.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { put } from '../../host/core/stream-cases.ts';
 import { JournalFixture } from '../../host/journal/journal-fixture.ts';
@@ -71,7 +71,7 @@ export async function runAccounts(seed: number): Promise<ReadonlySet<string>> {
 class Scenario {
   readonly outcomes = new Set<string>();
   readonly #random: Random;
-  readonly #filter: StreamFilter;
+  readonly #filter: StreamSelection;
   readonly #snapshots = new Map<string, Snapshot>();
   #table = createTable();
   #model = createModel('');
@@ -84,9 +84,9 @@ class Scenario {
 
   constructor(seed: number) {
     this.#random = new Random(seed);
-    this.#filter = this.#random.pick<StreamFilter>([
+    this.#filter = this.#random.pick<StreamSelection>([
       { prefix: 'accounts/' },
-      { stream: accounts[0] },
+      { stream: accounts[0] as string },
       {},
     ]);
   }

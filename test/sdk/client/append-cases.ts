@@ -147,8 +147,8 @@ export const appendCases: readonly Case[] = [
     title: 'a lost fence fails only its own append',
     async run() {
       const { log } = new AppendCluster();
-      const calls = [undefined, { name: 'lock', token: 1 }, undefined].map(fence =>
-        log.append([{}], { fence }),
+      const calls = [{}, { fence: { name: 'lock', token: 1 } }, {}].map(options =>
+        log.append([{}], options),
       );
       assert.deepEqual(await outcomes(calls), ['stored', 'staleToken', 'stored']);
     },

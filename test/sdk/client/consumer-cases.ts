@@ -17,7 +17,7 @@ async function start(
   const name = randomUUID();
   const { first } = await client.log.append(
     range(count).map((_, n) => ({ n })),
-    { stream: options.stream },
+    options.stream === undefined ? {} : { stream: options.stream },
   );
   void client.log.consume(name, handler, { onError: () => undefined, ...options });
   const reach = (offset: number, error = /^$/) =>

@@ -89,7 +89,7 @@ export const coordinationCases: readonly ConformanceCase[] = [
       await assert.rejects(client.kv.put(name, '', { fence: lock }), { code: 'staleToken' });
       const deletion = client.kv.deleteRange({ prefix: name }, { fence: lock });
       await assert.rejects(deletion, { code: 'staleToken' });
-      const unset = client.kv.deleteRange({ prefix: name, fence: lock }, { fence: undefined });
+      const unset = client.kv.deleteRange({ prefix: name, fence: lock }, {});
       await assert.rejects(unset, { code: 'staleToken' });
       const fenced = { compare: [{ key: name, exists: true }], failure: [] };
       await assert.rejects(client.transaction(fenced, { fence: lock }), { code: 'staleToken' });

@@ -39,7 +39,7 @@ export const journalCases: readonly ConformanceCase[] = [
         next: from,
         history,
       } = await log.read({ prefix, limit: 1 });
-      assert.deepEqual(await read({ prefix, from, history, since: first?.time }), [2, 3, 4]);
+      assert.deepEqual(await read({ prefix, from, history, since: first?.time ?? '' }), [2, 3, 4]);
       assert.deepEqual(await read({ prefix, until: new Date(first?.time ?? '') }), []);
       assert.deepEqual(await take(tail, 1), (await log.read({ stream: b })).entries);
       assert.equal(tail.history, history);
@@ -47,7 +47,9 @@ export const journalCases: readonly ConformanceCase[] = [
       const { streams, next } = await log.streams({ prefix, limit: 1 });
       assert.deepEqual([streams.map(({ name }) => name), next], [[a], b]);
       await assert.rejects(log.read({ since: 'yesterday' }), { code: 'badParameter' });
-      await assert.rejects(log.tail({ from, history: 'other' }).next(), { code: 'restored' });
+      await assert.rejects(log.tail({ from: Number(from), history: 'other' }).next(), {
+        code: 'restored',
+      });
     },
   },
   {

@@ -159,7 +159,7 @@ export const keyCases: readonly ConformanceCase[] = [
         (await take(single, 2)).map(({ type }) => type),
         ['put', 'delete'],
       );
-      const resumed = kv.watch({ prefix: name, after: changes[1]?.revision });
+      const resumed = kv.watch({ prefix: name, after: Number(changes[1]?.revision) });
       assert.equal((await take(resumed, 1))[0]?.revision, changes[2]?.revision);
       await assert.rejects(kv.watch({ key: name, after: 2 ** 40 }).next(), { code: 'future' });
     },

@@ -13,7 +13,7 @@ export function startOrderedAppends({ log }: Client, stream: string, pause = () 
     const entry = { n, text: 'x'.repeat(n % 17 === 2 ? 10_000 : 1) };
     const { first } = await log.append([entry], {
       stream,
-      idempotencyKey: n % 13 === 5 ? randomUUID() : undefined,
+      ...(n % 13 === 5 && { idempotencyKey: randomUUID() }),
     });
     storedCount += 1;
     return first;

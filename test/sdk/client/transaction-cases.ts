@@ -8,6 +8,11 @@ type TransactionCase = {
   run(context: { readonly client: Client; readonly name: string }): Promise<void>;
 };
 
+export const fill = (client: Client, prefix: string, count: number) =>
+  client.transaction({
+    success: range(count).map(n => ({ op: 'put', key: prefix + n, value: '' }) as const),
+  });
+
 export const transactionCases: readonly TransactionCase[] = [
   {
     title: 'a number is compared as a number, and a string in byte order',
@@ -42,18 +47,16 @@ export const transactionCases: readonly TransactionCase[] = [
   {
     title: 'a list without a limit is whole, or the writes of its transaction have no effect',
     async run({ client, name: prefix }) {
-      const fill = (count: number) =>
-        client.transaction({
-          success: range(count).map(n => ({ op: 'put', key: prefix + n, value: '' }) as const),
-        });
       const list = { op: 'list', prefix } as const;
       const take = () => client.transaction({ success: [list, { op: 'deleteRange', prefix }] });
-      await fill(150);
+      await fill(client, prefix, 150);
       const { results } = await take();
       assert.deepEqual([results[0]?.length, results[1]], [150, 150]);
-      await fill(1000);
+      await fill(client, prefix, 1000);
       await assert.rejects(take(), { code: 'tooLarge' });
-      assert.equal((await client.transaction({ success: [list] })).results[0]?.length, 100);
+      await assert.rejects(client.transaction({ success: [list] }), { code: 'tooLarge' });
+      const page = await client.transaction({ success: [{ ...list, limit: 100 }] });
+      assert.equal(page.results[0]?.length, 100);
       assert.equal(await client.kv.deleteRange({ prefix }), 1000);
     },
   },

@@ -1,37 +1,23 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import { Client } from '../../../src/sdk/client/client.ts';
+import { sendTransaction } from '../../../src/sdk/client/transactions/transaction.ts';
 import { AppendCluster } from './append-cluster.ts';
-import { transactionCases } from './transaction-cases.ts';
+import { fill, transactionCases } from './transaction-cases.ts';
 
-const warnings: string[] = [];
-process.removeAllListeners('warning').on('warning', ({ message }) => warnings.push(message));
-const countWarnings = (pattern: RegExp) =>
-  nextTurn().then(() => warnings.filter(text => pattern.test(text)).length);
 const openClient = () => new Client(new AppendCluster().session);
 
 for (const { title, run } of transactionCases)
   test(title, t => t.notThrowsAsync(run({ client: openClient(), name: 'keys/' })));
 
-test('a condition that is present but undefined causes one warning', async t => {
-  const { log, kv } = openClient();
-  await log.append([{}], { stream: 's' });
-  t.is(await countWarnings(/is undefined/), 0);
-  for (const stream of ['a', 'b']) await log.append([{}], { stream, after: undefined });
-  await kv.put('a', '', { fence: undefined });
-  t.is(await countWarnings(/after is undefined.*\?\? 0/), 1);
-  t.is(await countWarnings(/fence is undefined/), 1);
-});
-
-test('a filter of streams with a * causes one warning for each call', async t => {
-  const { log } = openClient();
-  const signal = AbortSignal.abort();
-  for (const prefix of ['orders/', 'orders/*', 'logs/*']) {
-    await Promise.allSettled([
-      log.read({ prefix, signal }),
-      log.streams({ prefix, signal }),
-      log.consume('c', () => t.fail(), { stream: prefix, signal }),
-    ]);
-    t.is(await countWarnings(/options\.\w+: \* is not a wildcard/), prefix.includes('*') ? 3 : 0);
-  }
+test('a range of POST /v1/txn without a limit is whole, or its transaction has no effect', async t => {
+  const { session } = new AppendCluster();
+  const client = new Client(session);
+  const prefix = 'outbox/';
+  const success = ['range', 'delete'].map(op => ({ op, prefix }));
+  await fill(client, prefix, 150);
+  const { results } = await sendTransaction(session, { success }, {});
+  t.deepEqual([Object(results[0]).keys.length, Object(results[1]).deleted], [150, 150]);
+  await fill(client, prefix, 1000);
+  await t.throwsAsync(sendTransaction(session, { success }, {}), { code: 'tooLarge' });
+  t.is(await client.kv.deleteRange({ prefix }), 1000);
 });

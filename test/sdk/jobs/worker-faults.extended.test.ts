@@ -92,8 +92,11 @@ testBackends(
         () => ({ toJSON: () => raise(new ClusterError('noLeader', 'mine')) }),
         /cannot be stored: mine/,
       ],
+      [() => Number.NaN, /cannot be stored: result is NaN/],
+      [() => hang, /cannot be stored: result is a function/],
+      [() => Symbol('odd'), /cannot be stored: result is Symbol/],
     ];
-    const results = [undefined, null, hang, Symbol('odd'), Number.NaN, '\ud800'];
+    const results = [undefined, null, '\ud800'];
     work(({ type, data }) =>
       type === 'bad' ? failures[Number(data)]?.[0]() : results[Number(data)],
     );

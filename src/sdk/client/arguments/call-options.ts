@@ -1,6 +1,13 @@
 import { selectOptions } from '../../listener-arguments.ts';
 import { type CallOptions, timeoutMaxMs, type WriteOptions } from '../../session/call-options.ts';
-import { expect, type FieldChecks, milliseconds, object, optional } from './checks.ts';
+import {
+  exactOptional,
+  expect,
+  type FieldChecks,
+  milliseconds,
+  object,
+  optional,
+} from './checks.ts';
 
 export type { CallOptions, WriteOptions } from '../../session/call-options.ts';
 
@@ -11,7 +18,7 @@ export const callFields: FieldChecks<CallOptions> = {
 
 export const writeFields: FieldChecks<WriteOptions> = {
   ...callFields,
-  idempotencyKey: optional(
+  idempotencyKey: exactOptional(
     expect(
       '1 to 200 printable ASCII characters, without spaces',
       value => typeof value === 'string' && /^[!-~]{1,200}$/.test(value),

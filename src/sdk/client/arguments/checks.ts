@@ -1,20 +1,30 @@
-import { isPlainObject } from '../../../common/copy-arguments.ts';
 import {
   describeValue,
   InvalidArgumentError,
   rejectPromise,
+  rejectUndefined,
   suggestName,
 } from '../../../common/errors/invalid-argument.ts';
-import { warnOnce } from '../../../common/errors/warn-once.ts';
 import type { FieldName } from '../../../common/field-name.ts';
 
 /* Argument checks. They do without zod, which takes longer to import than the rest of the client. */
 
 /** Throws an InvalidArgumentError unless `value` is valid. `path` names it, as in `kv.put: key`. */
 export type Check = (value: unknown, path: string) => void;
-type FieldCheck = Check & { readonly adviceIfUndefined?: string };
-/** A check for each field of `Options`, or of any of its members if it is a union. */
-export type FieldChecks<Options> = { readonly [Name in FieldName<Options>]: FieldCheck };
+type OptionalCheck<IsExact extends boolean> = Check & { readonly isExact: IsExact };
+
+/**
+ * A check for each field of `Options`, or of any of its members if it is a union. The type decides:
+ * `a?: T` needs `exactOptional`, and `a?: T | undefined` needs `optional`.
+ */
+export type FieldChecks<Options> = {
+  readonly [Name in FieldName<Options>]: [Options] extends [{ readonly [_ in Name]: unknown }]
+    ? Check
+    : OptionalCheck<undefined extends FieldType<Options, Name> ? false : true>;
+};
+type FieldType<Options, Name> = Options extends unknown
+  ? Required<Options>[Name & keyof Options]
+  : never;
 
 export function reject(path: string, value: unknown, expected: string): never {
   throw new InvalidArgumentError(`${path} is ${describeValue(value)}, expected ${expected}`);
@@ -26,15 +36,22 @@ export const expect =
     if (!isValid(value)) reject(path, value, expected);
   };
 
-export const optional =
+const skipUndefined =
   (check: Check): Check =>
   (value, path) => {
     if (value !== undefined) check(value, path);
   };
 
-/** An optional field that guards a write. `object` warns if it is present but undefined. */
-export const condition = (check: Check, adviceIfUndefined: string): FieldCheck =>
-  Object.assign(optional(check), { adviceIfUndefined });
+/** A field for which undefined is the same as leaving it out: a setting with a default, or a cursor. */
+export const optional = (check: Check): OptionalCheck<false> =>
+  Object.assign(skipUndefined(check), { isExact: false } as const);
+
+/**
+ * A field that selects, guards or bounds a call. It may be left out, but `object` refuses it if it is
+ * present and undefined, as after a misspelled property.
+ */
+export const exactOptional = (check: Check): OptionalCheck<true> =>
+  Object.assign(skipUndefined(check), { isExact: true } as const);
 
 export const integer = (min: number, max = Number.MAX_SAFE_INTEGER, noun = 'an integer'): Check =>
   expect(
@@ -99,8 +116,7 @@ export function object<Options = never>(
   advice: Readonly<Record<string, string>> = {},
 ): Check {
   const names = Object.keys(fields);
-  const checks = Object.entries<FieldCheck>(fields);
-  const conditions = checks.filter(([, check]) => check.adviceIfUndefined !== undefined);
+  const checks = Object.entries<Check & { readonly isExact?: boolean }>(fields);
   return (value, path) => {
     if (!isRecord(value) || value instanceof AbortSignal) {
       reject(path, value, `an object { ${names.join(', ')} }`);
@@ -113,23 +129,13 @@ export function object<Options = never>(
       const message = `${path} has an unknown option ${describeValue(unknown)}; ${hint}`;
       throw new InvalidArgumentError(message);
     }
-    for (const [name, check] of checks) check(value[name], `${path}.${name}`);
-    warnOfUnsetConditions(conditions, value, path);
+    for (const [name, check] of checks) {
+      const member = value[name];
+      if (member === undefined && check.isExact && name in value)
+        rejectUndefined(`${path}.${name}`);
+      check(member, `${path}.${name}`);
+    }
   };
-}
-
-function warnOfUnsetConditions(
-  conditions: readonly (readonly [string, FieldCheck])[],
-  value: Readonly<Record<string, unknown>>,
-  path: string,
-): void {
-  for (const [name, { adviceIfUndefined: advice }] of conditions) {
-    if (name in value && value[name] === undefined)
-      warnOnce(
-        name,
-        `${path}.${name} is undefined, so the write does not have that condition; ${advice}, or leave the field out`,
-      );
-  }
 }
 
 export const all =
@@ -150,68 +156,3 @@ export const exclusive =
       `${path} needs ${count} one of ${names.join(', ')}; got ${found}`,
     );
   };
-
-/** Deeper data is almost certainly circular. The servers allow the same depth. */
-const jsonDepthMax = 100;
-
-/** Data that `JSON.stringify` does not corrupt. Undefined fields are left out, as usual. */
-export const json: Check = (value, path) => checkJson(value, [path], false);
-
-/** Like `json`, but accepts every value that defines its own JSON form, such as a URL or Buffer. */
-export const convertibleJson: Check = (value, path) => checkJson(value, [path], true);
-
-const isJsonScalar = (value: unknown): boolean =>
-  typeof value === 'string' ||
-  typeof value === 'boolean' ||
-  value === null ||
-  Number.isFinite(value);
-
-function checkJson(value: unknown, path: (string | number)[], trustsToJson: boolean): void {
-  if (isJsonScalar(value)) return;
-  const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (type === 'Date' && Number.isFinite(Number(value))) return;
-  const hasToJson = typeof Object(value).toJSON === 'function';
-  if (hasToJson && trustsToJson && type !== 'Date') return;
-  if (typeof value !== 'object' || value === null) reject(path.join('.'), value, 'JSON data');
-  if (type !== 'Object' && type !== 'Array') {
-    throw new InvalidArgumentError(`${path.join('.')} has the type ${type}, expected JSON data`);
-  }
-  if (!hasToJson) checkMembers(value, path, trustsToJson);
-}
-
-function checkMembers(value: object, path: (string | number)[], trustsToJson: boolean): void {
-  if (path.length > jsonDepthMax) {
-    throw new InvalidArgumentError(
-      `${path[0]} is circular or has more than ${jsonDepthMax} levels`,
-    );
-  }
-  const isArray = Array.isArray(value);
-  if (!isArray) {
-    const members = Object.values(value);
-    if (members.length === 0) warnOfHiddenState(value, path);
-    if (members.every(isJsonScalar)) return;
-  }
-  for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
-    path.push(name);
-    if (isArray || member !== undefined) checkJson(member, path, trustsToJson);
-    path.pop();
-  }
-}
-
-/** An instance that has getters or methods, but no enumerable field, probably has private ones. */
-function warnOfHiddenState(value: object, path: readonly (string | number)[]): void {
-  if (!inheritsMembers(value)) return;
-  const name = value.constructor?.name || 'a class';
-  warnOnce(
-    `empty instance of ${name}`,
-    `${path.join('.')} is an instance of ${name} without enumerable fields, so it is stored as {}; add a toJSON method, or pass plain data`,
-  );
-}
-
-function inheritsMembers(value: object): boolean {
-  if (isPlainObject(value)) return false;
-  const prototype: object = Object.getPrototypeOf(value);
-  return (
-    Reflect.ownKeys(prototype).some(key => key !== 'constructor') || inheritsMembers(prototype)
-  );
-}

@@ -1,10 +1,10 @@
-import type { StreamFilter } from '../../../common/journal-filter.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import { callFields } from '../arguments/call-options.ts';
 import {
   all,
   boolean,
   callback,
+  exactOptional,
   integer,
   milliseconds,
   object,
@@ -12,8 +12,8 @@ import {
 } from '../arguments/checks.ts';
 import {
   hasOneStreamFilter,
+  type StreamSelection,
   streamFilterFields,
-  warnOfUndefinedFilter,
 } from '../journal/journal-checks.ts';
 import type { JsonObject, LogEntry } from '../journal/journal-entries.ts';
 import { checkTtl } from '../leases/lease-keeper.ts';
@@ -55,9 +55,9 @@ export type ConsumerHandler<Data = JsonObject> = (
   context: ConsumerContext,
 ) => unknown;
 
-export type ConsumeOptions = StreamFilter & {
+export type ConsumeOptions = StreamSelection & {
   /** Where a new consumer starts. Defaults to the oldest retained entry. */
-  readonly from?: number | undefined;
+  readonly from?: number;
   /**
    * Returns the position from the application's own database, or undefined if it has none. The
    * consumer continues there whenever it becomes active or retries, and asks every 5 s while idle.
@@ -75,7 +75,7 @@ export type ConsumeOptions = StreamFilter & {
    * Milliseconds after which a call of the handler counts as failed and can no longer commit. A
    * standby then takes over, or else this process retries. Defaults to no limit.
    */
-  readonly handlerTimeoutMs?: number | undefined;
+  readonly handlerTimeoutMs?: number;
   /** Receives each error after which the consumer continues. Defaults to a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
   /** Stops the consumer. The call rejects with the signal's reason once the handler has returned. */
@@ -95,19 +95,18 @@ export const checkConsumeOptions = all(
   object<ConsumeOptions>(
     {
       ...streamFilterFields,
-      from: optional(integer(1)),
+      from: exactOptional(integer(1)),
       loadPosition: optional(callback),
       untilCaughtUp: optional(boolean),
       limit: optional(integer(1, pageMaxItems)),
       ttlMs: checkTtl,
-      handlerTimeoutMs: optional(milliseconds(1, timerMaxMs)),
+      handlerTimeoutMs: exactOptional(milliseconds(1, timerMaxMs)),
       onError: optional(callback),
       ...callFields,
     },
     { batchSize: 'use "limit"' },
   ),
   hasOneStreamFilter,
-  warnOfUndefinedFilter,
 );
 
 /** A callback has exceeded `handlerTimeoutMs`. */

@@ -1,11 +1,5 @@
-import type { StreamCall } from '../../session/subscription.ts';
 import type { ClientSession } from '../transport/transport.ts';
-import {
-  type EntrySelection,
-  type LogEntry,
-  readPage,
-  type TailPosition,
-} from './journal-entries.ts';
+import { type LogEntry, type PageRequest, readPage, type TailPosition } from './journal-entries.ts';
 
 /** A tail reads pages while it is this far behind. A page costs much less than its events. */
 const pageEntries = 2000;
@@ -21,7 +15,7 @@ export const hasBacklog = ({ from }: TailPosition, last: number): boolean =>
  */
 export async function* readBacklog<Data>(
   session: ClientSession,
-  selection: EntrySelection & Pick<StreamCall, 'signal'>,
+  selection: PageRequest,
   position: TailPosition,
   last: number,
 ): AsyncGenerator<readonly LogEntry<Data>[], void> {

@@ -2,7 +2,9 @@ import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { ClientSession } from '../transport/transport.ts';
 import { type LogEntry, type LogPage, type LogReadOptions, readPage } from './journal-entries.ts';
 
-export type LogScanOptions = Omit<LogReadOptions, 'limit' | 'order'> & {
+export type LogScanOptions = Omit<LogReadOptions, 'from' | 'limit' | 'order'> & {
+  /** The sequence number to start at. Defaults to the oldest retained entry. */
+  readonly from?: number;
   /** The number of entries per request, up to 10,000. Defaults to 1,000. */
   readonly pageSize?: number | undefined;
   /** Yields what remains of a stream that has lost its first entries. Defaults to false. */

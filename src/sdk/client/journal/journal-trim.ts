@@ -1,19 +1,17 @@
-import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
-import type { StreamFilter } from '../../../common/journal-filter.ts';
 import type { WriteOptions } from '../../session/call-options.ts';
 import { writeFields } from '../arguments/call-options.ts';
-import { all, boolean, integer, object, optional } from '../arguments/checks.ts';
+import { all, boolean, exactOptional, integer, object } from '../arguments/checks.ts';
 import type { ClientSession } from '../transport/transport.ts';
-import { hasOneStreamFilter, streamFilterFields } from './journal-checks.ts';
+import { hasOneStreamFilter, type StreamSelection, streamFilterFields } from './journal-checks.ts';
 
 export type TrimOptions = WriteOptions &
-  StreamFilter & {
+  StreamSelection & {
     /** Trims only the entries before this sequence number. */
-    readonly before?: number | undefined;
+    readonly before?: number;
     /** Instead of `before`: trims only the entries of at least this age. */
-    readonly olderThanMs?: number | undefined;
+    readonly olderThanMs?: number;
     /** Reports what would be trimmed, and changes nothing. */
-    readonly dryRun?: boolean | undefined;
+    readonly dryRun?: boolean;
   };
 
 export type TrimResult = {
@@ -25,13 +23,14 @@ export type TrimResult = {
   readonly consumers: readonly string[];
 };
 
-const selectionFields = {
-  ...streamFilterFields,
-  before: optional(integer(1)),
-  olderThanMs: optional(integer(1)),
-};
 const checkTrim = all(
-  object<TrimOptions>({ ...selectionFields, dryRun: optional(boolean), ...writeFields }),
+  object<TrimOptions>({
+    ...streamFilterFields,
+    before: exactOptional(integer(1)),
+    olderThanMs: exactOptional(integer(1)),
+    dryRun: exactOptional(boolean),
+    ...writeFields,
+  }),
   hasOneStreamFilter,
 );
 
@@ -40,12 +39,6 @@ export async function trimEntries(
   options: TrimOptions,
 ): Promise<TrimResult> {
   checkTrim(options, 'log.trim: options');
-  for (const [name, value] of Object.entries(options)) {
-    if (name in selectionFields && value === undefined)
-      throw new InvalidArgumentError(
-        `log.trim: options.${name} is undefined, which would trim more entries; give it a value, or leave it out`,
-      );
-  }
   const { stream, prefix, before, olderThanMs, dryRun } = options;
   const {
     trimmed,

@@ -13,6 +13,7 @@ import {
   all,
   boolean,
   callback,
+  exactOptional,
   integer,
   object,
   oneOf,
@@ -45,8 +46,6 @@ import {
   checkTime,
   hasOneStreamFilter,
   streamFilterFields,
-  warnOfUndefinedFilter,
-  warnOfUndefinedStream,
 } from './journal-checks.ts';
 import {
   decodeEntry,
@@ -66,7 +65,7 @@ import { type TrimOptions, type TrimResult, trimEntries } from './journal-trim.t
 export type TailOptions = StreamOptions &
   EntrySelection & {
     /** The sequence number to start at. Without it and `since`, the tail has only new entries. */
-    readonly from?: number | undefined;
+    readonly from?: number;
   };
 
 type Tail<Data> = Subscription<LogEntry<Data>> & {
@@ -75,7 +74,7 @@ type Tail<Data> = Subscription<LogEntry<Data>> & {
 };
 
 type StreamListOptions = CallOptions & {
-  readonly prefix?: string | undefined;
+  readonly prefix?: string;
   /** The first name: the `next` of the previous page. */
   readonly start?: string | undefined;
   /** The maximum number of streams, up to 1,000. Defaults to 100. */
@@ -89,7 +88,7 @@ type StreamPage = {
 };
 
 const selectionFields = {
-  from: optional(integer(1)),
+  from: exactOptional(integer(1)),
   ...streamFilterFields,
   since: checkTime,
   history: checkHistory,
@@ -97,24 +96,25 @@ const selectionFields = {
 };
 const pageFields = {
   ...selectionFields,
-  after: optional(integer(0)),
+  after: exactOptional(integer(0)),
   until: checkTime,
   consistency: optional(oneOf(['lease', 'quorum'])),
 };
 const pageSize = optional(integer(1, pageMaxItems));
-const checkFilter = all(hasOneStreamFilter, warnOfUndefinedFilter);
-const checkAppend = all(
-  object<AppendTarget & FencedWriteOptions>({ ...appendTargetFields, ...fencedWriteFields }),
-  warnOfUndefinedStream,
-);
+const checkAppend = object<AppendTarget & FencedWriteOptions>({
+  ...appendTargetFields,
+  ...fencedWriteFields,
+});
 const checkRead = all(
   object<LogReadOptions>({
     ...pageFields,
+    // It is also the cursor: the `next` of the previous page.
+    from: optional(integer(1)),
     limit: pageSize,
     order: optional(oneOf(['ascend', 'descend'])),
   }),
   checkContinuation,
-  checkFilter,
+  hasOneStreamFilter,
 );
 const checkScan = all(
   object<LogScanOptions>(
@@ -122,23 +122,20 @@ const checkScan = all(
     { limit: 'use "pageSize", or leave the loop', order: 'use "read" for the newest entries' },
   ),
   checkContinuation,
-  checkFilter,
+  hasOneStreamFilter,
 );
 const checkTail = all(
   object<TailOptions>(selectionFields, {
     after: 'use "from", with the sequence number of the first entry',
   }),
-  checkFilter,
+  hasOneStreamFilter,
 );
-const checkStreamList = all(
-  object<StreamListOptions>({
-    prefix: checkStreamPrefix,
-    start: optional(text),
-    limit: optional(integer(1, 1000)),
-    ...callFields,
-  }),
-  warnOfUndefinedFilter,
-);
+const checkStreamList = object<StreamListOptions>({
+  prefix: checkStreamPrefix,
+  start: optional(text),
+  limit: optional(integer(1, 1000)),
+  ...callFields,
+});
 
 /** The journal: an append-only sequence of JSON objects. `Data` is not checked at run time. */
 export class Journal {

@@ -1,10 +1,17 @@
 import { type CallOptions, callFields } from '../arguments/call-options.ts';
-import { type FieldChecks, integer, milliseconds, oneOf, optional } from '../arguments/checks.ts';
+import {
+  exactOptional,
+  type FieldChecks,
+  integer,
+  milliseconds,
+  oneOf,
+  optional,
+} from '../arguments/checks.ts';
 import type { ClientSession, KeyPageBody, QueryParameters } from '../transport/transport.ts';
 
 export type KeyReadOptions = CallOptions & {
   /** Reads the keys as of this revision. Defaults to the latest. */
-  readonly revision?: number | undefined;
+  readonly revision?: number;
   /**
    * `lease` (default) and `quorum` are linearizable. `bounded` allows `maxStalenessMs` of lag, and
    * `local` any lag; both work without a leader.
@@ -16,7 +23,7 @@ export type KeyReadOptions = CallOptions & {
 
 export const keyReadFields: FieldChecks<KeyReadOptions> = {
   ...callFields,
-  revision: optional(integer(1)),
+  revision: exactOptional(integer(1)),
   consistency: optional(oneOf(['lease', 'quorum', 'bounded', 'local'])),
   maxStalenessMs: optional(milliseconds(1)),
 };
@@ -39,7 +46,7 @@ export async function* followPages(
   options: KeyReadOptions,
 ): AsyncGenerator<KeyPageBody, void> {
   // The cursor contains the revision.
-  const laterOptions = { ...options, revision: undefined };
+  const { revision: _, ...laterOptions } = options;
   let page = first;
   yield page;
   while (page.cursor !== null) {

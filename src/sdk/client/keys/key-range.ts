@@ -2,9 +2,9 @@ import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts
 import {
   all,
   type Check,
+  exactOptional,
   exclusive,
   type FieldChecks,
-  optional,
   text,
 } from '../arguments/checks.ts';
 
@@ -21,9 +21,9 @@ export type KeyRange =
     };
 
 export const rangeFields: FieldChecks<KeyRange> = {
-  prefix: optional(text),
-  start: optional(text),
-  end: optional(text),
+  prefix: exactOptional(text),
+  start: exactOptional(text),
+  end: exactOptional(text),
 };
 
 const checkBothBounds: Check = (value, path) => {

@@ -193,7 +193,6 @@ export class KeyValueStore<Type = Value> {
     // Every other write takes its options last, and a fence there must not be ignored.
     checkFencedWriteOptions(writeOptions, 'kv.deleteRange: writeOptions');
     const options = { ...writeOptions, ...range };
-    options.fence ??= writeOptions.fence;
     const { encode, decode } = operations.deleteRange;
     return await sendOperation(this.#session, encode(options), options, decode);
   }

@@ -9,6 +9,7 @@ import { callFields } from '../arguments/call-options.ts';
 import {
   all,
   boolean,
+  exactOptional,
   exclusive,
   integer,
   nonEmptyText,
@@ -23,7 +24,7 @@ import { decodeItem, decodeKey, type KeyItem, type Value, type ValueFormat } fro
 export type KeyWatchOptions = ({ readonly key: string } | KeyRange) &
   StreamOptions & {
     /** Starts with the changes after this revision. Defaults to the current revision. */
-    readonly after?: number | undefined;
+    readonly after?: number;
     /** Starts with a `put` for each existing key, in key order. Defaults to false. */
     readonly includeExisting?: boolean | undefined;
     /** Adds the key's previous state to each change. Defaults to false. */
@@ -47,9 +48,9 @@ export type KeyChange<Type = Value> = {
 const checkOptions = all(
   object<KeyWatchOptions>(
     {
-      key: optional(nonEmptyText),
+      key: exactOptional(nonEmptyText),
       ...rangeFields,
-      after: optional(integer(0)),
+      after: exactOptional(integer(0)),
       includeExisting: optional(boolean),
       includePrevious: optional(boolean),
       ...callFields,

@@ -1,4 +1,5 @@
-import { type Check, expect, json, text } from '../arguments/checks.ts';
+import { type Check, expect, text } from '../arguments/checks.ts';
+import { json } from '../arguments/json-checks.ts';
 import { ValueFormatError } from '../errors.ts';
 import type { ItemBody } from '../transport/transport.ts';
 

@@ -4,7 +4,7 @@ import { system } from '../../../common/platform/system.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import type { StreamCall } from '../../session/subscription.ts';
 import { callFields } from '../arguments/call-options.ts';
-import { type Check, type FieldChecks, milliseconds } from '../arguments/checks.ts';
+import { exactOptional, type FieldChecks, milliseconds } from '../arguments/checks.ts';
 import type { ClientSession } from '../transport/transport.ts';
 import { checkTtl, defaultTtlMs, type LeaseKeeper, requestLease } from './lease-keeper.ts';
 import { createHolderId, followHolders } from './lock-holders.ts';
@@ -20,7 +20,7 @@ export type AcquireOptions = {
    * Milliseconds to wait for other holders before rejecting with `lockHeld`; 0 tries once. Defaults
    * to this call's `timeoutMs` if it has one, and otherwise to no limit.
    */
-  readonly waitMs?: number | undefined;
+  readonly waitMs?: number;
   /** Cancels the wait. */
   readonly signal?: AbortSignal | undefined;
   /** Time limit of each request in milliseconds. Defaults to the client's. */
@@ -28,9 +28,9 @@ export type AcquireOptions = {
 };
 
 const checkLimitedWait = milliseconds(0, timerMaxMs);
-const waitMs: Check = (value, path) => {
-  if (value !== undefined && value !== Number.POSITIVE_INFINITY) checkLimitedWait(value, path);
-};
+const waitMs = exactOptional((value, path) => {
+  if (value !== Number.POSITIVE_INFINITY) checkLimitedWait(value, path);
+});
 export const acquireFields: FieldChecks<AcquireOptions> = {
   ttlMs: checkTtl,
   waitMs,

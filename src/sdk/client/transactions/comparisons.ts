@@ -1,8 +1,8 @@
-import { warnOnce } from '../../../common/errors/warn-once.ts';
 import {
   all,
   boolean,
   type Check,
+  exactOptional,
   exclusive,
   type FieldChecks,
   integer,
@@ -11,6 +11,7 @@ import {
   object,
   oneOf,
   optional,
+  reject,
 } from '../arguments/checks.ts';
 import { hasKeyOrRange, type KeyRange, rangeFields, selectRange } from '../keys/key-range.ts';
 import { automaticFormat, type Value, type ValueFormat } from '../keys/values.ts';
@@ -38,23 +39,35 @@ export type TxnComparison =
 type LockComparison = { readonly lock: string; readonly token: number };
 
 export const keyTestFields = (format: Pick<ValueFormat<never>, 'check'>): FieldChecks<KeyTest> => ({
-  exists: optional(boolean),
-  value: optional(format.check),
-  revision: optional(integer(0)),
-  createRevision: optional(integer(0)),
-  version: optional(integer(0)),
+  exists: exactOptional(boolean),
+  value: exactOptional(format.check),
+  revision: exactOptional(integer(0)),
+  createRevision: exactOptional(integer(0)),
+  version: exactOptional(integer(0)),
 });
 export const hasOneTest = exclusive(Object.keys(keyTestFields(automaticFormat)));
 
+/** The order of JSON texts means nothing, and an object here is usually an item instead of its value. */
+const hasOrderedValue: Check = (comparison, path) => {
+  const { is, value } = comparison as Readonly<Record<string, unknown>>;
+  if ((is === '<' || is === '>') && typeof value === 'object' && !(value instanceof Uint8Array))
+    reject(
+      `${path}.value`,
+      value,
+      `a number, a string or bytes for "${is}"; for a counter, pass Number(item.value)`,
+    );
+};
+
 const checkKeyComparison = all(
   object<Exclude<TxnComparison, LockComparison>>({
-    key: optional(nonEmptyText),
+    key: exactOptional(nonEmptyText),
     ...rangeFields,
     ...keyTestFields(automaticFormat),
     is: optional(oneOf(['=', '!=', '<', '>'])),
   }),
   hasKeyOrRange,
   hasOneTest,
+  hasOrderedValue,
 );
 const checkLockComparison = object<LockComparison>({ lock: nonEmptyText, token: integer(0) });
 
@@ -76,10 +89,5 @@ export function encodeComparison(comparison: TxnComparison): object {
   const keys = key === undefined ? selectRange(comparison as KeyRange) : { key };
   const { is } = comparison;
   if (typeof value === 'number' && (is === '<' || is === '>')) return { ...keys, value, is };
-  if ((is === '<' || is === '>') && typeof value === 'object' && !ArrayBuffer.isView(value))
-    warnOnce(
-      'object comparison',
-      `"${is}" compares an object or null by its JSON text; for a counter, pass Number(entry.value)`,
-    );
   return { ...keys, ...encodeKeyTest(comparison, automaticFormat), is };
 }

@@ -1,16 +1,14 @@
-import type { JobInput } from '../../../api/jobs/new-jobs.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
 import {
   all,
   arrayOf,
   type Check,
-  condition,
+  exactOptional,
   exclusive,
   expect,
   type FieldChecks,
   integer,
   isRecord,
-  json,
   milliseconds,
   nonEmptyText,
   object,
@@ -18,12 +16,8 @@ import {
   optional,
   reject,
 } from '../arguments/checks.ts';
-import {
-  appendTargetFields,
-  checkConsumerName,
-  checkHistory,
-  warnOfUndefinedStream,
-} from '../journal/journal-checks.ts';
+import { json } from '../arguments/json-checks.ts';
+import { appendTargetFields, checkConsumerName, checkHistory } from '../journal/journal-checks.ts';
 import {
   hasDeletableRange,
   hasRange,
@@ -40,14 +34,15 @@ import {
   type ValueFormat,
 } from '../keys/values.ts';
 import type { ItemBody } from '../transport/transport.ts';
+import { checkExactJobFields, type ExactJobInput } from './job-fields.ts';
 
 /* The operations of a transaction. Each has an entry in `OperationTypes` and one in `operations`. */
 
 export type StoreOptions = {
   /** Deletes the key after this many milliseconds. By default, it does not expire. */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: number;
   /** Deletes the key when this lease ends. Pass the lease or its ID. */
-  readonly lease?: number | { readonly id: number } | undefined;
+  readonly lease?: number | { readonly id: number };
   /** Stored with the value. Defaults to the type for text, JSON or bytes. */
   readonly contentType?: string | undefined;
 };
@@ -64,12 +59,12 @@ export type AppendResult = { readonly first: number; readonly last: number };
 
 export type AppendTarget = {
   /** The stream to which the entries belong. It needs no creation. Defaults to none. */
-  readonly stream?: string | undefined;
+  readonly stream?: string;
   /**
    * Appends only if the stream's last entry has this sequence number, or with 0, if it has none.
    * Otherwise the call rejects with `streamConflict`, whose `last` is the actual number.
    */
-  readonly after?: number | undefined;
+  readonly after?: number;
   /** The `history` of the page that gave `after`, so that a restore cannot make it match again. */
   readonly history?: string | undefined;
   /**
@@ -83,7 +78,7 @@ type OperationTypes = {
   put: { input: { key: string; value: Value } & StoreOptions; result: PutResult };
   get: { input: { key: string }; result: KeyItem | undefined };
   /** Returns at most `limit` keys, by default all. A transaction's results must fit in 64 KiB. */
-  list: { input: KeyRange & { limit?: number | undefined }; result: KeyItem[] };
+  list: { input: KeyRange & { limit?: number }; result: KeyItem[] };
   /** Returns whether the key existed. */
   delete: { input: { key: string }; result: boolean };
   /** Returns the number of deleted keys. */
@@ -93,12 +88,12 @@ type OperationTypes = {
   append: { input: { entries: readonly object[] } & AppendTarget; result: AppendResult };
   /** Sets the next entry of a consumer; 0 is the oldest. With `from`, only if that is its position. */
   moveConsumer: {
-    input: { name: string; next: number; from?: number | undefined; history?: string | undefined };
+    input: { name: string; next: number; from?: number; history?: string | undefined };
     result: undefined;
   };
   removeConsumer: { input: { name: string }; result: undefined };
   addJobs: {
-    input: { jobs: readonly JobInput[] };
+    input: { jobs: readonly ExactJobInput[] };
     result: { readonly id: string; readonly state: JobState; readonly duplicate?: true }[];
   };
   completeJob: { input: { id: string; token: number; result?: unknown }; result: undefined };
@@ -114,7 +109,7 @@ type OperationTypes = {
   promoteJob: { input: { id: string }; result: undefined };
   /** Runs a command of a custom state machine. `client.machine` builds these with their types. */
   call: {
-    input: { machine: string; command: string; input?: unknown; minVersion?: number | undefined };
+    input: { machine: string; command: string; input?: unknown; minVersion?: number };
     result: unknown;
   };
 };
@@ -155,8 +150,8 @@ type OperationRule<Name extends OperationName> = {
 
 const isLeaseId = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 1;
 export const storeFields: FieldChecks<StoreOptions> = {
-  ttlMs: optional(milliseconds(1)),
-  lease: optional(
+  ttlMs: exactOptional(milliseconds(1)),
+  lease: exactOptional(
     expect('a lease or its ID', value => isLeaseId(isRecord(value) ? value['id'] : value)),
   ),
   contentType: optional(nonEmptyText),
@@ -198,9 +193,9 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     decode: ({ keys: [item] }: RangeBody) => item && decodeItem(item, automaticFormat),
   },
   list: {
-    fields: { ...rangeFields, limit: optional(integer(1, pageMaxItems)) },
+    fields: { ...rangeFields, limit: exactOptional(integer(1, pageMaxItems)) },
     check: hasRange,
-    // The results of a transaction cannot hold this many keys, so a longer range aborts it.
+    // A longer range aborts the transaction. Without a limit, a 0.10.0 gateway returns 100 keys.
     encode: input => ({ op: 'range', ...selectRange(input), limit: input.limit ?? pageMaxItems }),
     decode: ({ keys }: RangeBody) => keys.map(item => decodeItem(item, automaticFormat)),
   },
@@ -222,7 +217,6 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
   },
   append: {
     fields: { entries: checkEntries, ...appendTargetFields },
-    check: warnOfUndefinedStream,
     encode: ({ entries, stream, after, history, trace }) => ({
       op: 'put_all',
       entries,
@@ -237,7 +231,7 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     fields: {
       name: checkConsumerName,
       next: integer(0),
-      from: condition(integer(0), "pass the consumer's position"),
+      from: exactOptional(integer(0)),
       history: checkHistory,
     },
     encode: input => ({ ...input, op: 'move_consumer' }),
@@ -249,7 +243,7 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     decode: () => undefined,
   },
   addJobs: {
-    fields: { jobs: checkEntries },
+    fields: { jobs: all(checkEntries, arrayOf(checkExactJobFields)) },
     encode: ({ jobs }) => ({ op: 'add_jobs', jobs }),
     decode: ({ jobs }: { jobs: OperationTypes['addJobs']['result'] }) => jobs,
   },
@@ -294,7 +288,7 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
       machine: nonEmptyText,
       command: nonEmptyText,
       input: optional(json),
-      minVersion: optional(integer(1)),
+      minVersion: exactOptional(integer(1)),
     },
     encode: ({ minVersion, ...call }) => ({ ...call, op: 'call', min_version: minVersion }),
     decode: ({ result }: { result?: unknown }) => result,

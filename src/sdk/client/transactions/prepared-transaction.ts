@@ -5,7 +5,6 @@ export type PreparedOperation = {
   readonly op: TxnOperation['op'];
   /** The operation of `POST /v1/txn`. */
   readonly body: object;
-  readonly isWholeList: boolean;
 };
 
 /** A checked and encoded request. It shares no object with the caller, who may change those. */
@@ -18,5 +17,4 @@ export type PreparedTransaction = {
 export const prepareOperation = (operation: TxnOperation): PreparedOperation => ({
   op: operation.op,
   body: copyJson(encodeOperation(operation)),
-  isWholeList: operation.op === 'list' && operation.limit === undefined,
 });

@@ -3,7 +3,7 @@ import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import type { ErrorDetails } from '../../../api/jobs/job-notes.ts';
 import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
 import { durationMaxMs, errorMaxBytes, resultMaxBytes } from '../../../machines/jobs/job.ts';
-import { convertibleJson } from '../../client/arguments/checks.ts';
+import { convertibleJson } from '../../client/arguments/json-checks.ts';
 import { isError } from '../../is-error.ts';
 import { PostponeError, RetryError, UnrecoverableError } from '../job.ts';
 import { describeErrorDetails } from './error-details.ts';
@@ -37,8 +37,7 @@ export type HandlerOutcome<Result> =
  */
 export function toStoredResult(result: unknown): unknown {
   const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
-  // A lone function, symbol or NaN counts as no result.
-  if (typeof result === 'object') convertibleJson(result, 'result');
+  if (result !== undefined) convertibleJson(result, 'result');
   return json === undefined ? undefined : JSON.parse(decodeUtf8(json));
 }
 

@@ -18,7 +18,7 @@ export class AppendCall {
   /** The entries as a JSON array. */
   readonly json: string;
   readonly count: number;
-  readonly target: AppendTarget;
+  readonly target: { readonly [Name in 'stream' | 'after' | 'history']: AppendTarget[Name] };
   /** The trace context in JSON, or empty. */
   readonly trace: string;
   /** The fence as an operation in JSON, or empty. */
