@@ -1,14 +1,18 @@
 import type { JobInput } from '../../api/jobs/new-jobs.ts';
+import type { ExactJobInput } from '../client/transactions/job-fields.ts';
 
 /** Options of a job. docs/guides/jobs.md describes them. */
-export type JobOptions = Omit<JobInput, 'queue' | 'type' | 'payload' | 'runAt' | 'maxAttempts'> & {
+export type JobOptions = Omit<
+  ExactJobInput,
+  'queue' | 'type' | 'payload' | 'runAt' | 'maxAttempts'
+> & {
   /**
    * Total attempts, from 1 to 1,000. Defaults to the queue's setting, or 3. It does not limit steps:
    * each `step` has its own `maxAttempts`, which defaults to 3.
    */
   readonly maxAttempts?: number | undefined;
   /** Earliest start, as a Date, an ISO 8601 string or Unix milliseconds. Defaults to now. */
-  readonly runAt?: Date | string | number | undefined;
+  readonly runAt?: Date | string | number;
 };
 
 /** The options that do not identify or link a particular job. */

@@ -62,7 +62,7 @@ const exactFields: readonly (readonly [names: string, call: Call])[] = [
   ['from', operation({ op: 'moveConsumer', name: 'c', next: 1 })],
   ['minVersion', operation({ op: 'call', machine: 'm', command: 'c' })],
   [
-    'queue id deduplication group after runAt delayMs ttlMs',
+    'queue id deduplication group after runAt delayMs ttlMs timeoutMs',
     (client, fields) =>
       client.transaction({
         success: [{ op: 'addJobs', jobs: [withFields({ payload: 1 }, fields)] }],

@@ -1,5 +1,12 @@
 import test from 'ava';
-import { JobEnded, Queue, QueueEvents, RetryError, Worker } from '../../../src/sdk/jobs/index.ts';
+import {
+  FlowProducer,
+  JobEnded,
+  Queue,
+  QueueEvents,
+  RetryError,
+  Worker,
+} from '../../../src/sdk/jobs/index.ts';
 import { withMockGateway } from './mock-gateway.ts';
 
 type InvalidCalls = readonly (readonly [() => unknown, RegExp])[];
@@ -71,6 +78,42 @@ testRejected('a missing or misspelled selector', 'invalidArgument', (_, queue) =
   [() => queue.removeSchedule(untyped(undefined)), /id/],
   [() => queue.removeDeduplicationKey('..'), /id/],
 ]);
+
+testRejected(
+  'an undefined field that selects, guards or bounds',
+  'invalidArgument',
+  (url, queue) => {
+    const job = { type: 'a', data: 1 };
+    const template = 'group ttlMs timeoutMs';
+    const own = `id after runAt delayMs ${template}`;
+    const calls: readonly (readonly [names: string, call: (fields: object) => unknown])[] = [
+      ['olderThanMs limit', fields => queue.clean({ state: 'ready', ...fields })],
+      ['olderThanMs', fields => queue.retryAll({ state: 'dead', ...fields })],
+      ['olderThanMs', fields => queue.promoteAll({ state: 'scheduled', ...fields })],
+      ['state type', fields => queue.list(fields)],
+      ['state type', fields => queue.jobs(fields).next()],
+      ['from', fields => queue.retry('a', fields)],
+      ['step', fields => queue.promote('a', fields)],
+      ['waitMs', fields => queue.finished('a', fields)],
+      [`deduplication ${own}`, fields => queue.add('a', 1, fields)],
+      [
+        'throttleMs debounceMs',
+        fields => queue.add('a', 1, { deduplication: { id: 'a', ...fields } }),
+      ],
+      [`deduplication ${own}`, fields => queue.addBulk([{ ...job, ...fields }])],
+      [`children ${own}`, fields => new FlowProducer(url).add({ queue: 'q', ...job, ...fields })],
+      [template, fields => queue.schedule('a', { everyMs: 1000, ...job, ...fields })],
+      [`delayMs ${template}`, fields => new Queue(url, 'q', { defaultJobOptions: fields })],
+    ];
+    return calls.flatMap(([names, call]) =>
+      names
+        .split(' ')
+        .map(
+          name => [() => call({ [name]: undefined }), new RegExp(`${name} is undefined`)] as const,
+        ),
+    );
+  },
+);
 
 testRejected('invalid job options and queue settings', 'wrongShape', (url, queue) => [
   [() => new Worker(url, untyped(undefined), handler), /"queues"/],

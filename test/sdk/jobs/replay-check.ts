@@ -69,7 +69,7 @@ class HandlerRun {
       case 'receive':
       case 'timedReceive':
         this.messageNames.push(name);
-        return receive(name, { timeoutMs: kind === 'receive' ? undefined : remainingMs });
+        return receive(name, kind === 'receive' ? {} : { timeoutMs: remainingMs });
       case 'log':
         this.lines.push(name);
         return log(name).then(() => name);

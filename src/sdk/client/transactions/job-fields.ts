@@ -13,6 +13,7 @@ export const isExactJobField = {
   runAt: true,
   delayMs: true,
   ttlMs: true,
+  timeoutMs: true,
   type: false,
   payload: false,
   ifDead: false,
@@ -21,7 +22,6 @@ export const isExactJobField = {
   maxAttempts: false,
   backoff: false,
   leaseMs: false,
-  timeoutMs: false,
 } as const satisfies Record<keyof JobInput, boolean>;
 
 type ExactJobField = {

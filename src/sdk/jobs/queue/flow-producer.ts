@@ -93,11 +93,9 @@ export class FlowProducer {
       const children = subflows.map((child, index) =>
         place(child, `${path}.children.${index}`, depth + 1),
       );
-      const after =
-        children.length === 0
-          ? job.after
-          : [...children.map(child => child.id), ...(job.after ?? [])];
-      return { id, children, index: jobs.push(toJobInput(queue, { ...job, id, after })) - 1 };
+      if (children.length > 0)
+        job.after = [...children.map(child => child.id), ...(job.after ?? [])];
+      return { id, children, index: jobs.push(toJobInput(queue, { ...job, id })) - 1 };
     };
     const roots = flows.map((flow, index) => place(flow, getPath(index), 1));
     const added = await this.#backend.add(addTrace(jobs));

@@ -77,13 +77,13 @@ export type QueueOptions = AccessOptions & {
   readonly defaultJobOptions?: Omit<JobOptions, OwnJobOption>;
 };
 
-type RetryOptions = { readonly from?: string | undefined };
-type PromoteOptions = { readonly step?: string | undefined };
+type RetryOptions = { readonly from?: string };
+type PromoteOptions = { readonly step?: string };
 
 export type JobFilter<Type extends string = string> = {
   /** Lists this state, in queue order. By default, lists all states in the order of addition. */
-  readonly state?: JobState | undefined;
-  readonly type?: Type | undefined;
+  readonly state?: JobState;
+  readonly type?: Type;
 };
 export type ListOptions<Type extends string = string> = JobFilter<Type> & {
   /** Maximum number of jobs, from 1 to 1000. Defaults to 100. */
@@ -95,11 +95,11 @@ export type ListOptions<Type extends string = string> = JobFilter<Type> & {
 type Selection<State extends JobState> = {
   readonly state: State;
   /** Selects only jobs that have been in the state for this many milliseconds. Defaults to 0. */
-  readonly olderThanMs?: number | undefined;
+  readonly olderThanMs?: number;
 };
 export type CleanOptions = Selection<Exclude<JobState, 'claimed'>> & {
   /** Maximum number of jobs to remove. Defaults to all. */
-  readonly limit?: number | undefined;
+  readonly limit?: number;
 };
 
 const defaultPageSize = 100;
@@ -168,7 +168,7 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
    */
   async finished(
     id: string,
-    options: { waitMs?: number | undefined } = {},
+    options: { waitMs?: number } = {},
   ): Promise<TypedJobBody<Data, Result>> {
     assertJobId('Queue.finished', id);
     assertArgument('Queue.finished', 'options', finishedOptionsSchema, options);

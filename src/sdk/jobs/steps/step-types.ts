@@ -80,7 +80,7 @@ export type StepOptions = Pick<JobOptions, 'backoff'> & {
    * Time limit of each attempt in milliseconds. The attempt then fails with an error named
    * `TimeoutError`, and its signal aborts. Defaults to no limit.
    */
-  readonly timeoutMs?: number | undefined;
+  readonly timeoutMs?: number;
 };
 
 /** The durable functions in a handler's second argument. */
@@ -105,6 +105,6 @@ export type DurableFunctions = {
    */
   readonly receive: <Data = Untyped>(
     name: string,
-    options?: { readonly timeoutMs?: number | undefined },
+    options?: { readonly timeoutMs?: number },
   ) => Promise<Data | undefined>;
 };
