@@ -9,6 +9,7 @@ import { loadGrpc } from '../load-grpc.ts';
 import { Session } from '../session/session.ts';
 import { Backend } from './backend.ts';
 import { Channel } from './channel.ts';
+import { rejectDatabase } from './database.ts';
 import { HttpBullTransport } from './transport.ts';
 
 /** The time limit of a call, including its retries. It spans several elections. */
@@ -16,7 +17,8 @@ const timeoutMs = 30_000;
 
 /**
  * Creates a BullMQ 6 backend that stores queues in a Gossip-Raft cluster. It takes a client from
- * `createClient()` or `connect()`, or a gateway URL. BullMQ's `connection` option is then not used.
+ * `createClient()` or `connect()`, or a gateway URL. BullMQ's `connection` option is then not used,
+ * and is refused if it selects a database other than 0.
  *
  * ```js
  * setDefaultBackendFactory(createBackendFactory('http://127.0.0.1:8000'));
@@ -30,6 +32,7 @@ export function createBackendFactory(cluster: Client | ClusterClient | string): 
       : [new HttpBullTransport(connection.urls, connection.access), connection.onRetry];
   const channel = new Channel(new Session(transport, { timeoutMs, onRetry }));
   return (name, options, { blocking, withBlockingConnection } = {}) => {
+    rejectDatabase(options.connection);
     const role = withBlockingConnection ? 'worker' : blocking ? 'listener' : 'other';
     return new Backend(channel, name, options, role);
   };
