@@ -110,6 +110,22 @@ export const stepMutants: readonly Mutant[] = [
     'jobs SDK: a result overtakes a message that arrived during its step',
     inFile('sdk/jobs/steps/step-runner.ts', '    this.scheduler.pollWaits();\n', ''),
   ),
+  sdkMutant(
+    'jobs SDK: a receive that lost a race swallows a message',
+    inFile('sdk/jobs/steps/receive-tracker.ts', 'overlooked.size > 0', 'overlooked.size < 0'),
+  ),
+  sdkMutant(
+    'jobs SDK: a step repeats although its job has one attempt',
+    inFile('sdk/jobs/steps/handler-steps.ts', 'this.#link.job.max_attempts', '3'),
+  ),
+  sdkMutant(
+    'jobs SDK: work is done although its last transaction had no effect',
+    inFile(
+      'sdk/jobs/worker/transactional-completion.ts',
+      'this.#lastCalls.set(getStep?.(), call);',
+      'getStep?.();',
+    ),
+  ),
   withFocus('bullmq')(
     'steps start although their results may not fit',
     inFile('machines/jobs/quota-rules.ts', 'return 2 * usedBytes <=', 'return usedBytes <='),

@@ -7,8 +7,8 @@ export type JobOptions = Omit<
   'queue' | 'type' | 'payload' | 'runAt' | 'maxAttempts'
 > & {
   /**
-   * Total attempts, from 1 to 1,000. Defaults to the queue's setting, or 3. It does not limit steps:
-   * each `step` has its own `maxAttempts`, which defaults to 3.
+   * Total attempts, from 1 to 1,000. Defaults to the queue's setting, or 3. It is also the default
+   * for each `step`.
    */
   readonly maxAttempts?: number | undefined;
   /** Earliest start, as a Date, an ISO 8601 string or Unix milliseconds. Defaults to now. */

@@ -89,8 +89,5 @@ export async function checkSteps({ step }: ProcessorContext, mail: Mail): Promis
   expectType<{ succeeded: true }>()(
     await step('own', (): { succeeded: true } => ({ succeeded: true })),
   );
-  const booked = await step('book', ({ commit }) => commit(7, { compare: [] }));
-  // @ts-expect-error After a commit that succeeded, the value is its result.
-  expectType<boolean>()(booked.succeeded);
-  if (typeof booked !== 'number') expectType<false>()(booked.succeeded);
+  expectType<number>()(await step('book', ({ commit }) => commit(7, { compare: [] })));
 }

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Processor } from '../../../src/sdk/jobs/index.ts';
+import {
+  type Processor,
+  type ProcessorContext,
+  RetryError,
+  type StepOptions,
+} from '../../../src/sdk/jobs/index.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { StepWorld } from './step-world.ts';
 
@@ -28,7 +33,94 @@ const inWorld = (title: string, run: (world: StepWorld) => Promise<void>): Case 
   run: () => run(new StepWorld()),
 });
 
+/** A step during which a message arrives. */
+const remind = (world: StepWorld, { step }: ProcessorContext) =>
+  step('remind', () => world.send('approval', 'first'));
+
 export const replayCases: readonly Case[] = [
+  inWorld(
+    'a receive throws in every run if the loser of a race has taken a message',
+    async world => {
+      const errors: string[] = [];
+      const handler: Handler = async (_, context) => {
+        const { receive, sleep } = context;
+        await Promise.race([receive('approval'), sleep('patience', 0)]);
+        await remind(world, context);
+        assert.throws(
+          () => receive('approval'),
+          error => errors.push(String(error)) > 0,
+        );
+        await receive('end');
+      };
+      await finish(world, handler, () => world.send('end'));
+      assert.match(errors.join(), /took a message "approval".*took a message "approval"/);
+    },
+  ),
+  inWorld(
+    'the loser of a race keeps its message for a handler that awaits it again',
+    async world => {
+      const handler: Handler = async (_, context) => {
+        const { receive, sleep } = context;
+        const approval = receive('approval');
+        await Promise.race([approval, sleep('patience', 0)]);
+        await remind(world, context);
+        return [await approval, await receive('approval')];
+      };
+      assert.deepEqual(await finish(world, handler, () => world.send('approval', 'second')), [
+        'first',
+        'second',
+      ]);
+    },
+  ),
+  inWorld('a receive beside other steps can be repeated if it has lost no race', async world => {
+    const handler: Handler = async (_, context) => {
+      const { receive, sleep, step } = context;
+      const [one] = await Promise.all([
+        receive('approval'),
+        step('send', () => world.send('approval', 1)),
+      ]);
+      const listen = async () => [await receive('approval'), await receive('approval')];
+      const work = () => sleep('patience', 0).then(() => remind(world, context));
+      return [one, ...(await Promise.all([listen(), work()]))[0]];
+    };
+    assert.deepEqual(await finish(world, handler, () => world.send('approval', 3)), [
+      1,
+      'first',
+      3,
+    ]);
+  }),
+  ...[1, 4].map(maxAttempts =>
+    inWorld(
+      `a step has the ${maxAttempts} attempts of its job, unless it sets its own`,
+      async world => {
+        world.overrides = { max_attempts: maxAttempts };
+        const backoff = { ms: 0 };
+        const handler: Handler = (_, { step }) => {
+          const count = (name: string, options?: StepOptions) =>
+            step(
+              name,
+              ({ attempt }) => Promise.reject(new RetryError(`${attempt}`, { delayMs: 0 })),
+              options,
+            ).catch(({ message }) => Number(message));
+          return Promise.all([count('a'), count('b', { backoff }), count('c', { maxAttempts: 2 })]);
+        };
+        assert.deepEqual(await finish(world, handler), [maxAttempts, maxAttempts, 2]);
+      },
+    ),
+  ),
+  inWorld(
+    'an attempt or a step whose last transaction was refused does not count as done',
+    async world => {
+      const invalid = { success: 1 } as never;
+      await world.run(async (_, { step, complete }) => {
+        const options = { maxAttempts: 1 };
+        await assert.rejects(step('a', ({ commit }) => commit(1, invalid).catch(() => 1), options));
+        await assert.rejects(step('b', () => complete(1, invalid).catch(() => 1), options));
+        await complete(1, invalid).catch(() => 1);
+      });
+      assert.match(JSON.stringify(world.end), /"action":"fail","error":"complete: /);
+    },
+  ),
   ...(['log', 'other work'] as const).map(pause =>
     inWorld(
       `a lane that awaits ${pause} between its steps wins its race in every run`,

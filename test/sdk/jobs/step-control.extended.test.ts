@@ -157,7 +157,9 @@ testBackends("a handler's functions refuse a promise and surplus options", async
       await t.throwsAsync(context.complete(1, promise), { message: /is a promise/ });
       await context.step('a', async ({ commit }) => {
         await t.throwsAsync(commit(1, promise), { message: /is a promise/ });
+        await commit(1);
       });
+      await context.complete(1);
     })
     .removeAllListeners('error')
     .on('error', () => undefined);

@@ -8,7 +8,7 @@ import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { getState } from '../../../src/machines/contract/draft.ts';
 import { isTerminal } from '../../../src/machines/jobs/job.ts';
 import { jobsSlot } from '../../../src/machines/jobs/state.ts';
-import type { JobBackend } from '../../../src/sdk/jobs/backend/backend.ts';
+import type { DeliveredJob, JobBackend } from '../../../src/sdk/jobs/backend/backend.ts';
 import { createGrpcAdmin } from '../../../src/sdk/jobs/backend/grpc-admin.ts';
 import { JobAttempt } from '../../../src/sdk/jobs/worker/job-attempt.ts';
 import { SettleBatcher } from '../../../src/sdk/jobs/worker/settle-batcher.ts';
@@ -33,6 +33,8 @@ export class StepWorld {
   readonly #random: Random;
   #runCount = 0;
   #firstLine = 0;
+  /** Replaces fields of the job as the worker gets it. */
+  overrides: Partial<DeliveredJob> = {};
 
   constructor(seed = 1) {
     this.#random = new Random(seed);
@@ -115,6 +117,7 @@ export class StepWorld {
       payload: null,
       progress: this.progress.at(-1),
       step_count: steps.size,
+      ...this.overrides,
     };
   }
 

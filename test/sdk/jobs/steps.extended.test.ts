@@ -278,6 +278,11 @@ testBackends(
         await Promise.race([receive('a'), sleep('b', 1)]),
         await receive('a'),
       ],
+      async ({ id }, { receive, sleep, step }) => [
+        await Promise.race([receive('a'), sleep('b', 1)]),
+        await step('remind', () => queue.send(id, 'a')),
+        await receive('a', { timeoutMs: 1 }),
+      ],
     ];
     const messages = [
       /"a" is used twice/,
@@ -287,6 +292,7 @@ testBackends(
       /milliseconds/,
       /cannot be stored/,
       /earlier call still waits/,
+      /earlier call took a message/,
     ];
     fixture.work((job, context) => mistakes[job.data as number]?.(job, context));
     for (const [index, message] of messages.entries()) {
@@ -318,3 +324,54 @@ testBackends(
     t.deepEqual(calls, ['a', 'b']);
   },
 );
+
+testBackends('work whose last transaction had no effect is not done', async (t, fixture) => {
+  const { queue } = fixture;
+  const key = queue.name;
+  await getClient(fixture).kv.put(key, 'taken');
+  const book = { compare: [{ key, exists: false }] } as const;
+  const handlers: [Parameters<QueueFixture['work']>[0], RegExp][] = [
+    [(_, { complete }) => complete('booked', book), /^dead 2 a comparison of complete failed/],
+    [
+      (_, { complete }) => complete(1, { success: [{ op: 'increment', key }] }).catch(() => 1),
+      /^dead 2 /,
+    ],
+    [
+      (_, { complete }) =>
+        complete(1, { ...book, failure: [{ op: 'increment', key: `${key}/n` }] }),
+      /^dead 1 a comparison/,
+    ],
+    [
+      (_, { step }) => step('book', ({ commit }) => commit('booked', book), soon),
+      /^dead 1 a comparison of commit failed/,
+    ],
+    [
+      (_, { step, complete }) => step('book', () => complete('booked', book), soon),
+      /^dead 1 a comparison of complete failed/,
+    ],
+    [
+      (_, { step }) => step('book', ({ commit }) => commit(1, book).then(() => commit('sold out'))),
+      /^done 1 sold out$/,
+    ],
+    [
+      (_, { step, complete }) => step('book', () => complete(1, book), soon).catch(() => 'undone'),
+      /^done 1 undone$/,
+    ],
+  ];
+  fixture
+    .work((job, context) => handlers[job.data as number]?.[0](job, context))
+    .on('error', () => undefined);
+  for (const [index, [, expected]] of handlers.entries()) {
+    const { id } = await queue.add('a', index, { maxAttempts: 2, ...soon });
+    const { state, attempt, attempts, result } = await queue.finished(id);
+    t.regex(`${state} ${attempt} ${result ?? attempts.at(-1)?.error}`, expected);
+  }
+});
+
+testBackends('a step of a job with one attempt runs once', async (t, fixture) => {
+  fixture.work((_, { step }) => step('charge', () => Promise.reject(new Error('timed out'))));
+  t.like(await fixture.queue.finished(await add(fixture.queue, { maxAttempts: 1 })), {
+    state: 'dead',
+    steps: [{ state: 'failed', attempt: 1 }],
+  });
+});

@@ -5,6 +5,7 @@ import { defaultRetryRules } from '../../../machines/jobs/job.ts';
 import { formatStepKey, hasEnded, type StepRef } from '../../../machines/jobs/steps/step.ts';
 import { type HandlerOutcome, markAsFinal, outcomeFromThrow } from '../worker/handler-outcome.ts';
 import { ObservedPromise } from './observed-promise.ts';
+import { ReceiveTracker } from './receive-tracker.ts';
 import { ReplayFilter } from './replay-filter.ts';
 import { parseReceiveTimeoutMs, parseSleepMs, parseStepArguments } from './step-arguments.ts';
 import { type StepLink, StepRunner } from './step-runner.ts';
@@ -14,6 +15,8 @@ import type { StepContext, StepOptions } from './step-types.ts';
 /** The handler can only wait for these steps. The list is empty if the worker has lost the job or is closing. */
 export type Suspension = { readonly keys: string[] };
 
+type StartedCall = { readonly outcome: Promise<unknown>; readonly onAwaited?: () => void };
+
 const describeKey = (key: string): string => key.slice(0, key.lastIndexOf('/'));
 
 /** Checks the `step`, `sleep` and `receive` calls of one run of a handler, and ends that run. */
@@ -22,12 +25,12 @@ export class HandlerSteps {
   readonly #link: StepLink;
   readonly #runner: StepRunner;
   readonly #waits = new Map<string, Wait & { readonly outcomesBefore: number }>();
-  /** By message name: the number of calls, and the turn of those that are still pending. */
-  readonly #receives = new Map<string, { count: number; pendingCount: number; turn: number }>();
+  readonly #receives: ReceiveTracker;
 
   constructor(link: StepLink) {
     this.#link = link;
     this.#runner = new StepRunner(link);
+    this.#receives = new ReceiveTracker(link.turns);
     this.replay = new ReplayFilter(link, () => ({
       callCount: this.#waits.size,
       hasRunStep: this.#runner.hasRunStep,
@@ -36,7 +39,7 @@ export class HandlerSteps {
   }
 
   get usesMessages(): boolean {
-    return this.#receives.size > 0;
+    return this.#receives.isUsed;
   }
 
   step(
@@ -47,8 +50,10 @@ export class HandlerSteps {
     return this.#begin({ kind: 'step', name, index: 0 }, (_, wait) => {
       const stored = this.#link.history.get(wait.key);
       const rules =
-        stored && hasEnded(stored) ? defaultRetryRules : parseStepArguments(run, options);
-      return this.#runner.runStep(name, wait, run, rules);
+        stored && hasEnded(stored)
+          ? defaultRetryRules
+          : parseStepArguments(run, options, this.#link.job.max_attempts);
+      return { outcome: this.#runner.runStep(name, wait, run, rules) };
     });
   }
 
@@ -56,7 +61,7 @@ export class HandlerSteps {
     return this.#begin({ kind: 'sleep', name, index: 0 }, (ref, wait) => {
       // A stored wait has its deadline, and its argument may no longer be valid.
       const delayMs = this.#link.history.has(wait.key) ? 0 : parseSleepMs(end);
-      return this.#runner.runWait(ref, wait, { action: 'sleep', name, delayMs });
+      return { outcome: this.#runner.runWait(ref, wait, { action: 'sleep', name, delayMs }) };
     });
   }
 
@@ -64,29 +69,18 @@ export class HandlerSteps {
     name: string,
     options: { readonly timeoutMs?: number | undefined } = {},
   ): Promise<unknown> {
-    const turn = this.#link.turns.outcomeCount;
-    const calls = this.#receives.get(name) ?? { count: 0, pendingCount: 0, turn };
-    const index = calls.count;
+    const index = this.#receives.count(name);
     return this.#begin({ kind: 'receive', name, index }, (ref, wait) => {
       const timeoutMs = this.#link.history.has(wait.key)
         ? undefined
         : parseReceiveTimeoutMs(options);
-      if (calls.pendingCount > 0 && calls.turn !== turn) {
-        throw new InvalidArgumentError(
-          `receive: an earlier call still waits for ${JSON.stringify(name)} and would take the message; keep its promise and await it again`,
-        );
-      }
-      this.#receives.set(name, Object.assign(calls, { count: index + 1, turn }));
-      calls.pendingCount += 1;
-      return this.#runner
-        .runWait(ref, wait, { action: 'receive', name, index, timeoutMs })
-        .finally(() => {
-          calls.pendingCount -= 1;
-        });
+      return this.#receives.start(name, () =>
+        this.#runner.runWait(ref, wait, { action: 'receive', name, index, timeoutMs }),
+      );
     });
   }
 
-  #begin(ref: StepRef, run: (ref: StepRef, wait: Wait) => Promise<unknown>): Promise<unknown> {
+  #begin(ref: StepRef, run: (ref: StepRef, wait: Wait) => StartedCall): Promise<unknown> {
     const { scheduler } = this.#runner;
     try {
       assertArgument(ref.kind, 'name', stepNameSchema, ref.name);
@@ -97,7 +91,13 @@ export class HandlerSteps {
       };
       this.#checkCall(ref, wait.key);
       this.#waits.set(wait.key, wait);
-      return new ObservedPromise(run(ref, wait), () => scheduler.markAwaited(wait));
+      this.#receives.recordActivity();
+      const { outcome, onAwaited } = run(ref, wait);
+      return new ObservedPromise(outcome, () => {
+        this.#receives.recordActivity();
+        onAwaited?.();
+        scheduler.markAwaited(wait);
+      });
     } catch (error) {
       // Another attempt would make the same mistake.
       throw markAsFinal(error as Error);

@@ -22,13 +22,17 @@ const stepOptionsSchema = z.object({
 });
 const delaySchema = millisecondsSchema(0);
 
-export function parseStepArguments(run: unknown, options: StepOptions | undefined): StepRules {
+export function parseStepArguments(
+  run: unknown,
+  options: StepOptions | undefined,
+  jobMaxAttempts: number,
+): StepRules {
   assertArgument('step', 'run', functionSchema, run);
-  if (options === undefined) return defaultRetryRules;
+  if (options === undefined) return { ...defaultRetryRules, maxAttempts: jobMaxAttempts };
   assertArgument('step', 'options', stepOptionNamesSchema, options);
   assertArgument('step', 'options', stepOptionsSchema, options);
   const {
-    maxAttempts = defaultRetryRules.maxAttempts,
+    maxAttempts = jobMaxAttempts,
     backoff = defaultRetryRules.backoff,
     timeoutMs,
   } = toRetryPolicy(stepOptionsSchema.parse(options)) ?? {};

@@ -20,6 +20,7 @@ export type CallLink = {
   readonly scope: HandlerScope;
   /** Returns the handler's signal, for a function that will react to it. */
   useSignal(): AbortSignal;
+  readonly jobCompletion: TransactionalCompletion;
   createCompletion(step: string): TransactionalCompletion;
   reportError(error: unknown): void;
 };
@@ -59,16 +60,20 @@ export async function callStep(
     },
     commit: commit as StepContext['commit'],
   };
+  const finishCalls = async (): Promise<HandlerOutcome<never> | undefined> => {
+    const failure = await link.jobCompletion.finish(name);
+    return (await completion?.finish()) ?? failure;
+  };
   let outcome: HandlerOutcome<unknown>;
   try {
     const running = Promise.resolve(link.scope.runStep(name, () => run(context)));
     const result = await (timeout ? unlessAborted(running, timeout.signal) : running);
-    // The report must not overtake a transaction that the function did not await.
-    for (const call of completion?.pendingCalls ?? []) await call;
-    outcome = outcomeFromResult(completion?.committed ? undefined : fillVoidElements(result));
+    outcome =
+      (await finishCalls()) ??
+      outcomeFromResult(completion?.committed ? undefined : fillVoidElements(result));
   } catch (thrownValue) {
     outcome = outcomeFromThrow(timeout?.signal.reason ?? thrownValue);
-    await Promise.allSettled(completion?.pendingCalls ?? []);
+    await finishCalls();
   }
   system.clearTimeout(timeout?.timer);
   aborts?.detach();

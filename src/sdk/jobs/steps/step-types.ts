@@ -53,7 +53,7 @@ type CommitStep = <
 /** The value of a step whose function returns `Value`. */
 export type StepResult<Value> = unknown extends Value
   ? Value
-  : Value extends { readonly succeeded: true } & Committed<infer Result>
+  : Value extends { readonly succeeded: boolean } & Committed<infer Result>
     ? JsonCopy<typeof committed extends keyof Value ? Result : Value>
     : JsonCopy<Value>;
 
@@ -67,14 +67,15 @@ export type StepContext = {
   readonly signal: AbortSignal;
   /**
    * Runs a transaction like `client.transaction`, whose `success` branch also stores `result` as the
-   * step's result. Once it has succeeded, the function's return value is not used.
+   * step's result. Once it has succeeded, the function's return value is not used. If the
+   * function's last call had no effect, the step's attempt fails.
    */
   readonly commit: CommitStep & CompleteJob;
 };
 
-/** A step's retries and time limit. It inherits none of them from its job. */
+/** A step's retries and time limit. It inherits only `maxAttempts` from its job. */
 export type StepOptions = Pick<JobOptions, 'backoff'> & {
-  /** Total attempts of the step, from 1 to 1,000. Defaults to 3, whatever the job's `maxAttempts` is. */
+  /** Total attempts of the step, from 1 to 1,000. Defaults to the job's `maxAttempts`. */
   readonly maxAttempts?: number | undefined;
   /**
    * Time limit of each attempt in milliseconds. The attempt then fails with an error named

@@ -13,7 +13,12 @@ import {
 } from '../../client/transactions/transaction.ts';
 import type { PatientOptions } from '../../session/patience.ts';
 import type { JobBackend } from '../backend/backend.ts';
-import { toStoredResult } from './handler-outcome.ts';
+import {
+  type HandlerOutcome,
+  markAsFinal,
+  outcomeFromThrow,
+  toStoredResult,
+} from './handler-outcome.ts';
 
 /** Completes the handler's job in a transaction. See `ProcessorContext`. */
 export type CompleteJob = <
@@ -49,6 +54,10 @@ export class TransactionalCompletion {
   readonly #target: CompletionTarget;
   readonly #persist: Persist;
   readonly #pendingCalls = new Set<Promise<unknown>>();
+  /** By the result of `getStep`. */
+  readonly #lastCalls = new Map<string | undefined, Promise<unknown>>();
+  /** Whether a `failure` branch has written, which each retry would repeat. */
+  #hasWrittenOnFailure = false;
 
   constructor(backend: JobBackend, target: CompletionTarget, persist: Persist) {
     this.#persist = persist;
@@ -56,16 +65,18 @@ export class TransactionalCompletion {
     this.#target = target;
   }
 
-  /** The calls of `complete` that have not ended. */
-  get pendingCalls(): readonly Promise<unknown>[] {
-    return [...this.#pendingCalls];
-  }
-
-  /** A failure also goes to `onError`, so an unawaited call causes no unhandled rejection. */
-  createFunction(onError: (error: unknown) => void): CompleteJob {
+  /**
+   * A failure also goes to `onError`, so an unawaited call causes no unhandled rejection. `getStep`
+   * returns the step from whose function the job's `complete` is being called.
+   */
+  createFunction(
+    onError: (error: unknown) => void,
+    getStep?: () => string | undefined,
+  ): CompleteJob {
     return (...args) => {
       const call = this.#complete(args);
       this.#pendingCalls.add(call);
+      this.#lastCalls.set(getStep?.(), call);
       const forget = (): boolean => this.#pendingCalls.delete(call);
 
       call.then(forget, error => {
@@ -76,11 +87,31 @@ export class TransactionalCompletion {
     };
   }
 
+  /**
+   * Waits for the calls of a function that has ended, so that its report overtakes none. Returns a
+   * failure if its last call had no effect: its return value would count as done without the writes.
+   */
+  async finish(step?: string): Promise<HandlerOutcome<never> | undefined> {
+    const lastCall = this.#lastCalls.get(step);
+    if (lastCall === undefined && this.#pendingCalls.size === 0) return undefined;
+    this.#lastCalls.delete(step);
+    await Promise.allSettled(this.#pendingCalls);
+    if (this.committed !== undefined) return undefined;
+    const call = this.#callName;
+    const message = `a comparison of ${call} failed, so its result and writes were not stored; after "succeeded: false", call ${call} again or throw`;
+    const error = this.#hasWrittenOnFailure ? markAsFinal(new Error(message)) : new Error(message);
+    return await lastCall?.then(() => outcomeFromThrow(error), outcomeFromThrow);
+  }
+
+  get #callName(): string {
+    return this.#target.step === undefined ? 'complete' : 'commit';
+  }
+
   async #complete(args: Parameters<CompleteJob>): Promise<unknown> {
     const [result, given, givenOptions = {}] = args;
     const options = copyOptions(givenOptions);
     const { id, token, step: name } = this.#target;
-    const call = name === undefined ? 'complete' : 'commit';
+    const call = this.#callName;
     checkSurplus(call, 3, args);
     if (given === undefined && resemblesTransaction(result)) {
       const message =
@@ -101,7 +132,10 @@ export class TransactionalCompletion {
       runTransaction(this.#backend.session, { ...request, success }, options, patience);
     checkFencedWriteOptions(options, 'transaction: options');
     const response = await (options.timeoutMs === undefined ? this.#persist(run) : run());
-    if (!response.succeeded) return response;
+    if (!response.succeeded) {
+      this.#hasWrittenOnFailure ||= request.failure.some(({ op }) => op !== 'get' && op !== 'list');
+      return response;
+    }
     this.committed = { result };
     return { ...response, results: response.results.slice(0, -1) };
   }

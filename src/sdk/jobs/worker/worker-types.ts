@@ -30,7 +30,8 @@ export type ProcessorContext = HandlerContext &
     /**
      * Runs a transaction like `client.transaction`, whose `success` branch also completes this job with
      * `result`. If the worker has lost the job, that branch has no effect and the call rejects. Once it
-     * has succeeded, the handler's return value is not used.
+     * has succeeded, the handler's return value is not used. If the handler's last call had no effect,
+     * the attempt fails.
      */
     readonly complete: CompleteJob;
   };
