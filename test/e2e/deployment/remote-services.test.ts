@@ -184,6 +184,8 @@ if (isIsolated) {
 
   test.serial('an upgrade keeps the database running and loses no write', async t => {
     t.timeout(3 * timeoutMs);
+    // The server's account is not in the group `docker`, which a later test changes for one host.
+    await onAll('chmod 666 /var/run/docker.sock');
     await deploy(await buildPreviousRelease());
     await until(
       'three engines',
