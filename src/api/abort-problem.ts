@@ -1,7 +1,7 @@
 import type { JobState } from '../machines/jobs/job.ts';
 import type { AdminAction } from '../machines/jobs/operations/admin-operations.ts';
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
-import { formatAllowedStates } from './jobs/job-problems.ts';
+import { formatAllowedStates, prerequisiteRemovedText } from './jobs/job-problems.ts';
 
 type ProblemText = readonly [
   code: RequestProblemCode,
@@ -127,6 +127,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'there is no such instance; "service list" shows their IDs',
     'List the instances with GET /v1/deployments/{name}.',
   ],
+  prerequisiteRemoved: [...prerequisiteRemovedText],
   nodeNotFound: [
     'nodeNotFound',
     'there is no such node; a server is a node only if it runs services, which need a "workloads" section',

@@ -1,6 +1,8 @@
 import type { ByteReader } from '../../src/common/codec/byte-reader.ts';
 import { type Codec, decode, encode, type FieldCodecs } from '../../src/common/codec/codec.ts';
 import { fields } from '../../src/common/codec/codecs.ts';
+import { idempotencySection } from '../../src/machines/contract/idempotency-section.ts';
+import { IdempotencyTable } from '../../src/machines/contract/idempotency-table.ts';
 import type { SnapshotRule } from '../../src/machines/contract/machine.ts';
 import { machines } from '../../src/machines/runtime/registry.ts';
 import { Random } from '../../src/simulation/core/random.ts';
@@ -81,7 +83,8 @@ export function* generateSamples(): Generator<EncodingSample> {
   for (const [name, codec] of listCodecs()) {
     const seen = new Set<string>();
     for (let draw = 0; draw < drawsPerCodec; draw += 1) {
-      const bytes = drawEncoding(name, codec, random);
+      const bytes =
+        codec === idempotencySection.row ? encodePage() : drawEncoding(name, codec, random);
       const countBefore = seen.size;
       for (const feature of listFeatures('', decode(codec, bytes))) seen.add(feature);
       if (seen.size > countBefore) yield roundTrip(name, codec, bytes);
@@ -97,6 +100,14 @@ function listFeatures(path: string, value: unknown): string[] {
     listFeatures(Array.isArray(value) ? `${path}[]` : `${path}.${key}`, field),
   );
   return [path, ...children];
+}
+
+/** Random primitives never give a page whose length matches its record count. */
+function encodePage(): Buffer {
+  const table = new IdempotencyTable();
+  table.add('id', 'content', { term: 1, index: 2, atMs: 3, encodedResult: Uint8Array.of(4) });
+  const [page] = idempotencySection.capture(table);
+  return encode(idempotencySection.row, page);
 }
 
 /** Feeds random primitives to the decoder, and backtracks when it rejects one. */

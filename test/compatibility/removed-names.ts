@@ -145,4 +145,12 @@ export const removals: readonly Removal[] = [
       'children.type',
     ],
   },
+  {
+    reason: 'Jobs that ended without success have no default limit.',
+    breaks: {
+      entryPoint: 'gossip-raft/jobs',
+      upgradeStep: 'Read a count of null as unlimited.',
+    },
+    names: ['keep.dead', 'keep.cancelled', 'keep.expired'],
+  },
 ];

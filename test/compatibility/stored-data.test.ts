@@ -87,6 +87,10 @@ function undoRestoreJump(exchanges: Exchange[]): Exchange[] {
 const renamedInstance =
   /^POST \/v1\/deployments\S* \.body\.instances\.0\.instance: .* got "\w+-\w+-\d"$/;
 
+/** The counts that a queue did not set had defaults, and now have no limit. */
+const liftedDefault =
+  /\.keep\.(dead: expected 10000|(cancelled|expired): expected 1000), got null$/;
+
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   await startFrom(cluster, release, source);
   const exchanges = await probeRelease(cluster, release);
@@ -96,7 +100,9 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
   const mismatches = patterns.flatMap((pattern, index) =>
     findMismatches(pattern, actual[index], `${pattern.request} `),
   );
-  return mismatches.filter(text => !(isMoved && renamedInstance.test(text)));
+  return mismatches.filter(
+    text => !liftedDefault.test(text) && !(isMoved && renamedInstance.test(text)),
+  );
 }
 
 for (const release of listRecordedReleases()) {

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { bytesPerRecord } from '../../src/machines/contract/idempotency-table.ts';
 import { stateLimits } from '../../src/machines/runtime/replicated-state.ts';
-import { bytesPerRecord } from '../../src/machines/runtime/retries/idempotency-table.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { createLog, idempotencyKey } from '../machines/runtime/state-fixtures.ts';
 import { captureAll, readPage } from './pages.ts';

@@ -121,7 +121,7 @@ export const clockMutants: readonly Mutant[] = [
   machineMutant(
     'deleting an idempotency key breaks lookups of colliding keys',
     inFile(
-      'machines/runtime/retries/idempotency-table.ts',
+      'machines/contract/idempotency-table.ts',
       '      slots[vacantSlot] = nextAddress;\n      vacantSlot = slot;\n',
       '',
     ),

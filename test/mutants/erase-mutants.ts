@@ -1,7 +1,7 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
 const erase = 'machines/runtime/apply/erase.ts';
-const table = 'machines/runtime/retries/idempotency-table.ts';
+const table = 'machines/contract/idempotency-table.ts';
 
 /** Mutants of journal retention and of the erasure of deleted data. */
 export const eraseMutants: readonly Mutant[] = [

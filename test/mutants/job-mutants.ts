@@ -1,3 +1,4 @@
+import { keptJobMutants } from './kept-job-mutants.ts';
 import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
 /** These mutants are checked against the jobs reference model instead of the simulator. */
@@ -20,6 +21,7 @@ const prefetch = 'sdk/jobs/worker/prefetch-buffer.ts';
 
 /** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
 export const jobMutants: readonly Mutant[] = [
+  ...keptJobMutants,
   jobMutant(
     'a job overtakes an earlier job of its ordered group that waits for a retry',
     inFile(groups, '    if (isOrdered && queueIndex?.hasRetryingJob(group)) return 0;\n', ''),
@@ -210,8 +212,8 @@ export const jobMutants: readonly Mutant[] = [
     'a job is deleted while other jobs depend on it',
     inFile(
       'machines/jobs/retention.ts',
-      'table.dependentsOf(job.number) === undefined',
-      'table.size > 0',
+      'table.dependentsOf(job.number) !== undefined',
+      'table.size < 0',
     ),
   ),
   jobMutant(

@@ -60,6 +60,12 @@ const wrongStateProblem = (state: JobState | undefined, action: AdminAction): Re
     "Check the job's state with GET /v1/jobs/{id}.",
   );
 
+export const prerequisiteRemovedText = [
+  'wrongState',
+  'the job cannot be retried: one of its prerequisites has been removed, and its result with it',
+  'Nothing was changed. Remove the job, and add it again with its prerequisites.',
+] as const;
+
 /** Returns a job's state after an action, or throws why the action was refused. */
 export function requireActionDone(
   id: string,
@@ -68,6 +74,8 @@ export function requireActionDone(
 ): JobState {
   const { type, state } = outcomes[0] ?? {};
   if (state === undefined) throw jobNotFoundProblem(id);
+  if (type === 'unfit' && action === 'retry' && isActionAllowed.retry({ state }))
+    throw new RequestProblem(...prerequisiteRemovedText);
   // Cancelling is idempotent.
   if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled'))
     throw wrongStateProblem(state, action);

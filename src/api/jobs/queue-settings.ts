@@ -12,10 +12,18 @@ import { retryPolicyFields, toRetryPolicy, toRetryPolicyBody } from './retry-pol
 const settingValueMax = Number.MAX_SAFE_INTEGER;
 
 const keepSchema = z.strictObject({
-  done: integerBetween(0, retainedJobsMax).optional(),
-  dead: integerBetween(0, retainedJobsMax).optional(),
-  cancelled: integerBetween(0, retainedJobsMax).optional(),
-  expired: integerBetween(0, retainedJobsMax).optional(),
+  done: integerBetween(0, retainedJobsMax).nullish(),
+  dead: integerBetween(0, retainedJobsMax).nullish(),
+  cancelled: integerBetween(0, retainedJobsMax).nullish(),
+  expired: integerBetween(0, retainedJobsMax).nullish(),
+});
+
+const defaultsSchema = z.strictObject({
+  priority: retryPolicyFields.priority.unwrap().nullish(),
+  maxAttempts: retryPolicyFields.maxAttempts.unwrap().nullish(),
+  backoff: retryPolicyFields.backoff.unwrap().nullish(),
+  leaseMs: retryPolicyFields.leaseMs.unwrap().nullish(),
+  timeoutMs: retryPolicyFields.timeoutMs.unwrap().nullish(),
 });
 
 const rateSchema = z.strictObject({
@@ -34,11 +42,11 @@ export const queueSettingsSchema = z
     maxJobs: integerBetween(1, settingValueMax).nullish(),
     keep: keepSchema.nullish(),
     keepMs: millisecondsSchema(1).nullish(),
-    defaults: z.strictObject(retryPolicyFields).nullish(),
+    defaults: defaultsSchema.nullish(),
   })
   .refine(body => Object.keys(body).length > 0, { error: 'expected at least one setting' });
 type Settings = z.output<typeof queueSettingsSchema>;
-/** Queue settings to change. `null` resets a setting; omitted settings are unchanged. */
+/** Queue settings to change. `null` resets a setting or a field of `keep` or `defaults`; omitted ones are unchanged. */
 export type QueueSettingsInput = z.input<typeof queueSettingsSchema>;
 type PlainSetting = Exclude<keyof Settings, 'groupOrdered' | 'groupRate'>;
 type ConfigureOperation = Extract<Operation, { readonly op: 'jobs.configure' }>;
@@ -67,40 +75,49 @@ export function toConfigureTransaction(queue: string, body: Settings): Transacti
   return { compare: [], success, failure: [] };
 }
 
-const toCounts = ({
-  done = unsetCount,
-  dead = unsetCount,
-  cancelled = unsetCount,
-  expired = unsetCount,
-}: z.output<typeof keepSchema>) => ({ done, dead, cancelled, expired });
+const toCounts = ({ done, dead, cancelled, expired }: z.output<typeof keepSchema>) => ({
+  done: done ?? unsetCount,
+  dead: dead ?? unsetCount,
+  cancelled: cancelled ?? unsetCount,
+  expired: expired ?? unsetCount,
+});
 
 function toConfigureOperation(queue: string, body: Settings): ConfigureOperation {
+  const { keep, defaults } = body;
   const settings = {
     isPaused: body.paused || undefined,
     concurrency: body.concurrency ?? undefined,
     groupConcurrency: body.groupConcurrency ?? undefined,
     rate: body.rate ?? undefined,
     maxJobs: body.maxJobs ?? undefined,
-    keep: body.keep ? toCounts(body.keep) : undefined,
+    keep: keep ? toCounts(keep) : undefined,
     keepMs: body.keepMs ?? undefined,
-    priority: body.defaults?.priority,
-    rules: body.defaults ? toRetryPolicy(body.defaults) : undefined,
+    priority: defaults?.priority ?? undefined,
+    rules: toRetryPolicy({
+      maxAttempts: defaults?.maxAttempts ?? undefined,
+      backoff: defaults?.backoff ?? undefined,
+      leaseMs: defaults?.leaseMs ?? undefined,
+      timeoutMs: defaults?.timeoutMs ?? undefined,
+    }),
   };
-  const providedNames = (Object.keys(operationFieldsBySetting) as PlainSetting[]).filter(
-    name => body[name] !== undefined,
-  );
-  const fields: ConfigureOperation['unset'] = providedNames.flatMap(
-    name => operationFieldsBySetting[name],
-  );
-  return {
-    op: 'jobs.configure',
-    queue,
-    settings,
-    unset: fields.filter(field => settings[field] === undefined),
-  };
+  const { priority, ...rules } = defaults ?? {};
+  const unset = [
+    ...(Object.keys(operationFieldsBySetting) as PlainSetting[])
+      .filter(name => body[name] === null || body[name] === false)
+      .flatMap(name => operationFieldsBySetting[name]),
+    ...listNullFields({ priority }),
+    ...listNullFields(keep ?? {}).map(state => `keep.${state}`),
+    ...listNullFields(rules).map(rule => `rules.${rule}`),
+  ] as ConfigureOperation['unset'];
+  return { op: 'jobs.configure', queue, settings, unset };
 }
 
+const listNullFields = (fields: object): string[] =>
+  Object.entries(fields).flatMap(([name, value]) => (value === null ? [name] : []));
+
 type QueueInfo = QueryResult<'jobs.queues'>['queues'][number];
+
+const toLimit = (count: number): number | null => (count === unsetCount ? null : count);
 
 const toRateBody = (rate: GroupRules['rate']) =>
   rate === undefined ? null : { count: rate.count, per_ms: rate.perMs };
@@ -119,7 +136,14 @@ export function toSettingsBody(settings: QueueInfo['settings']) {
     group_concurrency: groupConcurrency ?? null,
     rate: toRateBody(rate),
     max_jobs: maxJobs ?? null,
-    keep: keep ?? null,
+    keep: keep
+      ? {
+          done: keep.done,
+          dead: toLimit(keep.dead),
+          cancelled: toLimit(keep.cancelled),
+          expired: toLimit(keep.expired),
+        }
+      : null,
     keep_ms: keepMs ?? null,
     defaults: { priority: priority ?? null, ...toRetryPolicyBody(rules) },
   };

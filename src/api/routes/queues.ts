@@ -58,7 +58,8 @@ export const queuesGroup = {
       id: 'configureQueue',
       summary: 'Change queue settings',
       isEssential: true,
-      description: 'Null resets a setting. Omitted settings are unchanged.',
+      description:
+        'Null resets a setting, or a field of `keep` or `defaults`. Omitted ones are unchanged.',
       permission: 'queues:manage',
       params: queueParamsSchema,
       body: jsonBody(queueSettingsSchema, '{"paused":true}'),
@@ -69,7 +70,8 @@ export const queuesGroup = {
         concurrency: 'The maximum number of claimed jobs.',
         groupConcurrency: 'The maximum number of claimed jobs per group.',
         rate: 'At most `count` claims in `perMs` milliseconds.',
-        groupOrdered: 'Run the jobs of each group one at a time, in order, also across retries.',
+        groupOrdered:
+          'Run the jobs of each group one at a time, in order, also across retries. A dead job holds its group.',
         groupRate: 'Like `rate`, for each group.',
         maxJobs: 'Reject new jobs beyond this number.',
         keep: 'How many jobs to retain in each terminal state.',

@@ -1,11 +1,12 @@
 import { z } from 'zod';
-import { jobStates, terminalStates } from '../../machines/jobs/job.ts';
+import { jobStates } from '../../machines/jobs/job.ts';
 import { anyJson, flag, integer, leader, named, text, time } from './fields.ts';
 import { retryPolicyFields } from './jobs.ts';
 
 const countBy = <State extends string>(states: readonly State[]) =>
   z.object(Object.fromEntries(states.map(state => [state, integer])) as Record<State, z.ZodInt>);
 
+const limit = integer.nullable();
 const rateLimit = z.object({ count: integer, per_ms: integer }).nullable();
 export const settingsFields = {
   paused: flag,
@@ -15,7 +16,7 @@ export const settingsFields = {
   rate: rateLimit,
   group_rate: rateLimit,
   max_jobs: integer.nullable(),
-  keep: countBy(terminalStates).nullable(),
+  keep: z.object({ done: integer, dead: limit, cancelled: limit, expired: limit }).nullable(),
   keep_ms: integer.nullable(),
   defaults: z.object({ priority: integer.nullable(), ...retryPolicyFields }),
 };

@@ -144,7 +144,7 @@ function addQueueCommands(queue: Command): void {
     });
   queue
     .command('clean')
-    .description('remove finished jobs, except those that unfinished jobs depend on')
+    .description('remove finished jobs, except those that other jobs still need')
     .argument('<queue>', 'queue name')
     .addOption(
       new Option('-s, --state <state>', 'state of the jobs to remove')

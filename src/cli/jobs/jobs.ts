@@ -166,7 +166,9 @@ export const listJobs = ({
     for await (const { jobs } of api.readPages('GET /v1/jobs', { query, expects: 'jobs' }))
       for (const job of jobs) {
         const attempts = `${job.attempt}/${job.max_attempts}`;
-        printResult(options, job, formatRow(job.id, job.queue, job.type, job.state, attempts));
+        const group = job.state === 'dead' && job.group ? [`group ${job.group}`] : [];
+        const row = formatRow(job.id, job.queue, job.type, job.state, attempts, ...group);
+        printResult(options, job, row);
       }
   });
 

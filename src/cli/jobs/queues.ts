@@ -13,11 +13,13 @@ const activityFields = ['jobs', 'oldest_ready_at', 'per_second', 'waiting_worker
 export const listQueues = (options: ClientOptions): Promise<void> =>
   withJobs(options, async api => {
     const { queues } = await api.call('GET /v1/queues', { expects: 'queues' });
-    for (const queue of queues.map(({ queue: name, jobs, paused }) => ({ name, jobs, paused }))) {
+    for (const { queue: name, jobs, paused, group_ordered: isOrdered } of queues) {
+      const queue = { name, jobs, paused };
       const nonZeroCounts = Object.entries(queue.jobs).filter(([, count]) => count > 0);
       const summary =
         nonZeroCounts.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
-      const row = formatRow(queue.name, `${summary}${queue.paused ? ', paused' : ''}`);
+      const held = isOrdered && jobs.dead > 0 ? ', dead jobs can hold their groups' : '';
+      const row = formatRow(name, `${summary}${paused ? ', paused' : ''}${held}`);
       printResult(options, queue, row);
     }
   });

@@ -31,6 +31,15 @@ export const memberConditions = {
       'Delete keys or finished jobs, trim streams, or give the servers that set the quota more memory.',
     limits: ['limits.memoryQuotaBytes', 'quotaExceeded', 'Streams'],
   },
+  keptJobsLarge: {
+    check: 'quota',
+    severity: 'warning',
+    summary: 'Finished jobs hold a quarter of the memory quota or of `limits.jobsMaxBytes`',
+    remedy:
+      'Retry those that should still run, and remove the others with `gossip-raft queue clean QUEUE --state dead`, or set the `keep` or `keepMs` of the queue.',
+    isAdvisory: true,
+    alert: 'GossipRaftKeptJobsLarge',
+  },
   claimsHeld: {
     check: 'quota',
     severity: 'error',

@@ -10,8 +10,10 @@ import { remedyWithReserve } from '../contract/when-full.ts';
 import { bullIdCodec } from '../jobs/bull/bull-fields.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
 import { type JobRecord, queueNameCodec, toQueueKey } from '../jobs/job.ts';
+import { isRetryRefused } from '../jobs/lifecycle.ts';
 import { jobsPerActionMax } from '../jobs/operations/admin-operations.ts';
 import { jobsSlot } from '../jobs/state.ts';
+import { countSteps } from '../jobs/steps/step-store.ts';
 import { trimQueueEvents } from './event-stream.ts';
 import { emit } from './events.ts';
 import { isLocked } from './fetch.ts';
@@ -176,7 +178,10 @@ function isSelected(draft: Draft, job: JobRecord, action: Action): boolean {
     const { finishedAtMs, processedAtMs, spec } = getBullFields(draft.get(jobsSlot).table, job);
     if ((finishedAtMs || processedAtMs || spec.timestampMs) > action.untilMs) return false;
   }
-  if (action.type === 'retry' || action.type === 'promote') return true;
+  if (action.type === 'retry') return !isRetryRefused(draft, job);
+  if (action.type === 'promote') return true;
+  const keepsSteps = action.type === 'drain' && draft.level >= featureLevels.boundedBulkActions;
+  if (keepsSteps && countSteps(draft.get(jobsSlot), job.number) > 0) return false;
   if (hasDependents(draft, job)) return false;
   if (action.type === 'obliterate') return true;
   const isNeeded = job.bull?.finishedAtMs === 0 && findOwningScheduler(draft.get(bullmqSlot), job);

@@ -13,7 +13,7 @@ import { checkCapacity } from '../jobs/add.ts';
 import { bullJobRefFields, bullPriorityCodec } from '../jobs/bull/bull-fields.ts';
 import { getOutputLevel, type JobRecord, progressMaxBytes, updateJob } from '../jobs/job.ts';
 import { appendLines, logLineMaxBytes } from '../jobs/job-log.ts';
-import { reopenDependencies, transition } from '../jobs/lifecycle.ts';
+import { isRetryRefused, reopenDependencies, transition } from '../jobs/lifecycle.ts';
 import { getOutputQuotaFactor, jobChangeQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { releaseIfChildrenEnded, unlinkFromParent } from './children.ts';
@@ -182,6 +182,7 @@ function steerJob(
 
 export function retryJob(draft: Draft, job: JobRecord, options: ValueOf<typeof retryCodec>): Code {
   if (getBullState(job) !== options.state) return codes.wrongState;
+  if (isRetryRefused(draft, job)) return codes.wrongState;
   const attempt = options.resetsAttempts ? 0 : job.run.attempt;
   const retried = withBullFields(draft, job, options.resetsStarts ? { startCount: 0 } : {});
   const run = { ...job.run, attempt, result: undefined };

@@ -101,6 +101,8 @@ export class Draft {
   completesJob = false;
   /** Undefined if no quota applies. */
   readonly quota: QuotaMeter | undefined;
+  /** The cluster's memory quota. Unlike `quota`, it is also set for timers. */
+  readonly quotaBytes: number | undefined;
   /** What the leader computed for the transaction's custom state machine commands. */
   effects: TransactionEffects | undefined;
   readonly #initialStates: States;
@@ -118,6 +120,7 @@ export class Draft {
       states,
       token,
       level = 0,
+      quotaBytes,
       definitions,
       observer,
       preparedDeletions,
@@ -125,6 +128,7 @@ export class Draft {
       readonly states: States;
       readonly token: number;
       readonly level?: number;
+      readonly quotaBytes?: number | undefined;
       readonly definitions?: readonly MachineDefinition[] | undefined;
       readonly observer?: CallObserver | undefined;
       readonly preparedDeletions?: Map<number, object> | undefined;
@@ -133,6 +137,7 @@ export class Draft {
     quota?: QuotaMeter,
   ) {
     this.quota = quota;
+    this.quotaBytes = quotaBytes;
     this.at = at;
     this.level = level;
     this.definitions = definitions;

@@ -17,13 +17,14 @@ import { stepwiseOperation } from '../contract/machine.ts';
 import { resultWeights } from '../contract/memory-estimate.ts';
 import { refused } from '../contract/when-full.ts';
 import { getQueueSettings, mergeRules } from './configure.ts';
+import { findDoneId } from './done-ids.ts';
 import {
   defaultPriority,
   defaultRetryRules,
   durationCodec,
   durationMaxMs,
   initialRunState,
-  isTerminal,
+  isUnsuccessful,
   type JobDependencies,
   type JobRecord,
   jobIdCodec,
@@ -115,15 +116,23 @@ export function addUnlessDuplicate(
 export const formatJob = ({ queue, type, name }: NewJob): string =>
   quoteToken([queue, type, ...(name === undefined ? [] : [name])].join('/'));
 
-/** Returns the existing job with the same name, if any. Aborts if its content differs. */
-function findDuplicate(draft: Draft, { name = '', queue, type, payload }: NewJob, index: number) {
+/** Returns the existing or remembered job with the same name, if any. Aborts if its content differs. */
+function findDuplicate(
+  draft: Draft,
+  spec: NewJob,
+  index: number,
+): Pick<JobRecord, 'number' | 'state'> | undefined {
+  const { name = '', queue, type, payload } = spec;
   draft.require(parseJobNumber(name) === undefined, 'reservedId');
   const existingJob = draft.get(jobsSlot).table.find(name);
+  const doneId = existingJob ? undefined : findDoneId(draft.get(jobsSlot), name, spec);
   const hasSameContent =
-    existingJob?.queue === queue && existingJob.type === type && existingJob.payload === payload;
+    doneId?.isSame ??
+    (existingJob?.queue === queue && existingJob.type === type && existingJob.payload === payload);
+  const duplicate = doneId ? ({ number: doneId.number, state: 'done' } as const) : existingJob;
   // The index identifies the conflicting job within the batch.
-  if (existingJob !== undefined && !hasSameContent) throw new Aborted(`idConflict ${index}`);
-  return existingJob;
+  if (duplicate !== undefined && !hasSameContent) throw new Aborted(`idConflict ${index}`);
+  return duplicate;
 }
 
 /** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */
@@ -250,5 +259,5 @@ function resolvePrerequisites(
 /** Whether the job has ended without success. */
 function hasFailed({ table }: JobsState, jobNumber: number): boolean {
   const job = table.get(jobNumber);
-  return job !== undefined && isTerminal(job) && job.state !== 'done';
+  return job !== undefined && isUnsuccessful(job);
 }

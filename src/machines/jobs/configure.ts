@@ -8,8 +8,10 @@ import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { getGroupLimit } from './groups.ts';
 import { defaultRetryRules, type JobRules, queueNameCodec, type RuleOverrides } from './job.ts';
+import { mergeNestedSettings, settingFieldNames } from './merge-settings.ts';
 import { getSettingsQuotaFactor } from './quota-rules.ts';
 import {
+  defaultRetainedCounts,
   hasUnsetCount,
   type QueueSettings,
   settingsFields,
@@ -18,6 +20,7 @@ import {
 import { type JobsState, jobsSlot } from './state.ts';
 
 const settingNames = Object.keys(settingsFields) as (keyof QueueSettings)[];
+const resettableNames = [...settingNames, ...settingFieldNames];
 
 /** Returns `rules` with the given overrides applied. */
 export const mergeRules = (rules: JobRules, overrides: RuleOverrides | undefined): JobRules =>
@@ -40,11 +43,14 @@ export const getQueueSettings = (
 export const configureQueue = operation({
   code: 7,
   since: featureLevels.jobs,
-  inputLevel: ({ settings }) => (hasUnsetCount(settings) ? featureLevels.mixedJobApis : 0),
+  inputLevel: ({ settings, unset }) => {
+    if (settingFieldNames.some(name => unset.includes(name))) return featureLevels.mergedSettings;
+    return hasUnsetCount(settings) ? featureLevels.mixedJobApis : 0;
+  },
   input: {
     queue: queueNameCodec,
     settings: fields(settingsFields),
-    unset: list(enumeration(...settingNames), { max: settingNames.length }),
+    unset: list(enumeration(...resettableNames), { max: resettableNames.length }),
   },
   output: { settings: fields(settingsFields) },
   permission: ({ queue }) => needs.queue('manage', queue),
@@ -56,12 +62,16 @@ export const configureQueue = operation({
   apply: (draft, { queue, settings: updates, unset }) => {
     const state = draft.get(jobsSlot);
     const existingConfig = state.configured.get(queue);
-    const settings = Object.fromEntries(
+    const replaced = Object.fromEntries(
       settingNames.map(name => [
         name,
         unset.includes(name) ? undefined : (updates[name] ?? existingConfig?.settings[name]),
       ]),
     ) as QueueSettings;
+    const settings =
+      draft.level < featureLevels.mergedSettings
+        ? replaced
+        : { ...replaced, ...mergeNestedSettings(existingConfig?.settings, updates, unset) };
     const hasOnlyDefaults = settingNames.every(name => settings[name] === undefined);
     const queueConfigs = hasOnlyDefaults
       ? state.configured.without(queue)
@@ -72,7 +82,8 @@ export const configureQueue = operation({
           window: existingConfig?.window,
         });
     draft.set(jobsSlot, { ...state, configured: queueConfigs });
-    return { settings: withDefaultCounts(settings) };
+    const defaults = draft.level < featureLevels.keptJobs ? defaultRetainedCounts : undefined;
+    return { settings: withDefaultCounts(settings, defaults) };
   },
   text: ({ queue }) => `JOBS CONFIGURE ${quoteToken(queue)}`,
 });

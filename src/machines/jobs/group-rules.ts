@@ -7,7 +7,7 @@ import { durationCodec, nameMaxBytes, queueNameCodec, toQueueKey } from './job.t
 /* A queue's settings for its groups. They are stored apart from the older settings' fixed format. */
 
 export const groupRuleFields = {
-  /** A group runs one job at a time, and a job that waits for a retry keeps the group's turn. */
+  /** A group runs one job at a time, and a job that waits for a retry or is dead keeps the group's turn. */
   isOrdered: flag,
   /** At most `count` claims per group and window of `perMs`, which starts at its first claim. */
   rate: optional(fields({ count: count({ min: 1 }), perMs: durationCodec })),

@@ -1,3 +1,4 @@
+import { adjustCount } from '../../common/collections/adjust-count.ts';
 import { IndexedHeap } from '../../common/collections/indexed-heap.ts';
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
@@ -5,6 +6,7 @@ import { isBullDelayed } from './bull/bull-job.ts';
 import {
   estimateJobBytes,
   isTerminal,
+  isUnsuccessful,
   isWaiting,
   type JobRecord,
   type JobState,
@@ -33,6 +35,8 @@ export class JobTable {
   readonly #jobNumbersByClaim = new Map<string, Set<number>>();
   /** The non-terminal dependents of each job. */
   readonly #dependentsByNumber = new Map<number, RadixMap<true>>();
+  /** For each job, the number of its dependents that ended without success. */
+  readonly #unsuccessfulDependentCounts = new Map<number, number>();
   /** Terminal jobs whose dependents have not all been notified yet. */
   readonly #endedToNotify = new RadixMap<true>();
   /** The next timeout of each job, on the replicated clock. */
@@ -137,6 +141,11 @@ export class JobTable {
     return this.#dependentsByNumber.get(number);
   }
 
+  /** Whether a dependent that ended without success needs the job if it is retried. */
+  isNeededForRetry(number: number): boolean {
+    return this.#unsuccessfulDependentCounts.has(number);
+  }
+
   /** The first terminal job whose dependents still have to be notified. */
   get nextEndedToNotify(): JobRecord | undefined {
     return this.get(this.#endedToNotify.first?.[0] ?? 0);
@@ -189,6 +198,10 @@ export class JobTable {
     this.#bytes += sign * estimateJobBytes(job);
     this.#memoryCounter.bytes += sign * jobMemoryBytes(job);
     if (isTerminal(job)) this.#queues.get(job.queue)?.countFinished(job, sign);
+    if (job.flow !== undefined && isUnsuccessful(job)) {
+      for (const prerequisite of job.flow.parents)
+        adjustCount(this.#unsuccessfulDependentCounts, prerequisite, sign);
+    }
     if (job.bull === undefined) return;
     this.#bullJobCount += sign;
     this.#bullAttemptCount += sign * job.run.attempts.length;

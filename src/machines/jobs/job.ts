@@ -292,6 +292,15 @@ export const isTerminal = (job: Pick<JobRecord, 'state'>): boolean =>
 /** Whether the job has been started, and waits out a backoff or a postponement. */
 export const isRetrying = ({ state, run }: JobRecord): boolean =>
   state === 'failed' || (state === 'scheduled' && run.token > 0);
+/** Whether the job is dead, cancelled or expired, so that it can be retried. */
+export const isUnsuccessful = (job: Pick<JobRecord, 'state'>): boolean =>
+  isTerminal(job) && job.state !== 'done';
+/**
+ * Whether the job died in an ordered group, and so has kept its position. Any other dead job got its
+ * sort key after its last claim.
+ */
+export const holdsGroup = ({ state, sortKey, run }: JobRecord): boolean =>
+  state === 'dead' && sortKey < run.token;
 export const isHeldUnder = (job: JobRecord | undefined, token: number): boolean =>
   job?.run.claim !== undefined && job.run.token === token;
 export const isTerminalRecord = (

@@ -8,6 +8,7 @@ import { getGroupRules, recordGroupUsage } from './groups.ts';
 import {
   type Attempt,
   attemptHistoryMax,
+  holdsGroup,
   isRetrying,
   isTerminal,
   type JobRecord,
@@ -20,7 +21,7 @@ import { addErrorDetails } from './notes.ts';
 import { startRetention } from './retention.ts';
 import { computeRetryDelayMs } from './retry-delay.ts';
 import { shareText } from './shared-values.ts';
-import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
+import { type JobsState, jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
 
 /*
  * All state transitions of a job:
@@ -41,7 +42,8 @@ type Transition = Pick<JobRecord, 'state'> &
  * may hold updates that are not stored yet.
  */
 export function transition(draft: Draft, job: JobRecord, target: Transition): void {
-  const { sortKey = draft.nextToken() } = target;
+  const { sortKey: position = draft.nextToken() } = target;
+  const sortKey = holdsGroup(job) || diesInOrder(draft, job, target.state) ? job.number : position;
   const { state, run, flow, expiresAtMs, dueAtMs = 0, startsAtMs = 0, nextDependent = 0 } = target;
   const changedAtMs = draft.at.wallMs;
   const times = { changedAtMs, dueAtMs, startsAtMs, expiresAtMs };
@@ -54,6 +56,12 @@ export function transition(draft: Draft, job: JobRecord, target: Transition): vo
   );
   dropIdleGroup(draft, job);
 }
+
+/** Such a job holds its group, and a retry puts it before the jobs that were added after it. */
+const diesInOrder = (draft: Draft, { queue }: JobRecord, state: JobRecord['state']): boolean =>
+  state === 'dead' &&
+  draft.level >= featureLevels.heldGroups &&
+  getGroupRules(draft.get(jobsSlot), queue)?.isOrdered === true;
 
 /** Drops the round-robin position of a group that has no ready or claimed jobs. */
 export function dropIdleGroup(draft: Draft, { queue, group }: JobRecord): void {
@@ -81,6 +89,13 @@ export function retryJob(draft: Draft, job: JobRecord): void {
   const state = (flow?.open.length ?? 0) > 0 || awaitsChildren(draft, job) ? 'blocked' : 'ready';
   transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
 }
+
+/** Whether a prerequisite has been removed, so that a retry would run without its result. */
+export const lacksPrerequisite = ({ table }: JobsState, { flow }: JobRecord): boolean =>
+  flow?.parents.some(number => table.get(number) === undefined) ?? false;
+
+export const isRetryRefused = (draft: Draft, job: JobRecord): boolean =>
+  draft.level >= featureLevels.keptJobs && lacksPrerequisite(draft.get(jobsSlot), job);
 
 /** Returns the job's dependencies as they are if it is retried now. */
 export function reopenDependencies(draft: Draft, { flow }: JobRecord): JobRecord['flow'] {
@@ -273,7 +288,11 @@ export function moveToTerminal(
 ): void {
   const { table } = draft.get(jobsSlot);
   const nextDependent = table.dependentsOf(job.number) === undefined ? 0 : 1;
-  transition(draft, job, { state, ...startRetention(draft, job, state), run, nextDependent });
+  // Retention must not remove a job that holds its group, or the group would continue without it.
+  const timers = diesInOrder(draft, job, state)
+    ? { expiresAtMs: 0 }
+    : startRetention(draft, job, state);
+  transition(draft, job, { state, ...timers, run, nextDependent });
 }
 
 export const removeJob = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);

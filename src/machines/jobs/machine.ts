@@ -1,6 +1,7 @@
 import { count } from '../../common/codec/codecs.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { idempotencySection } from '../contract/idempotency-section.ts';
 import {
   derived,
   machine,
@@ -20,6 +21,7 @@ import {
   expireThrottleKeys,
   releaseDeduplication,
 } from './deduplication.ts';
+import { expireDoneIds, getDoneIdExpiryMs } from './done-ids.ts';
 import { changes, details, newest } from './events/feeds.ts';
 import { configureGroups, expireGroupWindows, groupRulesQuery } from './groups.ts';
 import { jobStates } from './job.ts';
@@ -122,10 +124,8 @@ export const jobs = machine(jobsSlot, {
     steps: listSteps,
   },
   timerRule: {
-    nextMs: (
-      { table, deduplication: keys, groupWindows: windows }: JobsState,
-      { nowMs, wallMs },
-    ) => {
+    nextMs: (state: JobsState, { nowMs, wallMs }) => {
+      const { table, deduplication: keys, groupWindows: windows } = state;
       const { deadlines, dates, nextEndedToNotify } = table;
       if (nextEndedToNotify !== undefined) return nowMs;
       const never = Number.POSITIVE_INFINITY;
@@ -134,13 +134,15 @@ export const jobs = machine(jobsSlot, {
         nowMs + (dates.firstMs ?? never) - wallMs,
         keys.nextToExpire?.endsAtMs ?? never,
         windows.nextToExpire?.endsAtMs ?? never,
+        getDoneIdExpiryMs(state),
       );
       return atMs === never ? undefined : atMs;
     },
     fire: (draft, max) => {
       let fired = fireJobTimers(draft, max);
       fired += expireThrottleKeys(draft, max - fired);
-      return fired + expireGroupWindows(draft, max - fired);
+      fired += expireGroupWindows(draft, max - fired);
+      return fired + expireDoneIds(draft, max - fired);
     },
   },
   leasesEnded: noLeases,
@@ -155,6 +157,8 @@ export const jobs = machine(jobsSlot, {
     groupRules,
     groupWindows,
     ...stepParts,
+    // This section is empty below feature level 19.
+    doneIds: idempotencySection,
   },
   changes,
   feeds: { details },
@@ -167,6 +171,7 @@ export const jobs = machine(jobsSlot, {
     (state.configured.size + state.groupRules.size) * queueSettingsBytes +
     state.groupWindows.memoryBytes +
     state.deduplication.memoryBytes +
+    state.doneIds.sizeBytes +
     estimateStepMemory(state) +
     (state.logs.size === 0 ? 0 : state.logs.weigh(logWeigher)),
   metrics: ({ table }) => ({

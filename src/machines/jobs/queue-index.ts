@@ -1,8 +1,9 @@
+import { adjustCount } from '../../common/collections/adjust-count.ts';
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
 import { BullIndex } from './bull/bull-index.ts';
 import { getRank, isBullDelayed } from './bull/bull-job.ts';
-import { isRetrying, type JobRecord, type JobState } from './job.ts';
+import { holdsGroup, isRetrying, isUnsuccessful, type JobRecord, type JobState } from './job.ts';
 import { jobMemoryBytes, measureOutput } from './memory.ts';
 import { type JobList, ReadyQueue } from './ready-queue.ts';
 
@@ -30,7 +31,13 @@ type GroupStats = {
 };
 
 /** Totals over the finished jobs of a queue. `bytes` is their memory, including their output. */
-type FinishedTotals = { count: number; bytes: number; outputBytes: number };
+type FinishedTotals = {
+  count: number;
+  bytes: number;
+  outputBytes: number;
+  /** The part of `bytes` that belongs to jobs that ended without success. */
+  unsuccessfulBytes: number;
+};
 
 const isTimed = (job: JobRecord): boolean =>
   (job.state === 'scheduled' || job.state === 'failed') && !isBullDelayed(job);
@@ -41,15 +48,16 @@ export class QueueIndex {
   /** Ready jobs by priority, highest first. */
   readonly #readyQueues: RadixMap<ReadyQueue>;
   readonly #statsByGroup = new Map<string, GroupStats>();
-  /** By group, the number of jobs that wait for a retry. */
+  /** By group, the number of jobs that wait for an automatic or a manual retry. */
   readonly #retryingCounts = new Map<string, number>();
+  readonly #groupHolders = new RadixMap<true>();
   /** The delayed jobs that a timer of our own API makes ready, by state. */
   readonly #timedByState = new Map<JobState, JobList>();
   /** The numbers of the ready jobs that have prerequisites. */
   readonly #readyDependents = new RadixMap<true>();
   /** The numbers of the jobs that have run before, and are ready or delayed. */
   readonly #started = { ready: new RadixMap<true>(), delayed: new RadixMap<true>() };
-  readonly #finished: FinishedTotals = { count: 0, bytes: 0, outputBytes: 0 };
+  readonly #finished: FinishedTotals = { count: 0, bytes: 0, outputBytes: 0, unsuccessfulBytes: 0 };
   #bull: BullIndex | undefined;
   #readyCount = 0;
   #size = 0;
@@ -76,6 +84,11 @@ export class QueueIndex {
 
   get finished(): Readonly<FinishedTotals> {
     return this.#finished;
+  }
+
+  /** The numbers of the dead jobs that hold their groups while the queue is ordered. */
+  get groupHolders(): Pick<RadixMap<true>, 'first' | 'size'> {
+    return this.#groupHolders;
   }
 
   get firstReadyDependent(): number | undefined {
@@ -138,7 +151,9 @@ export class QueueIndex {
   /** Adds a finished job to the totals, or subtracts it. */
   countFinished(job: JobRecord, sign: 1 | -1): void {
     this.#finished.count += sign;
-    this.#finished.bytes += sign * jobMemoryBytes(job);
+    const bytes = sign * jobMemoryBytes(job);
+    this.#finished.bytes += bytes;
+    if (isUnsuccessful(job)) this.#finished.unsuccessfulBytes += bytes;
     this.#finished.outputBytes += sign * measureOutput(job);
   }
 
@@ -171,7 +186,8 @@ export class QueueIndex {
       this.#bull ??= new BullIndex();
       this.#bull.add(job, job.bull);
     }
-    if (isRetrying(job)) this.#countRetrying(group, 1);
+    if (isRetrying(job) || holdsGroup(job)) adjustCount(this.#retryingCounts, group, 1);
+    if (holdsGroup(job)) this.#groupHolders.set(number, true);
     if (state === 'claimed') this.#adjustCount(group, 'claimed', 1);
     if (state === 'ready') {
       this.#readyCount += 1;
@@ -196,7 +212,8 @@ export class QueueIndex {
     this.#size -= 1;
     this.#findStartedList(job)?.delete(job.number);
     if (job.bull !== undefined) this.#bull?.remove(job, job.bull);
-    if (isRetrying(job)) this.#countRetrying(group, -1);
+    if (isRetrying(job) || holdsGroup(job)) adjustCount(this.#retryingCounts, group, -1);
+    if (holdsGroup(job)) this.#groupHolders.delete(job.number);
     if (state !== 'ready') {
       this.#jobsByState.get(state)?.delete(sortKey);
       if (this.getJobs(state).size === 0) this.#jobsByState.delete(state);
@@ -250,12 +267,6 @@ export class QueueIndex {
   #findStartedList(job: JobRecord): RadixMap<true> | undefined {
     if (isRetrying(job)) return this.#started.delayed;
     return job.state === 'ready' && job.run.token > 0 ? this.#started.ready : undefined;
-  }
-
-  #countRetrying(group: string, delta: number): void {
-    const count = (this.#retryingCounts.get(group) ?? 0) + delta;
-    if (count === 0) this.#retryingCounts.delete(group);
-    else this.#retryingCounts.set(group, count);
   }
 
   #getStats(group: string): GroupStats {

@@ -102,7 +102,7 @@ export function getClaimAllowance(
   const largestOutcomesMax = (getOutcomeLimitBytes(quotaBytes) - usedBytes) / reservedBytes;
   const shareBytes = quotaBytes / 4 / Math.max(4, state.table.queueCount);
   let claimsMax = (getClaimLimitBytes(quotaBytes) - usedBytes) / expectedBytes;
-  if (measureRetainedBytes(states, queue, index) <= shareBytes)
+  if (measureRetainedBytes(states, level, queue, index) <= shareBytes)
     claimsMax = Math.max(claimsMax, 1, largestOutcomesMax);
   const claimedCount = index.countOf('claimed');
   if (claimsMax >= 1 || claimedCount > 0 || largestOutcomesMax < 1)
@@ -143,12 +143,19 @@ function getResumption(
 }
 
 /** Returns the memory that grows if the queue finishes more jobs. */
-function measureRetainedBytes(states: States, queue: string, index: QueueIndex): number {
+function measureRetainedBytes(
+  states: States,
+  level: number,
+  queue: string,
+  index: QueueIndex,
+): number {
   const { table, configured } = getState(states, jobsSlot);
-  // Retention bounds the number of finished jobs, so then only their output can grow.
+  // Retention bounds the number of done jobs, so then only their output can grow.
   const { done: keptCount = unsetCount } = configured.get(queue)?.settings.keep ?? {};
   const isCountBounded = !index.bull?.size || keptCount !== unsetCount;
-  const finishedBytes = isCountBounded ? index.finished.outputBytes : index.finished.bytes;
+  const { bytes, outputBytes, unsuccessfulBytes } = index.finished;
+  const keptBytes = level < featureLevels.keptJobs ? 0 : unsuccessfulBytes;
+  const finishedBytes = isCountBounded ? Math.max(outputBytes, keptBytes) : bytes;
   // The result of a BullMQ child stays with its parent, even if the child is removed.
   const isChildNext = table.get(index.next() ?? 0)?.bull?.spec.parent !== undefined;
   return finishedBytes + (isChildNext ? measureChildResults(getLinks(states)) : 0);

@@ -13,7 +13,7 @@ import {
 
 const retentionFields = { done: count(), dead: count(), cancelled: count(), expired: count() };
 
-/** Default number of terminal jobs retained per queue. The oldest is evicted first. */
+/** Default number of jobs retained per queue. From feature level 19 on, only `done` has a default. */
 export const defaultRetainedCounts: Readonly<Record<TerminalState, number>> = {
   done: 1000,
   dead: 10_000,
@@ -59,9 +59,20 @@ export type QueueConfig = ValueOf<typeof queueConfigCodec>;
 export const hasUnsetCount = ({ keep }: QueueSettings): boolean =>
   Object.values(keep ?? {}).includes(unsetCount);
 
-/** Returns the settings as clients see them, and as clusters below feature level 14 store them. */
-export function withDefaultCounts(settings: QueueSettings): QueueSettings {
+export const unsetCounts = {
+  done: unsetCount,
+  dead: unsetCount,
+  cancelled: unsetCount,
+  expired: unsetCount,
+};
+const defaultCounts = { ...unsetCounts, done: defaultRetainedCounts.done };
+
+/** Returns the settings as clients see them. A count that stays unset has no limit. */
+export function withDefaultCounts(
+  settings: QueueSettings,
+  defaults: NonNullable<QueueSettings['keep']> = defaultCounts,
+): QueueSettings {
   if (!hasUnsetCount(settings)) return settings;
   const given = Object.entries(settings.keep ?? {}).filter(([, kept]) => kept !== unsetCount);
-  return { ...settings, keep: { ...defaultRetainedCounts, ...Object.fromEntries(given) } };
+  return { ...settings, keep: { ...defaults, ...Object.fromEntries(given) } };
 }

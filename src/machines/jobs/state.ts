@@ -6,6 +6,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { mapRows, type Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
+import { IdempotencyTable } from '../contract/idempotency-table.ts';
 import { type DeduplicationKey, DeduplicationTable } from './deduplication-table.ts';
 import type { EventArchive } from './events/event-archive.ts';
 import { appendEvents, type JobChange, type JobEvent } from './events/events.ts';
@@ -28,6 +29,8 @@ export type JobsState = StepStore & {
   /** Queue settings by queue name. */
   readonly configured: PersistentMap<QueueConfig>;
   readonly deduplication: DeduplicationTable;
+  /** The IDs of removed done jobs. The table is mutated in place. */
+  readonly doneIds: IdempotencyTable;
   /** Logs by job number. */
   readonly logs: PersistentMap<JobLog>;
   /** By queue name. */
@@ -46,6 +49,7 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
     bytesMax: defaultJobsMaxBytes,
     configured: PersistentMap.empty(),
     deduplication: DeduplicationTable.empty,
+    doneIds: new IdempotencyTable(),
     logs: PersistentMap.empty(),
     groupRules: PersistentMap.empty(),
     groupWindows: noGroupWindows,

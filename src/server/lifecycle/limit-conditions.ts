@@ -4,6 +4,7 @@ import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { listTableConditions } from '../../host/core/table-conditions.ts';
 import { listClaimConditions } from '../../host/jobs/claim-capacity.ts';
 import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';
+import { listKeptJobConditions } from '../../host/jobs/kept-jobs.ts';
 import { listBackupConditions } from '../../host/time/backup-age.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
 import type { ServerContext } from '../core/server-context.ts';
@@ -42,6 +43,7 @@ export function reportServerLimits(context: ServerContext, grpc: GrpcServer): vo
     ),
     ...listTableConditions(applyLoop.state.states, host.wallNow()),
     ...listClaimConditions(applyLoop.state),
+    ...listKeptJobConditions(applyLoop.state),
     ...listBackupConditions(context),
   ]);
 }

@@ -35,7 +35,7 @@ test('PATCH /v1/queues/:queue changes only the settings in the body, and a null 
     group_concurrency: 2,
     rate: null,
     max_jobs: 10,
-    keep: { done: 3, dead: 10_000, cancelled: 1000, expired: 1000 },
+    keep: { done: 3, dead: null, cancelled: null, expired: null },
     defaults: {
       priority: 9,
       max_attempts: 7,
@@ -47,9 +47,9 @@ test('PATCH /v1/queues/:queue changes only the settings in the body, and a null 
   t.like(body, expected);
   const { id } = (await app.post('/v1/jobs', { payload: 1 })).body;
   t.like((await app.get(`/v1/jobs/${id}`)).body, { priority: 9, max_attempts: 7 });
-  await patchSettings(app, { defaults: { leaseMs: 50 } });
+  await patchSettings(app, { defaults: { leaseMs: 50, maxAttempts: null } });
   const { defaults: after } = (await app.get('/v1/queues/default')).body;
-  t.like(after, { priority: null, max_attempts: null, lease_ms: 50 });
+  t.like(after, { priority: 9, max_attempts: null, lease_ms: 50 });
 });
 
 test('reading an unused queue returns default settings, and GET /v1/queues lists an empty queue only once it has been configured', async t => {

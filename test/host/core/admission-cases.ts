@@ -4,13 +4,13 @@ import { view } from '../../../src/consensus/index.ts';
 import type { MonotonicMs } from '../../../src/consensus/state/types.ts';
 import { checkAdmission, getIdempotencyMetrics } from '../../../src/host/core/admission.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
+import { bytesPerRecord } from '../../../src/machines/contract/idempotency-table.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { transactCommand, txn } from '../../fixtures/commands.ts';

@@ -8,6 +8,7 @@ import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { MachineHarness } from '../machine-harness.ts';
 import { extensionCases } from './extension-cases.ts';
+import { keptCases } from './kept-cases.ts';
 
 const { add, steer } = jobs.operations;
 
@@ -40,6 +41,7 @@ const idsFrom = (first: number, count: number): string[] =>
 /** Scenarios that the randomized tests are too short to reach. */
 export const jobsCases: readonly Case[] = [
   ...extensionCases,
+  ...keptCases,
   {
     title: 'due job timers that exceed the per-entry limit fire when the next log entry is applied',
     run: () => {

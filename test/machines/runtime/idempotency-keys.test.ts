@@ -1,11 +1,11 @@
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { bytesPerRecord } from '../../../src/machines/contract/idempotency-table.ts';
 import {
   createReplicatedState,
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import { acquire, append } from './log-harness.ts';
 import { createLog, hour, idempotencyKey, minute, resultBytes } from './state-fixtures.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { IdempotencyTable } from '../../../src/machines/runtime/retries/idempotency-table.ts';
+import { IdempotencyTable } from '../../../src/machines/contract/idempotency-table.ts';
 
 type ExpectedRecord = {
   readonly fingerprint: string;

@@ -3,7 +3,7 @@ import { murmur3 } from '../../../src/common/codec/murmur3.ts';
 import {
   bytesPerRecord,
   IdempotencyTable,
-} from '../../../src/machines/runtime/retries/idempotency-table.ts';
+} from '../../../src/machines/contract/idempotency-table.ts';
 import { checkIdempotencyTable } from './idempotency-table-check.ts';
 
 test('the idempotency table keeps its records across snapshots and evicts the oldest record first', t => {

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
+import { bytesPerRecord } from '../../../src/machines/contract/idempotency-table.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   applyEntry,
@@ -9,7 +10,6 @@ import {
   stateLimits,
   UnreadableEntry,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogHarness, serializeState } from './log-harness.ts';
 import { createLog, firstResult, hour, idempotencyKey, resultBytes } from './state-fixtures.ts';

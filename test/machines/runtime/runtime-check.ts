@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { encode } from '../../../src/common/codec/codec.ts';
+import { bytesPerRecord } from '../../../src/machines/contract/idempotency-table.ts';
 import type { JournalState } from '../../../src/machines/journal/state.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
@@ -20,7 +21,6 @@ import {
   restoreBaseIndex,
 } from '../../../src/machines/runtime/restored-state.ts';
 import { type Result, transactionResultCodec } from '../../../src/machines/runtime/result.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { incrementKey } from '../../fixtures/commands.ts';
 import { append } from './log-harness.ts';
 import { RuntimeModel } from './runtime-model.ts';

@@ -4,6 +4,7 @@ import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { UnknownVariant } from '../../../src/common/codec/codecs.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
+import { bytesPerRecord } from '../../../src/machines/contract/idempotency-table.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   captureState,
@@ -19,7 +20,6 @@ import {
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
-import { bytesPerRecord } from '../../../src/machines/runtime/retries/idempotency-table.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import {
   acquire,

@@ -158,6 +158,22 @@ groups:
           summary: A job in the queue {{ $labels.queue }} has waited over 15 minutes for a worker
           description: Start more workers, or check whether the queue is paused or limited.
 
+      - alert: GossipRaftKeptJobsLarge
+        expr: max by (job) (gossip_raft_condition{code="keptJobsLarge"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Finished jobs hold a quarter of the memory for jobs in {{ $labels.job }}
+          description: Run "gossip-raft doctor" for the queue. Retry its dead jobs, or remove them with "gossip-raft queue clean QUEUE --state dead".
+
+      - alert: GossipRaftGroupHeld
+        expr: max by (job) (gossip_raft_condition{code="groupHeld"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A dead job holds an ordered group in {{ $labels.job }}
+          description: Run "gossip-raft doctor" for the job, then retry or remove it.
+
       - alert: GossipRaftConsumerStuck
         expr: max by (job) (gossip_raft_condition{code="consumerStuck"}) == 1
         for: 5m

@@ -52,6 +52,12 @@ export function QueuePage({ name }: { readonly name: string }) {
       <Loaded resource={resource}>
         {queue => (
           <>
+            {queue.group_ordered && queue.jobs.dead > 0 && (
+              <p class="notice warn" role="status">
+                A job that dies in an ordered group holds that group until you retry or remove it.{' '}
+                <a href={linkTo('/queues', { queue: name, state: 'dead' })}>Show the dead jobs</a>
+              </p>
+            )}
             <Activity queue={queue} />
             <Jobs queue={queue} />
           </>

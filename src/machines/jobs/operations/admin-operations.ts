@@ -1,15 +1,21 @@
 import type { ValueOf, ValuesOf } from '../../../common/codec/codec.ts';
 import { count, enumeration, fields, list, optional } from '../../../common/codec/codecs.ts';
-import { featureLevels } from '../../../common/feature-levels.ts';
+import { featureLevels, supportedFeatureLevel } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
 import { type Draft, getState, type States } from '../../contract/draft.ts';
 import { operation, query } from '../../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../../contract/memory-estimate.ts';
 import { needs } from '../../contract/permission.ts';
 import { remedyWithReserve } from '../../contract/when-full.ts';
-import { isTerminal, type JobRecord, jobIdCodec, jobStateCodec, queueNameCodec } from '../job.ts';
-import type { JobTable } from '../job-table.ts';
-import { cancelJob, makeReady, removeJob, retryJob } from '../lifecycle.ts';
+import {
+  isTerminal,
+  isUnsuccessful,
+  type JobRecord,
+  jobIdCodec,
+  jobStateCodec,
+  queueNameCodec,
+} from '../job.ts';
+import { cancelJob, lacksPrerequisite, makeReady, removeJob, retryJob } from '../lifecycle.ts';
 import { needsJobs } from '../permissions.ts';
 import type { JobCursor } from '../queue-index.ts';
 import { type JobsState, jobsSlot } from '../state.ts';
@@ -29,7 +35,7 @@ export const isActionAllowed: Readonly<
   Record<AdminAction, (job: Pick<JobRecord, 'state'>) => boolean>
 > = {
   cancel: job => !isTerminal(job),
-  retry: job => isTerminal(job) && job.state !== 'done',
+  retry: isUnsuccessful,
   promote: ({ state }) => state === 'scheduled' || state === 'failed',
   remove: isTerminal,
 };
@@ -40,15 +46,24 @@ const actionHandlers: Readonly<Record<AdminAction, (draft: Draft, job: JobRecord
   remove: removeJob,
 };
 
-/** Like `isActionAllowed`, but also forbids removing a job whose dependents still need its result. */
-const isEligibleFor =
-  (action: AdminAction, table: JobTable) =>
+/** Like `isActionAllowed`, but also keeps a job from running without the result of a prerequisite. */
+function isEligible(state: JobsState, level: number, action: AdminAction, job: JobRecord): boolean {
+  if (!isActionAllowed[action](job)) return false;
+  if (action === 'retry') return level < featureLevels.keptJobs || !lacksPrerequisite(state, job);
+  return action !== 'remove' || state.table.dependentsOf(job.number) === undefined;
+}
+
+/** Whether a bulk removal skips the job, because the retry of another job needs its result. */
+export const isKeptForRetry = ({ table }: JobsState, level: number, job: JobRecord): boolean =>
+  level >= featureLevels.keptJobs && job.state === 'done' && table.isNeededForRetry(job.number);
+
+const isEligibleInBulk =
+  (state: JobsState, level: number, action: AdminAction) =>
   (job: JobRecord): boolean =>
-    isActionAllowed[action](job) &&
-    (action !== 'remove' || table.dependentsOf(job.number) === undefined);
+    isEligible(state, level, action, job) && !isKeptForRetry(state, level, job);
 
 const outcomeCodec = fields({
-  /** `unfit` means that the job's state does not allow the action. */
+  /** `unfit` means that the job's state, dependents or prerequisites do not allow the action. */
   type: enumeration('done', 'unfit', 'notFound'),
   /** The job's state after the action. Undefined if the job does not exist. */
   state: optional(jobStateCodec),
@@ -76,7 +91,8 @@ function applyAction(draft: Draft, action: AdminAction, id: string): ValueOf<typ
   const { table } = draft.get(jobsSlot);
   const job = table.find(id);
   if (job === undefined) return { type: 'notFound', state: undefined };
-  if (!isEligibleFor(action, table)(job)) return { type: 'unfit', state: job.state };
+  if (!isEligible(draft.get(jobsSlot), draft.level, action, job))
+    return { type: 'unfit', state: job.state };
   actionHandlers[action](draft, job);
   return { type: 'done', state: table.get(job.number)?.state };
 }
@@ -104,7 +120,7 @@ export const changeJob = operation({
 });
 
 export const jobCursorCodec = fields({
-  /** The priority rank for ready jobs, and otherwise 0. */
+  /** The priority rank for ready jobs. Otherwise 0, or the token at which a bulk action began. */
   line: count(),
   /** The sort key or job number at which the page starts. */
   place: count(),
@@ -119,13 +135,14 @@ export const selector = {
   from: jobCursorCodec,
 };
 type JobSelector = ValuesOf<typeof selector>;
+type JobPage = { readonly jobs: readonly JobRecord[]; readonly next: JobCursor | undefined };
 
 /** Scans one page of jobs. Returns those that match the selector, and the next cursor. */
 export function selectJobs(
   { table }: JobsState,
   { queue, state, olderThanMs, from }: JobSelector,
   wallMs: number,
-): { readonly jobs: readonly JobRecord[]; readonly next: JobCursor | undefined } {
+): JobPage {
   const jobs: JobRecord[] = [];
   let scannedCount = 0;
   for (const [cursor, number] of table.queue(queue)?.jobsIn(state, from) ?? []) {
@@ -135,6 +152,21 @@ export function selectJobs(
     if (job !== undefined && wallMs - job.changedAtMs >= olderThanMs) jobs.push(job);
   }
   return { jobs, next: undefined };
+}
+
+/**
+ * Drops the jobs that have entered the state since the first page. Otherwise a bulk retry would reach
+ * the jobs that have died again. The cursor carries the token at which the action began.
+ */
+function limitToStart(draft: Draft, { state, from }: JobSelector, page: JobPage): JobPage {
+  const isOnlyPage = from.line === 0 && page.next === undefined;
+  if (draft.level < featureLevels.boundedBulkActions || state === 'ready' || isOnlyPage)
+    return page;
+  const startToken = from.line || draft.nextToken();
+  // A job of an ordered group keeps its sort key, so only its claim shows that it has run since.
+  const jobs = page.jobs.filter(({ sortKey, run }) => Math.max(sortKey, run.token) < startToken);
+  const { place = startToken } = page.next ?? {};
+  return { jobs, next: place < startToken ? { line: startToken, place } : undefined };
 }
 
 /** The `cost` of an operation that calls `selectJobs`. */
@@ -156,9 +188,10 @@ export const manageMatchingJobs = operation({
   apply: (draft, { action, ...selector }) => {
     const state = draft.get(jobsSlot);
     const { jobs, next } = selectJobs(state, selector, draft.at.wallMs);
-    const eligibleJobs = jobs.filter(isEligibleFor(action, state.table));
+    const page = limitToStart(draft, selector, { jobs, next });
+    const eligibleJobs = page.jobs.filter(isEligibleInBulk(state, draft.level, action));
     for (const job of eligibleJobs) actionHandlers[action](draft, job);
-    return { count: eligibleJobs.length, next };
+    return { count: eligibleJobs.length, next: page.next };
   },
   text: ({ action, queue, state }) =>
     `JOBS ${action.toUpperCase()}_ALL ${quoteToken(queue)} ${state}`,
@@ -175,6 +208,9 @@ export const countMatchingJobs = query({
   cost: ({ table }: JobsState) => Math.min(table.size, jobsPerActionMax),
   execute: (state: JobsState, { action, ...selector }, { wallMs }) => {
     const { jobs, next } = selectJobs(state, selector, wallMs);
-    return { count: jobs.filter(isEligibleFor(action, state.table)).length, next };
+    return {
+      count: jobs.filter(isEligibleInBulk(state, supportedFeatureLevel, action)).length,
+      next,
+    };
   },
 });

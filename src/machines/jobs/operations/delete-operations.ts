@@ -6,12 +6,14 @@ import { operation } from '../../contract/machine.ts';
 import { noResultBytes, stringBytes, sumBytes } from '../../contract/memory-estimate.ts';
 import { needs } from '../../contract/permission.ts';
 import { remedyWithReserve } from '../../contract/when-full.ts';
-import { getJobId, type JobRecord, jobIdCodec } from '../job.ts';
+import { getJobId, isRetrying, isWaiting, type JobRecord, jobIdCodec } from '../job.ts';
 import { dropIdleGroup, removeJob } from '../lifecycle.ts';
 import { needsJobs } from '../permissions.ts';
 import { jobsSlot } from '../state.ts';
+import { countSteps } from '../steps/step-store.ts';
 import {
   estimateSelection,
+  isKeptForRetry,
   jobCursorCodec,
   jobsPerActionMax,
   selectJobs,
@@ -48,9 +50,16 @@ export const deleteJob = operation({
   text: ({ id }) => `JOBS DELETE ${quoteToken(id)}`,
 });
 
+/** Whether the job waits to continue. The state `failed` has only such jobs, so it selects them. */
+const isHalfDone = (draft: Draft, job: JobRecord): boolean =>
+  draft.level >= featureLevels.boundedBulkActions &&
+  isWaiting(job) &&
+  job.state !== 'failed' &&
+  (isRetrying(job) || job.run.attempts.length + countSteps(draft.get(jobsSlot), job.number) > 0);
+
 /**
- * Deletes up to `limit` matching jobs from one page, in queue order, and skips those that cannot be
- * deleted. `next` continues after the page.
+ * Deletes up to `limit` matching jobs from one page, in queue order, and skips those that are still
+ * needed. `next` continues after the page.
  */
 export const clean = operation({
   code: 13,
@@ -67,6 +76,7 @@ export const clean = operation({
     const { jobs, next } = selectJobs(draft.get(jobsSlot), selection, draft.at.wallMs);
     const ids: string[] = [];
     for (const job of jobs) {
+      if (isHalfDone(draft, job) || isKeptForRetry(draft.get(jobsSlot), draft.level, job)) continue;
       if (ids.length < limit && tryDelete(draft, job) === 'deleted') ids.push(getJobId(job));
     }
     return { ids, next };

@@ -6,7 +6,7 @@ import { operation } from '../../contract/machine.ts';
 import { noResultBytes } from '../../contract/memory-estimate.ts';
 import { remedyWithReserve } from '../../contract/when-full.ts';
 import { isTerminal, type JobRecord, jobIdCodec, jobStateCodec } from '../job.ts';
-import { retryJob } from '../lifecycle.ts';
+import { isRetryRefused, retryJob } from '../lifecycle.ts';
 import { isActionAllowed } from '../operations/admin-operations.ts';
 import { needsJobs } from '../permissions.ts';
 import { jobsSlot } from '../state.ts';
@@ -64,6 +64,7 @@ function endWait(draft: Draft, job: JobRecord, name: string): void {
  */
 function retryFrom(draft: Draft, job: JobRecord, name: string): void {
   draft.require(isActionAllowed.retry(job), `wrongJobState ${job.state} retry`);
+  draft.require(!isRetryRefused(draft, job), 'prerequisiteRemoved');
   const from = listSteps(draft, job).findLast(step => step.name === name);
   if (from === undefined) throw new Aborted(`stepNotFound ${name}`);
   retryJob(draft, job);

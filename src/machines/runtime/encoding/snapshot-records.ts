@@ -4,6 +4,7 @@ import { ByteWriter } from '../../../common/codec/byte-writer.ts';
 import { count, fields, optional, UnknownVariant } from '../../../common/codec/codecs.ts';
 import { withoutInvitations } from '../../auth/machine.ts';
 import { getAuthState } from '../../auth/state.ts';
+import { idempotencySection } from '../../contract/idempotency-section.ts';
 import {
   type DerivedRule,
   persisted,
@@ -27,7 +28,6 @@ import {
   type StateLimits,
   stateLimits,
 } from '../replicated-state.ts';
-import { idempotencySection } from '../retries/idempotency-keys.ts';
 import { sharesSection } from '../retries/idempotency-shares.ts';
 import {
   listSessionOwners,

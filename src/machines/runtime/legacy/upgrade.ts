@@ -2,6 +2,7 @@ import { type ByteString, encodeUtf8 } from '../../../common/codec/byte-string.t
 import { encode } from '../../../common/codec/codec.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { States } from '../../contract/draft.ts';
+import { IdempotencyTable } from '../../contract/idempotency-table.ts';
 import { batchIdMaxBytes } from '../../journal/appends.ts';
 import { BatchTable } from '../../journal/batch-table.ts';
 import { indexedBatchesMax, journalSlot } from '../../journal/state.ts';
@@ -15,7 +16,6 @@ import { compareKeys, keysSlot } from '../../kv/state.ts';
 import { type Lease, leaseKey, leasesSlot, ttlMaxMs } from '../../leases/lease-table.ts';
 import type { LogClock } from '../apply/log-clock.ts';
 import { transactionResultCodec } from '../result.ts';
-import { IdempotencyTable } from '../retries/idempotency-table.ts';
 import type { LegacyIdempotencyTable } from './old-idempotency.ts';
 import type { LegacyContents } from './old-key-values.ts';
 import type { LegacyState } from './old-state.ts';

@@ -4,6 +4,7 @@ import { decode, encode } from '../../../common/codec/codec.ts';
 import { murmur3 } from '../../../common/codec/murmur3.ts';
 import { featureLevels } from '../../../common/feature-levels.ts';
 import type { Draft } from '../../contract/draft.ts';
+import { bytesPerRecord } from '../../contract/idempotency-table.ts';
 import type { LogClock } from '../apply/log-clock.ts';
 import type { Idempotency, TransactRequest } from '../command.ts';
 import { type MeteredState, quotaShareBytes } from '../quota/memory-usage.ts';
@@ -27,7 +28,6 @@ import {
 import { hasRoomForRecord, isJobReport } from './idempotency-room.ts';
 import { decodeOwnedResult, encodeOwnedResult, scopeIdempotency } from './idempotency-scope.ts';
 import { addToShare } from './idempotency-shares.ts';
-import { bytesPerRecord } from './idempotency-table.ts';
 
 /* Deduplicates writes by their idempotency keys, across sessions. */
 

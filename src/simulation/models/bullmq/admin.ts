@@ -1,4 +1,5 @@
 import { encodeUtf8 } from '../../../common/codec/byte-string.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import type { BullState } from '../../../machines/bullmq/job-view.ts';
 import type { JobRecord } from '../../../machines/jobs/job.ts';
 import { awaitsClaim, getRank } from '../jobs/bull.ts';
@@ -7,6 +8,7 @@ import {
   getQueueSettings,
   isFinished,
   type JobsData,
+  lacksPrerequisite,
   putJob,
   readLog,
   reopenFlow,
@@ -87,6 +89,7 @@ export function steer(draft: ModelDraft, { action, atMs, ...ref }: Request<'stee
   if (action.type === 'detach') return detach(draft, job, atMs);
   if (action.type === 'prioritize') return prioritize(draft, job, action);
   if (getState(job) !== (action.type === 'retry' ? action.state : 'delayed')) return -3;
+  if (action.type === 'retry' && lacksPrerequisite(draft, job)) return -3;
   if (action.type === 'retry') retry(draft, job, action);
   else if (action.type === 'promote') enqueue(draft, job, 'back');
   else delayJob(draft, job, { atMs, delayMs: action.delayMs });
@@ -254,7 +257,11 @@ function isSelected(draft: ModelDraft, job: JobRecord, action: BulkAction): bool
   const { finishedAtMs, processedAtMs, spec } = getFields(draft, job);
   const isOld =
     !('untilMs' in action) || (finishedAtMs || processedAtMs || spec.timestampMs) <= action.untilMs;
-  if (action.type === 'retry' || action.type === 'promote') return isOld;
+  if (action.type === 'retry') return isOld && !lacksPrerequisite(draft, job);
+  if (action.type === 'promote') return isOld;
+  const hasSteps = getJobsData(draft).steps.some(step => step.job === job.number);
+  if (action.type === 'drain' && hasSteps && draft.at.level >= featureLevels.boundedBulkActions)
+    return false;
   const isProtected =
     isLocked(draft, job) || (!isFinished(job) && findOwner(draft, job) !== undefined);
   return isOld && !isNeeded(draft, job) && (action.type === 'obliterate' || !isProtected);

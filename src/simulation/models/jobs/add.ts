@@ -100,13 +100,17 @@ export function addJob(draft: ModelDraft, request: NewJob, index: number): numbe
 export function addAll(draft: ModelDraft, jobs: readonly NewJob[], firstIndex = 0) {
   const added = jobs.map((request, offset) => {
     const index = firstIndex + offset;
-    const existing = request.name === undefined ? undefined : findJob(draft, request.name);
+    const remembered = getJobsData(draft).doneJobs.find(
+      ({ job, endsAtMs }) => job.name === request.name && endsAtMs > draft.at.nowMs,
+    );
+    const existing =
+      request.name === undefined ? undefined : (findJob(draft, request.name) ?? remembered?.job);
     const differs = (['queue', 'type', 'payload'] as const).some(
       field => existing?.[field] !== request[field],
     );
     if (existing !== undefined && differs) throw new ModelAborted(`idConflict ${index}`);
     const number = existing?.number ?? addJob(draft, request, index);
-    const { state = 'ready' } = getJobsData(draft).jobs.get(number) ?? {};
+    const { state = 'ready' } = existing ?? getJobsData(draft).jobs.get(number) ?? {};
     return { number, state, isDuplicate: existing !== undefined };
   });
   return { jobs: added };

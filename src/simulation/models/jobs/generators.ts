@@ -65,16 +65,24 @@ function randomSettings(
   random: Random,
   { ttlMs }: GeneratorContext,
 ): OperationOf<'jobs.configure'> {
+  const isPaused = random.chance(0.2);
+  const concurrency = 1 + random.below(3);
+  const isLeaseSet = concurrency > 1;
   const candidateSettings = {
-    isPaused: random.chance(0.2),
-    concurrency: 1 + random.below(3),
+    isPaused,
+    concurrency,
     groupConcurrency: 1 + random.below(2),
     rate: { count: 1 + random.below(3), perMs: ttlMs },
     maxJobs: 3 + random.below(10),
     keep: { done: random.below(3), dead: 2, cancelled: 1, expired: random.below(2) },
     keepMs: 5 * ttlMs,
     priority: 700,
-    rules: { maxAttempts: 2, backoff: undefined, leaseMs: ttlMs, timeoutMs: undefined },
+    rules: {
+      maxAttempts: 2,
+      backoff: undefined,
+      leaseMs: isLeaseSet ? ttlMs : undefined,
+      timeoutMs: undefined,
+    },
   };
   const queue = random.pick(queueNames);
   if (random.chance(0.4)) return resetQueue(queue);

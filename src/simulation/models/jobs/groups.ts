@@ -4,7 +4,7 @@ import type { Operation } from '../../../machines/runtime/registry.ts';
 import type { Random } from '../../core/random.ts';
 import type { GeneratorContext, MachineModel } from '../model.ts';
 import { type ModelDraft, withKey } from '../model-draft.ts';
-import { awaitsRetry, getJobsData, groupKey, type JobsData, listJobs } from './data.ts';
+import { awaitsRetry, getJobsData, groupKey, holdsGroup, type JobsData, listJobs } from './data.ts';
 import { queueNames, randomJob, randomNewJob } from './generators.ts';
 
 /* The reference model and generators for group rules, postponing and job notes. */
@@ -18,9 +18,10 @@ function findOpenWindow(draft: ModelDraft, job: JobRecord) {
 export function mayGroupClaim(draft: ModelDraft, job: JobRecord): boolean {
   const { isOrdered, rate } = getJobsData(draft).groupRules.get(job.queue) ?? {};
   if (rate !== undefined && (findOpenWindow(draft, job)?.count ?? 0) >= rate.count) return false;
-  const holdsGroup = (other: JobRecord): boolean =>
-    groupKey(other) === groupKey(job) && (other.state === 'claimed' || awaitsRetry(other));
-  return !(isOrdered && listJobs(draft).some(holdsGroup));
+  const hasTurn = (other: JobRecord): boolean =>
+    groupKey(other) === groupKey(job) &&
+    (other.state === 'claimed' || awaitsRetry(other) || holdsGroup(draft, other));
+  return !(isOrdered && listJobs(draft).some(hasTurn));
 }
 
 export function countGroupClaim(draft: ModelDraft, job: JobRecord): void {

@@ -1,3 +1,4 @@
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { defaultRetryRules, type JobRecord } from '../../../machines/jobs/job.ts';
 import type { QueueConfig, QueueSettings } from '../../../machines/jobs/settings.ts';
 import type { Operation } from '../../../machines/runtime/registry.ts';
@@ -15,8 +16,10 @@ import {
   findJob,
   getJobsData,
   isFinished,
+  isNeededForRetry,
   isWaiting,
   type JobsData,
+  lacksPrerequisite,
   listDependents,
   listJobs,
   putJob,
@@ -110,7 +113,7 @@ const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord)
     return true;
   },
   retry: (draft, job) => {
-    if (!isFinished(job) || job.state === 'done') return false;
+    if (!isFinished(job) || job.state === 'done' || lacksPrerequisite(draft, job)) return false;
     const flow = reopenFlow(draft, job);
     const state = flow?.open.length || awaitsBullChildren(draft, job) ? 'blocked' : 'ready';
     transitionJob(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
@@ -211,6 +214,8 @@ export const jobsModel: MachineModel<'jobs'> = {
     queues: new Map(),
     lastServed: new Map(),
     keys: [],
+    doneJobs: [],
+    groupHolders: new Map(),
     groupRules: new Map(),
     groupWindows: new Map(),
     logs: new Map(),
@@ -238,6 +243,9 @@ export const jobsModel: MachineModel<'jobs'> = {
     'jobs.steerStep': (draft, { action, id, name }) => {
       const job = findJob(draft, id);
       if (job === undefined) throw new ModelAborted(`jobNotFound ${id}`);
+      const isRefused =
+        action === 'retry' && endedUnsuccessfully(job) && lacksPrerequisite(draft, job);
+      draft.require(!isRefused, 'prerequisiteRemoved');
       if (action === 'promote') endWait(draft, job, name);
       else retryFromStep(draft, job, name, () => jobActions.retry(draft, job));
       return { state: (findJob(draft, id) ?? job).state };
@@ -256,7 +264,11 @@ export const jobsModel: MachineModel<'jobs'> = {
       const matchingJobs = sortInQueueOrder(
         listJobs(draft).filter(job => job.queue === queue && job.state === state),
       );
-      const oldJobs = matchingJobs.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
+      const oldJobs = matchingJobs.filter(
+        job =>
+          draft.at.wallMs - job.changedAtMs >= olderThanMs &&
+          !(state === 'done' && isNeededForRetry(draft, job)),
+      );
       return {
         count: oldJobs.filter(job => jobActions[action](draft, job)).length,
         next: undefined,
@@ -282,6 +294,11 @@ export const jobsModel: MachineModel<'jobs'> = {
           value ?? queueConfig?.settings[name as keyof QueueSettings],
         ]),
       ) as Record<string, unknown>;
+      const { rules: before } = queueConfig?.settings ?? {};
+      if (draft.at.level >= featureLevels.mergedSettings && request.rules && before) {
+        const given = Object.entries(request.rules).filter(([, value]) => value !== undefined);
+        settings['rules'] = { ...before, ...Object.fromEntries(given) };
+      }
       for (const name of unset) settings[name] = undefined;
       const isDefault = Object.values(settings).every(value => value === undefined);
       const item = {

@@ -1,5 +1,5 @@
-import { assert } from '../../../common/assert.ts';
-import { murmur3 } from '../../../common/codec/murmur3.ts';
+import { assert } from '../../common/assert.ts';
+import { murmur3 } from '../../common/codec/murmur3.ts';
 
 /*
  * Compact storage for idempotency records. Each holds hashes of the key and of the request, the log
