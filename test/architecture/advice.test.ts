@@ -8,7 +8,7 @@ const advicePattern =
 /** Numbers, our own words, and names whose rules allow no character that a shell interprets. */
 const safeExpressions = new Set(
   `id server change.id joiner.id firstServerName statefulSet.name deployment serial subject
-  identity.kind command change step done firstKept target flag`.split(/\s+/),
+  identity.kind command change step done firstKept target flag state`.split(/\s+/),
 );
 /** Commands in which `name` is a server, an identity or a consumer. */
 const takesRestrictedName = /^gossip-raft (member|server|tls|consumer) /;
