@@ -2,14 +2,6 @@ import type { ConditionDefinitions } from './definition.ts';
 
 /** Consumers of the journal. */
 export const consumerConditions = {
-  groupHeld: {
-    check: 'services',
-    severity: 'warning',
-    summary: 'A dead job holds its ordered group, so the later jobs of that group do not run',
-    remedy: 'Retry it with `gossip-raft job retry`, or skip it with `gossip-raft job remove`.',
-    isAdvisory: true,
-    alert: 'GossipRaftGroupHeld',
-  },
   consumerStuck: {
     check: 'services',
     severity: 'warning',

@@ -4,6 +4,7 @@ import { credentialConditions } from './credential.ts';
 import type { ConditionDefinition } from './definition.ts';
 import { diskConditions } from './disk.ts';
 import { integrityConditions } from './integrity.ts';
+import { jobConditions } from './job.ts';
 import { limitConditions } from './limit.ts';
 import { memberConditions } from './member.ts';
 import { repairConditions } from './repair.ts';
@@ -26,6 +27,7 @@ const definitions = {
   ...limitConditions,
   ...credentialConditions,
   ...serviceConditions,
+  ...jobConditions,
   ...consumerConditions,
 };
 
