@@ -112,6 +112,15 @@ test('a large batch gives the same entries in chunks as whole, even if it is mal
   await fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
+test('a grouped read does not split a batch that is larger than a page', async t => {
+  const { read, expected, counts } = createServer(
+    `[${Array(60).fill(`{"a":"${'x'.repeat(100_000)}"}`)}]`,
+  );
+  t.true((await read(1, 100, true)).join() === expected.join());
+  t.is(counts.items, 1);
+  t.true((await read(1, 100)).length < 60);
+});
+
 test('a grouped read returns any range of a batch as one item, even if the batch is malformed', async t => {
   for (const text of [` [ ${createEntries(5).join(' ,')} ] `, '[{},{a},{},{"b":},{}]']) {
     const { read, expected, counts } = createServer(text);

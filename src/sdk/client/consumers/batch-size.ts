@@ -4,7 +4,7 @@ const successesMax = 512;
 const patienceGrowth = 4;
 
 /**
- * The number of entries that a consumer reads at once. It halves after a failure, and doubles after
+ * The number of entries that a consumer's batches aim at. It halves after a failure, and doubles after
  * a series of full batches. The series gets longer each time that the doubled size fails.
  */
 export class BatchSize {
@@ -29,12 +29,13 @@ export class BatchSize {
     this.#resize(Math.ceil(count / 2));
   }
 
-  recordSuccess(count: number): void {
-    if (count < this.#value) return;
+  /** Records the success of a batch that the size has limited. */
+  recordSuccess(): void {
     if (this.#hasJustGrown) this.#requiredSuccesses = successesMin;
     this.#hasJustGrown = false;
     this.#successes += 1;
-    if (this.#successes >= this.#requiredSuccesses) this.#resize(Math.min(this.#max, 2 * count));
+    if (this.#successes >= this.#requiredSuccesses)
+      this.#resize(Math.min(this.#max, 2 * this.#value));
   }
 
   #resize(value: number): void {

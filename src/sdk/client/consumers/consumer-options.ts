@@ -48,7 +48,7 @@ type StoredPosition = { readonly next: number; readonly history: string | null }
 
 /**
  * If it returns without calling `commit`, the position is stored then, unless its `signal` has
- * aborted meanwhile. If it throws, it is retried with half as many entries.
+ * aborted meanwhile. If it throws, it is retried with half as many entries, down to one append.
  */
 export type ConsumerHandler<Data = JsonObject> = (
   entries: LogEntry<Data>[],
@@ -67,7 +67,10 @@ export type ConsumeOptions = StreamSelection & {
     | undefined;
   /** Resolves the call once the entries that existed at its start are handled. Defaults to false. */
   readonly untilCaughtUp?: boolean | undefined;
-  /** The maximum number of entries per batch, up to 10,000. Defaults to 100. */
+  /**
+   * The maximum number of entries per batch, up to 10,000. Defaults to 100. A batch ends between
+   * appends, unless one append has more entries than this.
+   */
   readonly limit?: number | undefined;
   /** Milliseconds until another process takes over from one that has died. Defaults to 10,000. */
   readonly ttlMs?: number | undefined;

@@ -17,9 +17,10 @@ import {
   type Operations,
 } from './consumer-options.ts';
 import { runToCompletion } from './handler-stop.ts';
+import type { BatchPage } from './whole-appends.ts';
 
 /** A page, and the stored position from which it was read. */
-export type Batch<Data> = LogPage<Data> & { readonly from: number; readonly end: number };
+export type Batch<Data> = BatchPage<Data> & { readonly from: number; readonly end: number };
 
 type ConsumerActions<Data> = {
   commit(

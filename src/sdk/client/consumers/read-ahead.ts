@@ -1,18 +1,24 @@
+import { assert } from '../../../common/assert.ts';
 import { AbortScope } from '../../../common/platform/abort.ts';
 import { system } from '../../../common/platform/system.ts';
-import type { LogPage } from '../journal/journal-entries.ts';
+import {
+  type AppendPage,
+  type BatchLimits,
+  type BatchPage,
+  cutBatch,
+  toReadLimit,
+} from './whole-appends.ts';
 
-export type BatchRange = {
-  readonly from: number | undefined;
-  readonly history: string | undefined;
-  readonly limit: number;
-};
+type PageStart = { readonly from: number | undefined; readonly history: string | undefined };
+export type PageRange = PageStart & { readonly limit: number };
+export type BatchRange = PageStart & BatchLimits;
+
 /** With `mayLag`, the page need only reflect the consumer's last commit. */
 type ReadPage<Data> = (
-  range: BatchRange,
+  range: PageRange,
   signal: AbortSignal,
   mayLag: boolean,
-) => Promise<LogPage<Data>>;
+) => Promise<AppendPage<Data>>;
 
 /** A page has as many whole batches as fit into this number of entries, and at least one. */
 const pageMaxEntries = 1000;
@@ -50,13 +56,19 @@ export class ReadAhead<Data> {
     return system.now() - atMs <= confirmationMaxAgeMs;
   }
 
-  async read(range: BatchRange, signal: AbortSignal, mayLag = false): Promise<LogPage<Data>> {
+  async read(range: BatchRange, signal: AbortSignal, mayLag = false): Promise<BatchPage<Data>> {
     const isSteady = this.#takeEpoch();
     const batch = isSteady ? await this.#backlog?.take(range) : undefined;
     if (batch !== undefined) return batch;
     this.stop();
-    const page = await this.#readPage(range, signal, mayLag);
-    if (isSteady) this.#backlog = new Backlog(this.#readPage, page, range.limit, signal);
+    const { from, history, size, limit } = range;
+    const read = async (count: number) => {
+      const pageRange = { from, history, limit: toReadLimit(count) };
+      return cutBatch(await this.#readPage(pageRange, signal, mayLag), 0, range);
+    };
+    const page = (await read(size)) ?? (await read(limit));
+    assert(page !== undefined, 'a read of the whole limit shows where its batch ends');
+    if (isSteady) this.#backlog = new Backlog(this.#readPage, page, range, signal);
     return page;
   }
 
@@ -78,28 +90,33 @@ export class ReadAhead<Data> {
 /** The batches that follow a page. It holds one page, and reads the next. */
 class Backlog<Data> {
   readonly #readPage: ReadPage<Data>;
-  readonly #limit: number;
+  readonly #limits: BatchLimits;
   readonly #scope: AbortScope;
   #from: number | undefined;
-  #batches: LogPage<Data>[] = [];
+  #batches: BatchPage<Data>[] = [];
   /** It doubles with each page, so that a backlog that is soon discarded has cost little. */
   #pageBatchCount = 1;
-  #nextPage: Promise<LogPage<Data> | undefined> | undefined;
+  #nextPage: Promise<AppendPage<Data> | undefined> | undefined;
 
-  constructor(readPage: ReadPage<Data>, page: LogPage<Data>, limit: number, signal: AbortSignal) {
+  constructor(
+    readPage: ReadPage<Data>,
+    page: BatchPage<Data>,
+    limits: BatchLimits,
+    signal: AbortSignal,
+  ) {
     this.#readPage = readPage;
-    this.#limit = limit;
+    this.#limits = limits;
     this.#scope = new AbortScope(signal);
     this.#from = page.next;
     this.#readAfter(page);
   }
 
   /** Returns undefined if the batch needs a read of its own, which also reports any error. */
-  async take({ from, limit }: BatchRange): Promise<LogPage<Data> | undefined> {
-    if (from !== this.#from || limit !== this.#limit) return undefined;
+  async take({ from, size }: BatchRange): Promise<BatchPage<Data> | undefined> {
+    if (from !== this.#from || size !== this.#limits.size) return undefined;
     if (this.#batches.length === 0) {
       const page = await this.#nextPage;
-      this.#batches = page === undefined ? [] : splitPage(page, limit);
+      this.#batches = page === undefined ? [] : splitPage(page, this.#limits);
       this.#readAfter(page?.next === undefined ? undefined : this.#batches.at(-1));
     }
     const batch = this.#batches.shift();
@@ -111,27 +128,30 @@ class Backlog<Data> {
     this.#scope.abort();
   }
 
-  #readAfter(batch: LogPage<Data> | undefined): void {
+  #readAfter(batch: BatchPage<Data> | undefined): void {
+    const { size, limit: appendMax } = this.#limits;
     this.#nextPage = undefined;
-    if (batch?.next === undefined || batch.next + this.#limit > batch.last) return;
-    const countMax = Math.max(1, Math.floor(pageMaxEntries / this.#limit));
+    if (batch?.next === undefined || batch.next + size > batch.last) return;
+    const countMax = Math.max(1, Math.floor(pageMaxEntries / size));
     this.#pageBatchCount = Math.min(countMax, 2 * this.#pageBatchCount);
-    const limit = this.#pageBatchCount * this.#limit;
+    const limit = toReadLimit(Math.max(appendMax, this.#pageBatchCount * size));
     const range = { from: batch.next, history: batch.history, limit };
     this.#nextPage = this.#readPage(range, this.#scope.signal, true).catch(() => undefined);
   }
 }
 
 /** Returns the full batches of a page. The last one of the journal is left out: it may yet grow. */
-function splitPage<Data>(page: LogPage<Data>, limit: number): LogPage<Data>[] {
+function splitPage<Data>(page: AppendPage<Data>, limits: BatchLimits): BatchPage<Data>[] {
   const { entries, next } = page;
-  // A page that has ended at its size limit is a batch, however few entries it has.
-  if (next !== undefined && entries.length <= limit) return [page];
-  const batches: LogPage<Data>[] = [];
-  const usableCount = next === undefined ? entries.length - 1 : entries.length;
-  for (let end = limit; end <= usableCount; end += limit) {
-    const batchNext = (entries[end - 1]?.seq ?? 0) + 1;
-    batches.push({ ...page, entries: entries.slice(end - limit, end), next: batchNext });
+  const batches: BatchPage<Data>[] = [];
+  // A page that has ended at its size limit begins with a batch, however few entries it has.
+  const isFull = (start: number): boolean =>
+    entries.length > start + limits.size || (batches.length === 0 && next !== undefined);
+  for (let start = 0; isFull(start); ) {
+    const batch = cutBatch(page, start, limits);
+    if (batch?.next === undefined) break;
+    batches.push(batch);
+    start += batch.entries.length;
   }
   return batches;
 }
