@@ -19,15 +19,24 @@ export const toFloorKey = ({ stream, prefix = '' }: StreamFilter): string =>
 /** Returns the highest floor that covers all streams of a filter, or 1. */
 export function findFloor(floors: PersistentMap<Floor>, filter: StreamFilter): number {
   let before = 1;
-  for (let key = floors.size === 0 ? '' : toFloorKey(filter); key !== ''; ) {
+  if (floors.size === 0) return before;
+  for (const floor of listCovering(floors, toFloorKey(filter)))
+    before = Math.max(before, floor.before);
+  return before;
+}
+
+/** Returns the rows whose keys are prefixes of a key. */
+export function listCovering<Row extends object>(rows: PersistentMap<Row>, start: string): Row[] {
+  const covering: Row[] = [];
+  for (let key = start; ; ) {
     // Every stored prefix of the key is also a prefix of the nearest row at or before the key.
-    const [nearest] = floors.entriesBefore(`${key}\0`);
-    if (nearest === undefined) break;
-    const [nearestKey, floor] = nearest;
-    if (key.startsWith(nearestKey)) before = Math.max(before, floor.before);
+    const [nearest] = rows.entriesBefore(`${key}\0`);
+    if (nearest === undefined) return covering;
+    const [nearestKey, row] = nearest;
+    if (key.startsWith(nearestKey)) covering.push(row);
+    if (nearestKey === '') return covering;
     let length = 0;
     while (length < nearestKey.length - 1 && nearestKey[length] === key[length]) length += 1;
     key = key.slice(0, length);
   }
-  return before;
 }

@@ -1,15 +1,15 @@
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
-import type { TreeRange } from '../../common/collections/btree-minimum.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { query, stepwiseOperation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { groupCodec, raiseGroupFloor } from './groups.ts';
+import { beginRemoval } from './removals.ts';
 import { leaderRules } from './retention.ts';
 import { addMissed, unreadCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
-import { type JournalState, journalSlot } from './state.ts';
-import { forgetStreams, hasStreams, toNameRange } from './streams.ts';
+import { journalSlot } from './state.ts';
+import { forgetStreams, hasStreams, listNameRanges } from './streams.ts';
 import { estimateTrim } from './trims.ts';
 
 /** Hides the entries of a group before a sequence number, and records who had not read them. */
@@ -27,10 +27,10 @@ export const trimGroup = stepwiseOperation({
   },
   cost: ({ group: prefix, before }, states) => estimateTrim({ prefix, before }, states),
   *apply(draft, { group, before, ruleVersion, unread }) {
-    let state = draft.get(journalSlot);
+    let state = beginRemoval(draft);
     // The decision may have passed a change of the rules on its way into the log.
     if (ruleVersion !== state.ruleVersion || before > state.lastSeq + 1) return {};
-    for (const range of listNameRanges(state, group))
+    for (const range of listNameRanges(group, state.rules.values()))
       state = { ...state, ...(yield* forgetStreams(state, before, { prefix: group }, range)) };
     // A stream that has left the table stays hidden without a floor.
     const isNeeded = ({ prefix }: { readonly prefix: string }): boolean =>
@@ -47,20 +47,6 @@ export const trimGroup = stepwiseOperation({
   text: ({ group, before, isWholePrefix }) =>
     isWholePrefix ? `TRIM_PREFIX ${quoteToken(group)} ${before}` : `FORGET_STREAMS ${before}`,
 });
-
-/** Returns the names with a group's prefix, without those of the rules within it. */
-function listNameRanges({ rules }: JournalState, group: string): TreeRange[] {
-  const ranges: TreeRange[] = [];
-  const { end } = toNameRange({ prefix: group });
-  let start: string | undefined = group;
-  for (const { prefix } of rules.values()) {
-    if (prefix === group || !prefix.startsWith(group)) continue;
-    if (start === undefined || prefix < start) continue;
-    ranges.push({ start, end: prefix });
-    start = toNameRange({ prefix }).end;
-  }
-  return start === undefined ? ranges : [...ranges, { start, end }];
-}
 
 /** Describes the groups. The server measures its files, so there is no `execute`. */
 export const usageQuery = query({

@@ -91,7 +91,7 @@ export const createRetentionState = (): RetentionState => ({
   missed: PersistentMap.empty(),
 });
 
-const persistedList = <Row>(row: Codec<Row>) =>
+export const persistedList = <Row>(row: Codec<Row>) =>
   persisted({ row, capture: (rows: readonly Row[]) => rows, restore: rows => rows });
 
 export const retentionSections = {

@@ -3,6 +3,7 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Slot } from '../contract/draft.ts';
 import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
+import type { GroupFloor } from './groups.ts';
 import { findHistoryEnd, type HistoryStart } from './histories.ts';
 import { PositionTable } from './position-table.ts';
 import { createRetentionState, type RetentionState } from './retention-state.ts';
@@ -28,6 +29,8 @@ export type JournalState = StreamTable &
     /** The entries before this sequence number have been trimmed. */
     readonly firstSeq: number;
     readonly lastSeq: number;
+    /** Rules and limits deleted streams below these floors before deletions left marks. */
+    readonly unmarkedFloors: readonly GroupFloor[];
     /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
     readonly checksum: number;
     /** From this entry on, all batches are well-formed. 0 until the first append at feature level 15. */
@@ -60,6 +63,9 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     streams: StreamMap.empty,
     forgottenBefore: 1,
     floors: PersistentMap.empty(),
+    removalCount: 0,
+    deletionMarks: PersistentMap.empty(),
+    unmarkedFloors: [],
     ...createRetentionState(),
     consumers: PersistentMap.empty(),
     consumerErrors: PersistentMap.empty(),

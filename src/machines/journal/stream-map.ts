@@ -27,12 +27,14 @@ const rowBytes = 16;
 /** Below the feature level `packedStreams`, a row counts this much, and two bytes per character. */
 const unpackedRowBytes = 120;
 
-const byLastEntry = new MinimumSearch<Page>(({ rows }) => {
-  let minimum = Number.POSITIVE_INFINITY;
-  for (const cursor = new RowCursor(rows); cursor.next(); )
-    minimum = Math.min(minimum, cursor.last);
-  return minimum;
-});
+const searchBy = (field: 'first' | 'last') =>
+  new MinimumSearch<Page>(({ rows }) => {
+    let minimum = Number.POSITIVE_INFINITY;
+    for (const cursor = new RowCursor(rows); cursor.next(); )
+      minimum = Math.min(minimum, cursor[field]);
+    return minimum;
+  });
+const [byFirstEntry, byLastEntry] = [searchBy('first'), searchBy('last')];
 
 /** An immutable map of streams, sorted by name. It holds pages of packed rows. */
 export class StreamMap {
@@ -121,6 +123,16 @@ export class StreamMap {
   hasAny(range: TreeRange): boolean {
     const [first] = this.values(range.start);
     return first !== undefined && isInRange(first.name, range);
+  }
+
+  /** Whether the first entry of a stream in a range precedes a sequence number. */
+  hasBegunBefore(range: TreeRange, before: number): boolean {
+    const pageRange = { start: this.#findPageKey(range.start), end: range.end };
+    for (const keys of this.#pages.keysBelow(byFirstEntry, pageRange, before))
+      for (const key of keys)
+        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next(); )
+          if (cursor.first < before && isInRange(cursor.readName(), range)) return true;
+    return false;
   }
 
   /** Counts the streams in a range. Beyond two pages, the result depends on the replica. */

@@ -11,6 +11,7 @@ import {
 import type { Steps } from '../../common/steps.ts';
 import { persisted, query } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';
+import { addMark, type DeletionMarks } from './deletion-marks.ts';
 import { type Floor, toFloorKey } from './floors.ts';
 import { StreamMap } from './stream-map.ts';
 import type { StreamRecord } from './stream-rows.ts';
@@ -37,6 +38,9 @@ export type StreamTable = {
   /** The streams that ended before this sequence number have left the table. */
   readonly forgottenBefore: number;
   readonly floors: PersistentMap<Floor>;
+  /** The number of the latest removal, or 0 while deleted streams leave no marks. */
+  readonly removalCount: number;
+  readonly deletionMarks: DeletionMarks;
 };
 
 export const needsStreams = ({ stream, prefix }: StreamFilter): Permission =>
@@ -53,6 +57,23 @@ export function toNameRange({ stream, prefix = '' }: StreamFilter): TreeRange {
   return { start: prefix, end: stem === '' ? undefined : stem.slice(0, -1) + nextUnit };
 }
 
+/** Returns the names with a prefix, without those of the longer prefixes in a sorted list. */
+export function listNameRanges(
+  outer: string,
+  others: readonly { readonly prefix: string }[],
+): TreeRange[] {
+  const ranges: TreeRange[] = [];
+  const { end } = toNameRange({ prefix: outer });
+  let start: string | undefined = outer;
+  for (const { prefix } of others) {
+    if (prefix === outer || !prefix.startsWith(outer)) continue;
+    if (start === undefined || prefix < start) continue;
+    ranges.push({ start, end: prefix });
+    start = toNameRange({ prefix }).end;
+  }
+  return start === undefined ? ranges : [...ranges, { start, end }];
+}
+
 export const hasStreams = ({ streams }: StreamTable, filter: StreamFilter): boolean =>
   streams.hasAny(toNameRange(filter));
 
@@ -63,16 +84,21 @@ export function* forgetStreams(
   filter: StreamFilter = {},
   range: TreeRange = toNameRange(filter),
 ): Steps<StreamTable> {
-  let { streams, forgottenBefore, floors } = table;
+  const { removalCount } = table;
+  let { streams, forgottenBefore, floors, deletionMarks } = table;
   let pageCount = 0;
   for (const { rest, removed } of table.streams.withoutEnded(range, before)) {
     streams = rest;
     floors = floors.withoutAll(removed.map(({ name }) => toFloorKey({ stream: name })));
+    for (const { name, last } of removalCount > 0 ? removed : []) {
+      const key = toFloorKey({ stream: name });
+      deletionMarks = addMark(deletionMarks, { key, last, removal: removalCount });
+    }
     if (!isFiltered(filter))
       forgottenBefore = Math.max(forgottenBefore, ...removed.map(({ last }) => last + 1));
     if (++pageCount % pagesPerStep === 0) yield;
   }
-  return { streams, forgottenBefore, floors };
+  return { streams, forgottenBefore, floors, removalCount, deletionMarks };
 }
 
 /** Like `forgetStreams`, but also removes the floors that a trim to `before` replaces. */

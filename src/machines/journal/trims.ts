@@ -9,8 +9,9 @@ import { query, stepwiseOperation } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
+import { eraseMarks } from './deletion-marks.ts';
 import { findFloor, toFloorKey } from './floors.ts';
-import { findGroupFloor } from './groups.ts';
+import { beginRemoval } from './removals.ts';
 import { countTrims, quietRangeCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
@@ -59,7 +60,7 @@ export const trim = stepwiseOperation({
   output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
   cost: estimateTrim,
   *apply(draft, { before }) {
-    const state = draft.get(journalSlot);
+    const state = beginRemoval(draft);
     const { firstSeq, lastSeq } = state;
     draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
     // The trim to `firstSeq` has already forgotten every stream that this one could.
@@ -84,7 +85,7 @@ export const trimStreams = stepwiseOperation({
   output: {},
   cost: (target, states) => estimateTrim({ ...toFilter(target), before: target.before }, states),
   *apply(draft, { before, ...target }) {
-    const [state, filter] = [draft.get(journalSlot), toFilter(target)];
+    const [state, filter] = [beginRemoval(draft), toFilter(target)];
     draft.require(before <= state.lastSeq + 1, `futureEntry ${state.lastSeq + 1}`);
     const first = Math.max(state.firstSeq, findStreamStart(state, filter));
     if (before <= first) return {};
@@ -117,52 +118,13 @@ export function findStreamStart(journal: JournalState, filter: StreamFilter): nu
   return record === undefined ? lastSeq + 1 : Math.max(record.first, findFloor(floors, filter));
 }
 
-/** Whether a stream's first entry was trimmed, or precedes `firstKept`. */
-export function hasLostStart(journal: JournalState, stream: string, firstKept: number): boolean {
-  const record = journal.streams.get(stream);
-  return record !== undefined && record.first < findKeptFrom(journal, stream, firstKept);
-}
-
-const startAgain = 'discard the snapshot, and read the stream after entry 0';
-const emptyStreamLoss =
-  'it has no entries. Discard the snapshot only if you meant to delete the stream; otherwise it is ' +
-  "all that remains. To avoid this, make trims and rules keep a stream's last entry";
-
-/**
- * Explains why a reader that has a stream up to its entry `after`, or with 0 none of it, may not get
- * exactly the rest, and what to do. Floors do not record which entries they hide, so one beyond `after + 1` counts
- * as a loss even if the stream had no entry in between.
- */
-export function describeLoss(
-  journal: JournalState,
-  stream: string,
-  after: number,
-  firstKept: number,
-): string | undefined {
-  const record = journal.streams.get(stream);
-  if (record === undefined) return after === 0 ? undefined : emptyStreamLoss;
-  const { first, last } = record;
-  if (after > 0 && after < first) return `it began at entry ${first}; ${startAgain}`;
-  if (after > last) return `it ends at entry ${last}; ${startAgain}`;
-  const keptFrom = findKeptFrom(journal, stream, firstKept);
-  if (keptFrom <= Math.max(first, after + 1)) return undefined;
-  return `a trim or retention has removed its entries before ${keptFrom}; use a snapshot that includes them, or a backup`;
-}
-
-/** Returns the number from which no trim, rule or limit has removed an entry of a stream. */
-function findKeptFrom(
-  { floors, groupFloors }: JournalState,
-  stream: string,
-  firstKept: number,
-): number {
-  const floor = Math.max(findFloor(floors, { stream }), findGroupFloor(groupFloors, stream));
-  return Math.max(firstKept, floor);
-}
-
-/** Removes the names in the list of trims, and the errors of consumers, which may quote an entry. */
+/** Removes the names of deleted streams, and the errors of consumers, which may quote an entry. */
 export const eraseJournalCopies = (journal: JournalState): JournalState => ({
   ...journal,
   consumerErrors: PersistentMap.empty(),
+  deletionMarks: eraseMarks(journal.deletionMarks, prefix =>
+    hasStreams(journal, prefix.endsWith('\0') ? { stream: prefix.slice(0, -1) } : { prefix }),
+  ),
   trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
 });
 

@@ -1,0 +1,188 @@
+import { MinimumSearch } from '../../common/collections/btree-minimum.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
+import type { DeletionMark } from './deletion-marks.ts';
+import { type Floor, findFloor, listCovering, toFloorKey } from './floors.ts';
+import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
+import { countRemovals, getDeletionMarks, getUnmarkedFloors } from './removals.ts';
+import type { JournalState } from './state.ts';
+import { listNameRanges, toNameRange } from './streams.ts';
+
+/* Decides whether a reader can continue. "Losses" in docs/internals/journal.md has the argument. */
+
+export type JournalReader = StreamFilter & {
+  /** The first sequence number that the reader has not passed. */
+  readonly from: number;
+  /** The reader accepts the removals up to this one (`countRemovals`), as it began after them. */
+  readonly asOf?: number | undefined;
+  /**
+   * Whether `from - 1` is the reader's last entry of `stream`, or 0 if it has none. The deletion of
+   * the stream is then a loss too, even if the reader has all its entries.
+   */
+  readonly continuesStream?: boolean | undefined;
+  /** Like `continuesStream`, for the first stream of that name that began after this number. */
+  readonly beganAfter?: number | undefined;
+};
+
+export type Loss = {
+  /** The lowest `from` at which the reader can continue. Undefined if its stream has ended. */
+  readonly oldest: number | undefined;
+  /** The message of the error `forgotten`. */
+  readonly detail: string;
+};
+
+/** Entries up to `last` may be gone from the streams under a key, which is like that of a floor. */
+export type RemovedScope = { readonly key: string; readonly last: number };
+
+/**
+ * Returns undefined only if every entry that the reader has yet to get is still there. `firstKept`
+ * is the oldest entry that the server retains. It reads only the state, in logarithmic time unless
+ * entries were removed beyond the reader's position.
+ */
+export function findLoss(
+  journal: JournalState,
+  reader: JournalReader,
+  firstKept: number,
+): Loss | undefined {
+  const { stream, from, continuesStream } = reader;
+  const end = stream === undefined ? undefined : describeEnd(journal, stream, reader);
+  if (end !== undefined) return { oldest: undefined, detail: `${describeReader(reader)}: ${end}` };
+  // The start of a stream is that of its present entries, whatever had its name before.
+  const start = continuesStream ? (journal.streams.get(stream ?? '')?.first ?? Infinity) : from;
+  const rest = { ...reader, from: Math.max(from, start) };
+  let last = 0;
+  for (const scope of listRemoved(journal, rest, firstKept)) last = Math.max(last, scope.last);
+  if (last === 0 || isQuiet(journal, reader, last)) return undefined;
+  const remedy = continuesStream
+    ? 'use a snapshot that includes them, or a backup'
+    : `continue from entry ${last + 1}, or accept the gap with "allowTruncated"`;
+  const cause = `a trim or retention has removed its entries before ${last + 1}`;
+  return { oldest: last + 1, detail: `${describeReader(reader)}: ${cause}; ${remedy}` };
+}
+
+const byHighestFloor = new MinimumSearch<Floor>(({ before }) => -before);
+
+/** Yields the scopes in which a reader may lack an entry. */
+export function* listRemoved(
+  journal: JournalState,
+  reader: JournalReader,
+  firstKept: number,
+): Generator<RemovedScope> {
+  const { stream, from } = reader;
+  if (from > journal.lastSeq) return;
+  // A server drops expired entries some time after the removal that allows it.
+  const asOf = from < firstKept ? undefined : reader.asOf;
+  if (asOf === journal.removalCount && asOf > 0) return;
+  const record = stream === undefined ? undefined : journal.streams.get(stream);
+  if (record === undefined || from < record.first) yield* listDeleted(journal, { ...reader, asOf });
+  if (stream === undefined) {
+    yield* listShortened(journal, reader, firstKept);
+    yield* listExpired(journal, reader);
+  }
+  if (record === undefined) return;
+  const last = Math.min(record.last, findKeptFrom(journal, record.name, firstKept) - 1);
+  if (last >= Math.max(from, record.first)) yield { key: toFloorKey(reader), last };
+}
+
+const byHighestMark = new MinimumSearch<DeletionMark>(({ last }) => -last);
+
+/** Yields the scopes of a reader in which a deleted stream may have reached its position. */
+export function* listDeleted(
+  journal: JournalState,
+  reader: JournalReader,
+): Generator<RemovedScope> {
+  const { from } = reader;
+  // A restore can take the count back.
+  const asOf = (reader.asOf ?? 0) > countRemovals(journal) ? undefined : reader.asOf;
+  const [key, marks] = [toFloorKey(reader), getDeletionMarks(journal)];
+  const isNew = ({ removal }: DeletionMark): boolean => removal > (asOf ?? 0);
+  for (const mark of listCovering(marks, key))
+    if (mark.last >= from && isNew(mark)) yield { key, last: mark.last };
+  for (const keys of marks.keysBelow(byHighestMark, toNameRange({ prefix: key }), 1 - from))
+    yield* keys.flatMap(inner => marks.get(inner) ?? []).filter(isNew);
+  if (asOf !== undefined && journal.removalCount > 0) return;
+  const last = findHighestGroupFloor(getUnmarkedFloors(journal), reader) - 1;
+  if (last >= from) yield { key, last };
+}
+
+/** Yields the floors beyond a position that hide the start of one of a prefix's streams. */
+function* listShortened(
+  { streams, floors, groupFloors }: JournalState,
+  { prefix: filter, from }: JournalReader,
+  firstKept: number,
+): Generator<RemovedScope> {
+  const prefix = filter ?? '';
+  const range = toNameRange({ prefix });
+  // No table tells where the entries without a stream were.
+  const unnamed = Math.max(firstKept, findGroupFloor(groupFloors, undefined));
+  if (filter === undefined && unnamed > from) yield { key: '', last: unnamed - 1 };
+  const outer = Math.max(firstKept, findFloor(floors, { prefix }));
+  if (outer > from && streams.hasBegunBefore(range, outer)) yield { key: prefix, last: outer - 1 };
+  for (const keys of floors.keysBelow(byHighestFloor, range, -from))
+    for (const { key, before } of keys.flatMap(inner => floors.get(inner) ?? []))
+      if (key.endsWith('\0') || streams.hasBegunBefore(toNameRange({ prefix: key }), before))
+        yield { key, last: before - 1 };
+}
+
+/** Like `listShortened`, for the floors of rules. */
+function* listExpired(
+  { streams, groupFloors }: JournalState,
+  { prefix = '', from }: JournalReader,
+): Generator<RemovedScope> {
+  const inner = groupFloors.filter(floor => floor.prefix.startsWith(prefix));
+  const groups = [{ prefix, before: findGroupFloor(groupFloors, prefix) }, ...inner];
+  for (const { prefix: key, before } of groups) {
+    const ranges = before > from ? listNameRanges(key, inner) : [];
+    if (ranges.some(part => streams.hasBegunBefore(part, before))) yield { key, last: before - 1 };
+  }
+}
+
+/** Whether the leader has found none of the reader's entries from its position up to `last`. */
+const isQuiet = ({ quietRanges }: JournalState, reader: JournalReader, last: number): boolean =>
+  quietRanges
+    .values()
+    .some(
+      ({ stream, prefix, from, before }) =>
+        stream === reader.stream &&
+        prefix === reader.prefix &&
+        from <= reader.from &&
+        last < before,
+    );
+
+const startAgain = 'discard the snapshot, and read the stream after entry 0';
+const emptyStreamLoss =
+  'it has no entries. Discard the snapshot only if you meant to delete the stream; otherwise it is ' +
+  "all that remains. To avoid this, make trims and rules keep a stream's last entry";
+
+/** Explains why the stream that a reader continues is not the one that has its name now. */
+function describeEnd(
+  journal: JournalState,
+  stream: string,
+  { from, continuesStream, beganAfter }: JournalReader,
+): string | undefined {
+  if (beganAfter !== undefined && journal.streams.get(stream)?.first !== beganAfter + 1) {
+    const [deletion] = listDeleted(journal, { stream, from: beganAfter + 1 });
+    if (deletion !== undefined) return 'it was deleted, or has lost all its entries';
+  }
+  const after = from - 1;
+  if (!continuesStream || after === 0) return undefined;
+  const record = journal.streams.get(stream);
+  if (record === undefined) return emptyStreamLoss;
+  if (after < record.first) return `it began at entry ${record.first}; ${startAgain}`;
+  return after > record.last ? `it ends at entry ${record.last}; ${startAgain}` : undefined;
+}
+
+function describeReader({ stream, prefix, from }: JournalReader): string {
+  const others = prefix === undefined ? 'the journal' : `the prefix "${prefix}"`;
+  const subject = stream === undefined ? others : `the stream "${stream}"`;
+  return `cannot continue ${subject} after entry ${from - 1}`;
+}
+
+/** Whether a stream's first entry was trimmed, or precedes `firstKept`. */
+export function hasLostStart(journal: JournalState, stream: string, firstKept: number): boolean {
+  const record = journal.streams.get(stream);
+  return record !== undefined && record.first < findKeptFrom(journal, stream, firstKept);
+}
+
+/** Returns the number from which no trim, rule or limit has removed an entry of a stream. */
+const findKeptFrom = ({ floors, groupFloors }: JournalState, stream: string, firstKept: number) =>
+  Math.max(firstKept, findFloor(floors, { stream }), findGroupFloor(groupFloors, stream));
