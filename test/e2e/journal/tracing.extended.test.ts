@@ -95,7 +95,10 @@ for (const transport of transports) {
       });
       t.teardown(() => worker.close());
       await until('three jobs', () => jobTraces.length === 3);
-      t.deepEqual(new Set(jobTraces), new Set(['1: 1 ada', '2: 2 ada', '3: 3 ada']));
+      t.deepEqual(
+        new Set(jobTraces),
+        new Set(['1: 1 undefined', '2: 2 undefined', '3: 3 undefined']),
+      );
       t.deepEqual([...handlerTraces], ['undefined undefined']);
       t.is(await readTraces(cluster, 'stream=shipped'), '9');
       await worker.close();
@@ -116,8 +119,18 @@ for (const transport of transports) {
     const { entries, history } = await client.log.read({ from: 2 });
     t.is(listTraces(entries), expectedTraces.repeat(2));
     t.deepEqual(entries[0], { seq: 2, data: {} });
-    t.deepEqual(entries[0]?.trace, { traceparent: toTraceparent('1'), baggage: 'user=ada' });
+    t.deepEqual(entries[0]?.trace, { traceparent: toTraceparent('1') });
     t.is(listTraces((await client.log.read({ stream: 'a', history })).entries), expectedTraces);
+    const own = { baggage: 'user=bob' };
+    await inTrace('1', async () => {
+      await client.log.append([{}], { stream: 'b' });
+      await client.transaction({ success: [{ op: 'append', entries: [{}], stream: 'b' }] });
+      await client.log.append([{}], { stream: 'b', trace: own });
+    });
+    t.deepEqual(
+      (await client.log.read({ stream: 'b' })).entries.map(({ trace }) => trace),
+      [{ traceparent: toTraceparent('1') }, { traceparent: toTraceparent('1') }, own],
+    );
     for (const trace of [{ traceparent: 'x'.repeat(1024) }, { n: 1 }, 'text'])
       await t.throwsAsync(client.log.append([{}], { trace } as never), {
         message: /options.trace .*1024 bytes/,

@@ -2,7 +2,7 @@ import { ClusterError } from '../../../../common/errors/cluster-error.ts';
 import { system } from '../../../../common/platform/system.ts';
 import { isError } from '../../../is-error.ts';
 import { withCause } from '../../../session/retry.ts';
-import { captureTrace } from '../../../trace-context.ts';
+import { captureEntryTrace } from '../../../trace-context.ts';
 import type { AppendResult, AppendTarget } from '../../transactions/operations.ts';
 import { encodeFence, type FencedWriteOptions } from '../../transactions/transaction.ts';
 
@@ -51,7 +51,7 @@ export class AppendCall {
     this.count = entries.length;
     this.target = { stream, after, history };
     // The caller may repeat its key in another trace, and the request must then be identical.
-    const trace = options.trace ?? (idempotencyKey === undefined ? captureTrace() : undefined);
+    const trace = options.trace ?? (idempotencyKey === undefined ? captureEntryTrace() : undefined);
     this.trace = trace === undefined ? '' : JSON.stringify(trace);
     this.guard = fence === undefined ? '' : JSON.stringify(encodeFence(fence));
     this.idempotencyKey = idempotencyKey;
