@@ -82,12 +82,15 @@ export async function* followChanges<Transport extends Endpoints, Change, Item>(
   feed: {
     readonly start: number;
     readonly open: (transport: Transport, after: number) => Batches<Change>;
-    readonly decode: (change: Change) => Item;
+    /** `next` is the following change of the same batch. */
+    readonly decode: (change: Change, next: Change | undefined) => Item;
   },
 ): AsyncGenerator<[Item], void> {
   let cursor = feed.start;
   for await (const batch of session.follow(call, transport => feed.open(transport, cursor))) {
-    for (const change of batch.changes) yield [feed.decode(change)];
-    cursor = Math.max(cursor, batch.through);
+    const { changes, through } = batch;
+    for (const [index, change] of changes.entries())
+      yield [feed.decode(change, changes[index + 1])];
+    cursor = Math.max(cursor, through);
   }
 }

@@ -165,6 +165,30 @@ export const keyCases: readonly ConformanceCase[] = [
     },
   },
   {
+    title: 'a watch that continues at the resumeAfter of any change misses no later change',
+    async run({ client, name }) {
+      const { kv } = client;
+      const putAll = (...keys: string[]) =>
+        client.transaction({
+          success: keys.map(key => ({ op: 'put', key: name + key, value: 1 })),
+        });
+      await putAll('b');
+      await putAll('a');
+      const watch = kv.watch({ prefix: name, includeExisting: true });
+      await watch.ready;
+      await putAll('c', 'd');
+      await kv.delete(`${name}a`);
+      await putAll('e');
+      const [first, ...later] = await take(watch, 5);
+      assert.equal(first?.resumeAfter, undefined);
+      for (const [index, expected] of ['cdae', 'cdae', 'ae', 'e'].entries()) {
+        const resumed = kv.watch({ prefix: name, after: Number(later[index]?.resumeAfter) });
+        const changes = await take(resumed, expected.length);
+        assert.equal(changes.map(({ key }) => key.at(-1)).join(''), expected);
+      }
+    },
+  },
+  {
     title: 'a waiting watch ends on close() and client.close(), and throws the reason of an abort',
     async run({ client, name: key }) {
       const controller = new AbortController();

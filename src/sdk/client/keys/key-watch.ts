@@ -23,7 +23,10 @@ import { decodeItem, decodeKey, type KeyItem, type Value, type ValueFormat } fro
 
 export type KeyWatchOptions = ({ readonly key: string } | KeyRange) &
   StreamOptions & {
-    /** Starts with the changes after this revision. Defaults to the current revision. */
+    /**
+     * Starts with the changes after this revision. Defaults to the current revision. To continue a
+     * watch, pass the `resumeAfter` of the last change that you processed.
+     */
     readonly after?: number;
     /** Starts with a `put` for each existing key, in key order. Defaults to false. */
     readonly includeExisting?: boolean | undefined;
@@ -35,6 +38,11 @@ export type KeyWatchOptions = ({ readonly key: string } | KeyRange) &
 export type KeyChange<Type = Value> = {
   /** Set with `includePrevious`, if the key existed. */
   readonly previous: KeyItem<Type> | undefined;
+  /**
+   * The `after` of a watch that misses nothing after this change. If the change is not the last of
+   * its transaction, that watch repeats the transaction. Undefined while more existing keys follow.
+   */
+  readonly resumeAfter: number | undefined;
 } & (
   | ({ readonly type: 'put' } & KeyItem<Type>)
   | {
@@ -83,7 +91,7 @@ export function watchKeys<Type>(
     const changes = followChanges(session, call, {
       start: after ?? first.revision,
       open: (transport, cursor) => transport.watchKeys(filter, cursor, call.signal),
-      decode: event => decodeChange(event, format),
+      decode: (event, next) => decodeChange(event, next, format),
     });
     if (!includeExisting) return changes;
     return prependExisting(followPages(session, first, range, call), changes, format);
@@ -95,17 +103,31 @@ async function* prependExisting<Type>(
   changes: AsyncIterable<KeyChange<Type>[]>,
   format: ValueFormat<Type>,
 ): AsyncGenerator<KeyChange<Type>[], void> {
-  const extra = { type: 'put', previous: undefined } as const;
-  for await (const { keys } of pages) yield keys.map(body => decodeItem(body, format, extra));
+  for await (const { keys, cursor, revision } of pages) {
+    yield keys.map((body, index) => {
+      const resumeAfter = cursor === null && index === keys.length - 1 ? revision : undefined;
+      return decodeItem(body, format, { type: 'put', previous: undefined, resumeAfter } as const);
+    });
+  }
   yield* changes;
 }
 
 function decodeChange<Type>(
   { event, body }: KeyEventBody,
+  next: KeyEventBody | undefined,
   format: ValueFormat<Type>,
 ): KeyChange<Type> {
   const previous = body.prev ? decodeItem(body.prev, format) : undefined;
-  if (event === 'put') return decodeItem(body, format, { type: 'put', previous } as const);
   const { revision } = body;
-  return { type: 'delete', key: decodeKey(body), value: undefined, revision, previous };
+  const resumeAfter = next?.body.revision === revision ? revision - 1 : revision;
+  if (event === 'put')
+    return decodeItem(body, format, { type: 'put', previous, resumeAfter } as const);
+  return {
+    type: 'delete',
+    key: decodeKey(body),
+    value: undefined,
+    revision,
+    previous,
+    resumeAfter,
+  };
 }
