@@ -7,8 +7,8 @@ import type { Endpoints } from './attempt.ts';
 import type { CallOptions } from './call-options.ts';
 import { CallSlots } from './call-slots.ts';
 import { ClientClosedError } from './client-closed-error.ts';
+import { ReconnectPolicy } from './reconnect-policy.ts';
 import {
-  backoffMs,
   type Call,
   isEndpointFault,
   isTransient,
@@ -148,7 +148,8 @@ export class Session<Transport extends Endpoints = Endpoints> {
 
   /**
    * Yields the items of a stream, and reopens it until `signal` aborts or an error is permanent.
-   * `timeoutMs` limits the attempts to connect for the first time, or despite a stream limit.
+   * `timeoutMs` limits the attempts to connect for the first time, and later the total time that an
+   * interrupted stream waits after `overloaded`.
    * `open` receives the share of that time which one attempt may take to connect.
    */
   async *follow<Item>(
@@ -156,27 +157,20 @@ export class Session<Transport extends Endpoints = Endpoints> {
     open: (transport: Transport, connectTimeoutMs: number) => AsyncIterable<Item>,
   ): AsyncGenerator<Item, never> {
     const { signal, timeoutMs = this.timeoutMs } = options;
-    // Even a short deadline leaves time for a second endpoint.
-    const shareMs = this.#transport.endpointCount > 1 ? timeoutMs / 2 : timeoutMs;
-    let deadlineMs = system.now() + timeoutMs;
-    for (let failures = 0; ; failures += 1) {
+    const policy = new ReconnectPolicy(this.#transport, timeoutMs);
+    for (;;) {
       signal.throwIfAborted();
-      const connectTimeoutMs = Number.isFinite(deadlineMs) ? Math.ceil(shareMs) : deadlineMs;
       try {
-        for await (const item of open(this.#transport, connectTimeoutMs)) {
-          deadlineMs = Number.POSITIVE_INFINITY;
-          failures = 0;
+        for await (const item of open(this.#transport, policy.connectTimeoutMs)) {
+          policy.onItem();
           yield item;
         }
       } catch (error) {
         signal.throwIfAborted();
-        if (!this.canReopen(error) || system.now() > deadlineMs) throw error;
-        // Unlike an outage, a stream limit may never end. A waiter could then hold a lock unawares.
-        if (error.code === 'overloaded')
-          deadlineMs = Math.min(deadlineMs, system.now() + timeoutMs);
+        if (!this.canReopen(error) || !policy.onFailure(error)) throw error;
         this.#reportRetry(error, options);
       }
-      await sleep(backoffMs(failures, this.#transport), signal);
+      await sleep(policy.nextDelayMs(), signal);
     }
   }
 

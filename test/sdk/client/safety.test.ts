@@ -78,6 +78,22 @@ test('a waiter that the stream limit keeps from watching its lock gives up its l
   });
 });
 
+test('a stream outlasts an outage that a few refusals interrupt', async t => {
+  const statuses = [200, 429, ...new Array(6).fill(503), 429, 503, 200];
+  let attempt = 0;
+  const gateway: MockGateway = ({ url }, response) => {
+    if (!url.includes('/watch')) return respond(response, { held: false });
+    const status = statuses[attempt++] ?? 503;
+    const held = formatEvent('held', attempt, { holder: 'a', token: attempt, revision: attempt });
+    const code = status === 429 ? 'overloaded' : 'noLeader';
+    respond(response, status === 200 ? held : { code }, status);
+  };
+  await withMockGateways([gateway], async ({ client }) => {
+    const holders = client.election('a').observe({ timeoutMs: 600 });
+    t.like(await take(holders, 2), [{ token: 1 }, { token: statuses.length }]);
+  });
+});
+
 test('the observer of a lock continues with the current holder after its changes are compacted', async t => {
   let token = 0;
   const gateway: MockGateway = ({ url }, response) => {
