@@ -133,6 +133,27 @@ overHttp(
 );
 
 overHttp(
+  'drain removes delayed jobs, but not one that sleeps between its steps',
+  async (t, { queue }) => {
+    const worker = new Worker(getCluster().url, queue.name, async (_, { step, sleep }) => {
+      await step('charge', () => 1);
+      await sleep('cool-off', 3_600_000);
+    });
+    t.teardown(() => worker.close({ graceMs: 0 }));
+    await queue.add('unstarted', {}, { delay: 3_600_000 });
+    await queue.add('started', {});
+    await until('the job to sleep', async () => (await queue.getDelayedCount()) === 2);
+
+    await queue.drain(true);
+
+    t.deepEqual(
+      (await queue.getDelayed()).map(({ name }) => name),
+      ['started'],
+    );
+  },
+);
+
+overHttp(
   "an operator's pause, cancel and retry reach BullMQ's workers and listeners",
   async (t, fixture) => {
     const { queue } = fixture;
