@@ -22,15 +22,15 @@ export type WatchMessage = {
 };
 
 /** Formats an event. A string must be one line of JSON. */
-export const formatEvent = (name: string, id: number, data: object | string): string =>
+export const formatEvent = (name: string, id: number | string, data: object | string): string =>
   `id:${id}\nevent:${name}\ndata:${typeof data === 'string' ? data : JSON.stringify(data)}\n\n`;
 
 /**
- * Adds the journal's history to the ID that an EventSource sends when it reconnects. A block without
- * data is no event, so the IDs of the events stay numbers.
+ * Adds the journal's history to the ID that an EventSource sends when it reconnects. An event of its
+ * own leaves the IDs of entries as numbers. It needs data, or the package `eventsource` ignores it.
  */
 export const formatResumeId = (id: number, history: string | undefined): string =>
-  history === undefined ? '' : `id:${id}@${history}\n\n`;
+  history === undefined ? '' : formatEvent('position', `${id}@${history}`, '{}');
 
 /** Converts a change to the name, data and revision of a server-sent event. */
 export type EventSerializer<Change = KeyChange, Body extends object | string = object> = (

@@ -20,6 +20,10 @@ import type { RouteGroup } from './definition.ts';
  */
 const batchIdMaxLength = 64;
 
+const positionEvent = z
+  .object({})
+  .describe('Its ID includes the history. Sent only with `Accept: text/event-stream`.');
+
 const append = {
   description: 'A `traceparent` header is stored as the `trace` of the entries.',
   permission: 'journal:write',
@@ -104,7 +108,7 @@ export const journalGroup = {
       inputs: {
         from: 'The first sequence number. Without it and `since`, only new entries are sent.',
       },
-      responses: ({ entry }) => ({ 200: eventStream({ entry }) }),
+      responses: ({ entry }) => ({ 200: eventStream({ entry, position: positionEvent }) }),
       errors: ['restored'],
     },
     'GET /v1/streams': {

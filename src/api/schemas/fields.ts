@@ -44,6 +44,9 @@ export const eventStream = (events: Readonly<Record<string, z.ZodType>>) => ({
     start: z.object({ after: integer, history: text.optional().describe('Only for the journal.') }),
     ...events,
     progress: z.object({ through: integer }),
+    unavailable: z
+      .object({ code: text, detail: text })
+      .describe('The stream cannot resume yet. Reconnect with the same ID.'),
     end: endEvent,
   },
 });

@@ -20,7 +20,8 @@ const eventsMax = 200;
 const charactersMax = 4_000_000;
 const renderIntervalMs = 250;
 const reconnectDelayMs = 2000;
-const controlEvents = new Set(['start', 'progress']);
+const controlEvents = new Set(['start', 'progress', 'position']);
+const errorEvents = new Set(['end', 'unavailable']);
 
 /**
  * Follows an event stream. It uses `fetch`, because `EventSource` cannot send a token. A page must
@@ -53,8 +54,6 @@ class Follower {
   readonly request: RouteRequest;
   feed: Feed = { events: [], status: 'connecting' };
   #lastEventId: string | undefined;
-  /** The journal's history, in which that ID is valid. */
-  #history: string | undefined;
   #eventCount = 0;
 
   constructor(request: RouteRequest) {
@@ -74,9 +73,7 @@ class Follower {
 
   async #read(signal: AbortSignal): Promise<void> {
     const lastEventId = this.#lastEventId;
-    const history = this.#history === undefined ? '' : `&history=${this.#history}`;
-    const request = { ...this.request, path: `${this.request.path}${history}` };
-    const { body } = await send(request, { accept: 'text/event-stream', lastEventId, signal });
+    const { body } = await send(this.request, { accept: 'text/event-stream', lastEventId, signal });
     if (body === null) return;
     // A stream that cannot resume starts over, and may repeat events.
     this.feed = { events: lastEventId === undefined ? [] : this.feed.events, status: 'live' };
@@ -95,13 +92,12 @@ class Follower {
     const events = [...this.feed.events];
     for (const { id, event: name = '', data } of messages) {
       this.#lastEventId = id ?? this.#lastEventId;
-      if (name === 'start') this.#history = parseJson<{ history?: string }>(data).history;
-      if (name === 'end' || controlEvents.has(name)) continue;
+      if (errorEvents.has(name) || controlEvents.has(name)) continue;
       this.#eventCount += 1;
       events.push({ number: this.#eventCount, name, data });
     }
     this.feed = { events: keepLatest(events), status: 'live' };
-    const end = messages.find(({ event }) => event === 'end');
+    const end = messages.find(({ event = '' }) => errorEvents.has(event));
     if (end === undefined) return;
     const { code, detail } = parseJson<{ code: string; detail: string }>(end.data);
     throw new ApiError(code, detail);

@@ -21,6 +21,7 @@ export function send(
   const bytes = Buffer.from(body);
   response.writeHead(status, {
     'Content-Type': type,
+    'Cache-Control': 'no-store',
     'X-Content-Type-Options': 'nosniff',
     'Content-Length': bytes.length,
   });

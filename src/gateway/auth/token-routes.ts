@@ -27,7 +27,6 @@ export const tokenRoutes: readonly Route[] = [
       const operation = { op: 'auth.createToken', id, hash, user, label, ttlMs } as const;
       const { answer, leader } = await runOperation(ctx, context, operation, options);
       ctx.status = 201;
-      ctx.set('Cache-Control', 'no-store');
       ctx.body = { token, id, user, expires_at: formatTime(answer.expiresAtMs), leader };
     },
   ),

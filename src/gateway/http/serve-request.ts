@@ -9,6 +9,7 @@ import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.t
 import { discardUpload } from '../../common/memory/pace-upload.ts';
 import { blameGateway, formatChallenge, logDenial } from './access.ts';
 import type { GatewayContext } from './context.ts';
+import { toProblemResponse } from './event-source.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
 import { getArrivalTimeMs, isShed } from './guards/request-scheduler.ts';
@@ -55,7 +56,7 @@ export async function serveRequest(
   context.metrics.requests.record(
     ctx.method,
     routeName,
-    ctx.status,
+    ctx.state.problem?.status ?? ctx.status,
     performance.now() - arrivedAtMs - (ctx.state.heldMs ?? 0),
   );
   context.failures.observe(ctx.method, routeName, ctx.state.problem);
@@ -98,9 +99,10 @@ function toProblem(error: unknown, { requestId: request, retryHint }: GatewaySta
 
 function sendProblem(ctx: Exchange, problem: Problem): void {
   ctx.state.problem = problem;
-  ctx.status = problem.status;
-  ctx.type = 'application/problem+json';
-  ctx.body = JSON.stringify(problem);
+  const { status, type, body } = toProblemResponse(ctx.req, problem);
+  ctx.status = status;
+  ctx.type = type;
+  ctx.body = body;
   if (problem.status === 401) ctx.set('WWW-Authenticate', formatChallenge(ctx));
   // Close the connection, or Node.js would keep waiting for the rest of the body.
   if (problem.code === 'requestTimeout') ctx.set('Connection', 'close');

@@ -7,11 +7,11 @@ import type { WatchName } from '../../machines/runtime/registry.ts';
 import type { WatchSubject } from '../watch/paced-watch.ts';
 import { confirmAccess } from './access.ts';
 import type { GatewayContext } from './context.ts';
+import { retryField } from './event-source.ts';
 import type { Exchange } from './exchange.ts';
 import { holdForRequest } from './request-buffers.ts';
 import { SseResponse } from './sse-response.ts';
 
-const reconnectDelayMs = 1000;
 const leaderCheckTimeoutMs = 1000;
 /** Longer than an ordinary election, so that two checks in a row do not fall into one. */
 const noLeaderIntervalMs = 2000;
@@ -21,7 +21,7 @@ const noLeaderIntervalMs = 2000;
  */
 export const pingIntervalMs = 10_000;
 /** Without X-Accel-Buffering, nginx holds a response back until its buffer is full. */
-export const streamHeaders = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' } as const;
+export const streamHeaders = { 'X-Accel-Buffering': 'no' } as const;
 
 type EventStream<Name extends WatchName> = {
   readonly subject: WatchSubject<Name>;
@@ -60,7 +60,7 @@ export async function streamEvents<Name extends WatchName>(
     return reader;
   }
   reader.write(
-    `retry:${reconnectDelayMs}\n\n${formatEvent('start', after, { after, ...startFields })}${initialEvents}`,
+    `${retryField}${formatEvent('start', after, { after, ...startFields })}${initialEvents}`,
   );
   const pingTimer = setInterval(() => {
     if (sendsProgress) reader.write(formatProgress(reader.seen));

@@ -1,6 +1,7 @@
 import { journalGroup } from '../../api/routes/journal.ts';
 import { formatResumeId, serializeJournalEvent } from '../../api/watch-events.ts';
 import { prepareTail, readBounds } from '../../requests/journal-reads.ts';
+import { acceptsEvents } from '../http/event-source.ts';
 import { gatewayRoute, type Route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 
@@ -22,13 +23,15 @@ export const tailRoutes: readonly Route[] = [
         deadlineMs,
       );
       const probe: AccessProbe = (caller, ...options) => readBounds(caller, query, ...options);
-      const subject = { ...feed, history, serialize: serializeJournalEvent };
+      // Clients that do not ask for events, such as the SDK, expect every ID to be a number.
+      const idHistory = acceptsEvents(ctx.req) ? history : undefined;
+      const subject = { ...feed, history: idHistory, serialize: serializeJournalEvent };
       const stream = {
         subject,
         probe,
         sendsProgress: false,
         startFields: { history },
-        initialEvents: formatResumeId(after, history),
+        initialEvents: formatResumeId(after, idHistory),
       };
       await streamEventsFrom(ctx, context, stream, { seen: after, deadlineMs });
     },

@@ -2,6 +2,7 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { servicesGroup } from '../../api/routes/services.ts';
 import { getDefaultTail } from '../../api/services/log-period.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
+import { acceptsEvents } from '../http/event-source.ts';
 import { gatewayRoute, type Route } from '../http/route.ts';
 import { pingIntervalMs, streamHeaders } from '../http/sse.ts';
 import { toLogEvents } from './log-events.ts';
@@ -42,7 +43,7 @@ export const serviceLogRoutes: readonly Route[] = [
         ctx.set('X-Raft-Missing', unreachableNames);
         ctx.set('X-Raft-Missing-Reason', encodeURIComponent(reason));
       }
-      const wantsEvents = ctx.get('Accept').includes('text/event-stream');
+      const wantsEvents = acceptsEvents(ctx.req);
       ctx.type = wantsEvents ? 'text/event-stream' : 'text/plain; charset=utf-8';
       ctx.set(streamHeaders);
       ctx.body = wantsEvents ? toLogEvents(text) : text;

@@ -20,7 +20,7 @@ export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
   readonly serialize: EventSerializer<WatchChange<Name>, object | string>;
-  /** The journal's history, in which the IDs of the events are valid. */
+  /** The journal's history. If set, a `position` event with it follows each event. */
   readonly history?: string | undefined;
 };
 

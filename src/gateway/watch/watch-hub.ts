@@ -24,7 +24,7 @@ type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount' 
  */
 export class WatchHub {
   readonly #streamLimiter: StreamLimiter;
-  /** Keyed by token, state machine and filter. */
+  /** Keyed by token and subject. */
   readonly #watches = new Map<string, AnyWatch>();
 
   constructor(streams: StreamLimiter) {
@@ -49,7 +49,8 @@ export class WatchHub {
   ): Promise<() => void> {
     // Never share a watch between tokens. The server checks only the token that opened the watch,
     // so revoking another would not end its stream.
-    const watchKey = JSON.stringify([caller.token, subject.machine, subject.filter]);
+    const { machine, filter, history } = subject;
+    const watchKey = JSON.stringify([caller.token, machine, filter, history]);
     const canJoin = (): boolean => this.#watches.get(watchKey)?.isSuspended === false;
     if (!canJoin()) {
       const after = await this.#getStartRevision(caller, subject, reader.seen);

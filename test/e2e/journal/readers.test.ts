@@ -11,7 +11,9 @@ import { take } from '../../sdk/client/streams.ts';
 
 /** Returns the ID with which an EventSource reconnects after the journal's last entry. */
 async function readEventId({ url }: TestCluster, seq: number): Promise<string> {
-  const { body } = await fetch(`${url}/v1/entries/tail?from=${seq}`);
+  const { body } = await fetch(`${url}/v1/entries/tail?from=${seq}`, {
+    headers: { accept: 'text/event-stream' },
+  });
   let text = '';
   for await (const chunk of body ?? []) {
     text += Buffer.from(chunk);

@@ -40,7 +40,7 @@ for (const [allowed, pattern, content] of routeTable) {
       ? content(`localhost:${gateway.cluster.addressOf('n0').port}`)
       : content;
   test.serial(
-    `the route ${pattern} returns 401 or 403 to all callers except these: ${allowed.join(', ')}`,
+    `the route ${pattern} forbids caching, and returns 401 or 403 to all callers except these: ${allowed.join(', ')}`,
     async t => {
       for (const [caller, token] of tokens) {
         const response = await gateway.send(token, request, getBody());
@@ -58,6 +58,7 @@ for (const [allowed, pattern, content] of routeTable) {
             /(keys|locks|journal|queues|services|cluster|machines):\w+/,
           );
         }
+        t.is(headers.get('cache-control'), 'no-store', label);
         t.false(token !== '' && text.includes(token));
       }
     },

@@ -93,6 +93,7 @@ for (const [title, sent, status, code] of malformedRequests) {
     await until('the server responds and closes', () => client.isClosed);
     t.regex(client.received, new RegExp(`^HTTP/1.1 ${status} `));
     t.regex(client.received, /\r\nContent-Type: application\/problem\+json\r\n/);
+    t.regex(client.received, /\r\nCache-Control: no-store\r\n/);
     t.regex(client.received, /\r\nX-Content-Type-Options: nosniff\r\n/);
     t.like(client.problem, { status, code, outcome: 'rejected' });
     t.true(String(client.problem['hint']).length > 10);

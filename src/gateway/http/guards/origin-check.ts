@@ -20,8 +20,10 @@ const consolePaths: ReadonlySet<string> = new Set(['/ui', '/ui/']);
 const trustedFetchSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
 const csrfHeader = 'X-Gossip-Raft';
 
-/** Sent with every response to disable MIME sniffing and cross-origin embedding. */
+/** Sent with every response to disable caching, MIME sniffing and cross-origin embedding. */
 export const securityHeaders: Readonly<Record<string, string>> = {
+  // Otherwise a cache may choose a lifetime (RFC 9111 §4.2.2), and answer a read with an old value.
+  'Cache-Control': 'no-store',
   'X-Content-Type-Options': 'nosniff',
   'Cross-Origin-Resource-Policy': 'same-origin',
 };
