@@ -115,6 +115,10 @@ export const stepMutants: readonly Mutant[] = [
     inFile('sdk/jobs/steps/receive-tracker.ts', 'overlooked.size > 0', 'overlooked.size < 0'),
   ),
   sdkMutant(
+    'jobs SDK: the loser of a race counts as awaited by its handler',
+    inFile('sdk/jobs/steps/handler-chain.ts', 'includes(awaitJobHandler.name)', "includes('')"),
+  ),
+  sdkMutant(
     'jobs SDK: a step repeats although its job has one attempt',
     inFile('sdk/jobs/steps/handler-steps.ts', 'this.#link.job.max_attempts', '3'),
   ),

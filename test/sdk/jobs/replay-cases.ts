@@ -11,6 +11,7 @@ import type { Case } from '../../fixtures/cases.ts';
 import { StepWorld } from './step-world.ts';
 
 type Handler = Processor<unknown, unknown>;
+type Combine = (message: Promise<unknown>, other: Promise<unknown>) => Promise<unknown>;
 
 /** Runs the handler once, and again after each of `events`. Returns the job's result. */
 async function finish(
@@ -89,6 +90,50 @@ export const replayCases: readonly Case[] = [
       3,
     ]);
   }),
+  ...Object.entries({
+    'Promise.all': (message, work) => Promise.all([message, work]),
+    'Promise.allSettled': (message, work) => Promise.allSettled([message, work]),
+    'a function under Promise.all': (message, work) =>
+      Promise.all([(async () => [await message])(), work]),
+    'a callback under Promise.all': (message, work) =>
+      Promise.all([message.then(String).finally(String), work]),
+  } satisfies Record<string, Combine>).map(([name, combine]) =>
+    inWorld(
+      `a receive in ${name} can be repeated if its message arrives during a chain of steps`,
+      async world => {
+        const handler: Handler = async (_, context) => {
+          const { receive, sleep, step } = context;
+          const work = sleep('patience', 0)
+            .then(() => remind(world, context))
+            .then(() => step('pack', () => 1));
+          await combine(receive('approval'), work);
+          return await receive('approval');
+        };
+        assert.equal(
+          await finish(world, handler, () => world.send('approval', 'second')),
+          'second',
+        );
+      },
+    ),
+  ),
+  ...Object.entries({
+    'Promise.all': (message, timeout) =>
+      Promise.race([Promise.all([message]), timeout.then(String)]),
+    'a function': (message, timeout) => Promise.race([(async () => [await message])(), timeout]),
+    'Promise.any': (message, timeout) => Promise.any([message, timeout]),
+  } satisfies Record<string, Combine>).map(([name, combine]) =>
+    inWorld(
+      `a receive throws if an earlier one in ${name} has lost a race and taken a message`,
+      async world => {
+        await world.run(async (_, context) => {
+          await combine(context.receive('approval'), context.sleep('patience', 0));
+          await remind(world, context);
+          await context.receive('approval');
+        });
+        assert.match(JSON.stringify(world.end), /"action":"fail".*took a message/);
+      },
+    ),
+  ),
   ...[1, 4].map(maxAttempts =>
     inWorld(
       `a step has the ${maxAttempts} attempts of its job, unless it sets its own`,

@@ -4,7 +4,7 @@ import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts
 import { defaultRetryRules } from '../../../machines/jobs/job.ts';
 import { formatStepKey, hasEnded, type StepRef } from '../../../machines/jobs/steps/step.ts';
 import { type HandlerOutcome, markAsFinal, outcomeFromThrow } from '../worker/handler-outcome.ts';
-import { ObservedPromise } from './observed-promise.ts';
+import { ObservedPromise, type OnAwaited } from './observed-promise.ts';
 import { ReceiveTracker } from './receive-tracker.ts';
 import { ReplayFilter } from './replay-filter.ts';
 import { parseReceiveTimeoutMs, parseSleepMs, parseStepArguments } from './step-arguments.ts';
@@ -15,7 +15,7 @@ import type { StepContext, StepOptions } from './step-types.ts';
 /** The handler can only wait for these steps. The list is empty if the worker has lost the job or is closing. */
 export type Suspension = { readonly keys: string[] };
 
-type StartedCall = { readonly outcome: Promise<unknown>; readonly onAwaited?: () => void };
+type StartedCall = { readonly outcome: Promise<unknown>; readonly onAwaited?: OnAwaited };
 
 const describeKey = (key: string): string => key.slice(0, key.lastIndexOf('/'));
 
@@ -95,8 +95,8 @@ export class HandlerSteps {
       const { outcome, onAwaited } = run(ref, wait);
       return new ObservedPromise(outcome, () => {
         this.#receives.recordActivity();
-        onAwaited?.();
         scheduler.markAwaited(wait);
+        return onAwaited?.();
       });
     } catch (error) {
       // Another attempt would make the same mistake.

@@ -1,7 +1,9 @@
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import { isAwaitedByHandler } from './handler-chain.ts';
+import type { OnAwaited } from './observed-promise.ts';
 import type { TurnQueue } from './turn-queue.ts';
 
-type Call = { awaitedTurn: number };
+type Call = { awaitedTurn: number; isPending: boolean };
 /** The calls with one message name. */
 type Calls = {
   count: number;
@@ -15,9 +17,9 @@ type Calls = {
 /**
  * Refuses a `receive` whose message an earlier call would take, or has taken, after it lost a race.
  *
- * A *turn* is the number of outcomes that the handler has got, so every run decides alike. A promise
- * cannot tell whether it is in a race. A call counts as a loser if the handler used other steps or
- * waits in a later turn than it last awaited the call, and used none when the message arrived.
+ * A *turn* is the number of outcomes that the handler has got, so every run decides alike. A call
+ * counts as a loser if the handler used other steps or waits in a later turn than it last awaited the
+ * call, and neither waited for the call nor used a step or wait when the message arrived.
  */
 export class ReceiveTracker {
   readonly #turns: TurnQueue;
@@ -48,7 +50,7 @@ export class ReceiveTracker {
   start(
     name: string,
     receive: () => Promise<unknown>,
-  ): { readonly outcome: Promise<unknown>; onAwaited(): void } {
+  ): { readonly outcome: Promise<unknown>; readonly onAwaited: OnAwaited } {
     const turn = this.#turns.outcomeCount;
     const calls = this.#callsByName.get(name) ?? {
       count: 0,
@@ -60,7 +62,7 @@ export class ReceiveTracker {
     this.#callsByName.set(name, Object.assign(calls, { count: calls.count + 1, turn }));
     calls.pendingCount += 1;
     // A call that has never been awaited has lost no race.
-    const call = { awaitedTurn: Number.POSITIVE_INFINITY };
+    const call = { awaitedTurn: Number.POSITIVE_INFINITY, isPending: true };
     const forget = (): void => void calls.overlooked.delete(call);
     const outcome = receive()
       .then(message => {
@@ -72,10 +74,15 @@ export class ReceiveTracker {
       })
       .finally(() => {
         calls.pendingCount -= 1;
+        call.isPending = false;
       });
-    const onAwaited = (): void => {
+    const onValue = (): void => {
+      if (calls.overlooked.has(call) && isAwaitedByHandler()) forget();
+    };
+    const onAwaited: OnAwaited = () => {
       call.awaitedTurn = this.#turns.outcomeCount;
       forget();
+      return call.isPending ? onValue : undefined;
     };
     return { outcome, onAwaited };
   }
