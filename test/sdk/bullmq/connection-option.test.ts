@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import test from 'ava';
 import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq';
-import { rejectDatabase } from '../../../src/sdk/bullmq/database.ts';
+import { RedisAddresses, rejectDatabase } from '../../../src/sdk/bullmq/connection-option.ts';
 import { createBackendFactory } from '../../../src/sdk/bullmq/index.ts';
 import { withMockGateway } from '../jobs/mock-gateway.ts';
 
@@ -54,4 +54,42 @@ test('a connection that selects database 0 or none is accepted', t => {
     { options: { db: 0 }, condition: null },
   ])
     t.notThrows(() => rejectDatabase(connection), inspect(connection));
+});
+
+test('a factory refuses a second Redis server for one queue, unless its prefix differs', t =>
+  withMockGateway(
+    (_, response) => response.writeHead(403).end('{"code":"permissionDenied"}'),
+    async url => {
+      const factory = createBackendFactory(url);
+      const create = (name: string, options: object): Queue =>
+        Reflect.construct(Queue, [name, { ...options, skipMetasUpdate: true }, factory]);
+      const queues = [
+        create('mail', { connection: { host: 'eu' } }),
+        create('mail', { connection: { host: 'us' }, prefix: 'us' }),
+        create('post', { connection: { host: 'us' } }),
+      ];
+      const message = /^(?!.*secret).*eu:6379 and one to .*"prefix"/;
+      for (const connection of [
+        { host: 'us' },
+        { host: 'eu', port: 6380 },
+        { url: 'redis://ada:secret@us' },
+        { options: { socket: { host: 'us' } } },
+      ])
+        t.throws(() => create('mail', { connection }), { code: 'invalidArgument', message });
+      await Promise.all(queues.map(queue => queue.close()));
+    },
+  ));
+
+test('the spellings of one Redis server, and connections that name none, share a queue', t => {
+  const addresses = new RedisAddresses();
+  for (const connection of [
+    { host: 'localhost' },
+    {},
+    undefined,
+    { port: '6379' },
+    { options: { host: '127.0.0.1', port: 6379 } },
+    'redis://ada:secret@[::1]/0',
+    { url: 'LOCALHOST:6379' },
+  ])
+    t.notThrows(() => addresses.check('mail', connection), inspect(connection));
 });
