@@ -83,4 +83,7 @@ export const narrowToRange = (
 export const describeStreamFilter = ({ stream, prefix }: StreamFilter): string =>
   stream ?? (prefix === undefined ? '(all entries)' : `${prefix} (prefix)`);
 
+/** Whether a prefix is meant as a pattern, and so would select nothing. Other uses of `*` pass. */
+export const isPattern = (prefix: string): boolean => /(^|\/)\*+\/|\*$/.test(prefix);
+
 export const wildcardWarning = '* is not a wildcard; a prefix such as logs/ needs none';

@@ -17,7 +17,7 @@ import {
   tailEntries,
   withJournal,
 } from './journal.ts';
-import { warnOfWildcard } from './wildcard.ts';
+import { checkWildcard } from './wildcard.ts';
 
 type LogOptions = ClientOptions &
   StreamFilter & {
@@ -70,7 +70,7 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
     since: parseTime(options, 'since'),
     until: parseTime(options, 'until'),
   };
-  warnOfWildcard(options);
+  checkWildcard(options);
   if (options.after !== undefined) return yield* readAfter(api, filter, options.after, limit);
   const bounds = await readBounds(api, options);
   const query = {

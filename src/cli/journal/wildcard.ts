@@ -1,9 +1,10 @@
-import { type StreamFilter, wildcardWarning } from '../../common/journal-filter.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { isPattern, type StreamFilter, wildcardWarning } from '../../common/journal-filter.ts';
 import { printNotice } from '../support/print.ts';
 
-/** Returns whether it has warned. */
-export function warnOfWildcard({ stream, prefix }: StreamFilter): boolean {
-  const hasWildcard = (stream ?? prefix)?.includes('*') === true;
-  if (hasWildcard) printNotice(`warning: ${wildcardWarning}`);
-  return hasWildcard;
+/** Refuses a prefix that is meant as a pattern. A stream's name is exact, so a `*` in it only gets a warning. */
+export function checkWildcard({ stream, prefix }: StreamFilter): void {
+  if (prefix !== undefined && isPattern(prefix))
+    throw new StartupError(`the prefix is ${JSON.stringify(prefix)}, but ${wildcardWarning}`);
+  if (stream?.includes('*')) printNotice(`warning: ${wildcardWarning}`);
 }

@@ -45,13 +45,13 @@ test.serial('the preview of a size does not count the entries of other prefixes'
   await log.append(lines(3000), { stream: 'logs/web/1' });
   await log.append(lines(2), { stream: 'logs/db/1' });
   const setSize = (prefix: string) => print(`retention set ${prefix} 7d --max-size 1M`);
-  for (const prefix of ['log/', 'logs/mail/', 'logs/*'])
+  for (const prefix of ['log/', 'logs/mail/'])
     t.regex(
       await setSize(prefix),
       /^(?!.*trim)(?=.*no stream that starts with).*now keep/s,
       prefix,
     );
-  t.regex(await setSize('logs/*'), /not a wildcard/);
+  t.regex(await setSize('logs/*'), /^(?!.*now keep).*not a wildcard/s);
   t.regex(await setSize('logs/db/'), /"logs\/db\/" \(2 entries\) is not measured.*pass --yes/);
   t.regex(await setSize('logs/web/'), /\(3000 entries\) is not measured.*pass --yes/);
   await until('the size', async () => /up to 1.9\d* MiB .*pass --yes/.test(await setSize('logs/')));

@@ -70,8 +70,10 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
   );
   t.regex((await cli.run('log', '--json')).text, /warning: .* first entries of some of these/);
   t.notRegex((await cli.run('log', '--json', '--limit', '2')).text, /warning/);
-  t.regex((await cli.run('log', '--prefix', 'a/*')).text, /not a wildcard/);
-  t.regex((await cli.run('stream', 'list', '--prefix', 'a/*')).text, /not a wildcard/);
+  for (const command of [['log'], ['stream', 'list'], ['trim']] as [string, ...string[]][]) {
+    const { code, text } = await cli.run(...command, '--prefix', 'a/*');
+    t.regex(`${code} ${text}`, /^1 .*not a wildcard/);
+  }
   t.is((await cli.run('log', '--tail', '2')).text, '4\t{}\n8\t{}\n');
   t.regex((await cli.run('backup', join(cluster.folder, 'one.backup'))).text, / and 3 entries/);
   await until(

@@ -97,14 +97,18 @@ test.serial('a cursor, a history and a setting with a default may be undefined',
   t.is(entries.length, 1);
 });
 
-test.serial('a stream or prefix that looks like a pattern is refused', async t => {
-  const { log } = await open(t);
-  for (const filter of [{ prefix: 'logs*' }, { prefix: 'a/*/b' }, { stream: 'logs/*' }])
-    await t.throwsAsync(log.read(filter), invalid(/not a wildcard/));
-  await t.throwsAsync(log.append([{}], { stream: 'logs/*' }), invalid(/not a wildcard/));
-  await log.append([{}], { stream: 'sums/2*3' });
-  t.is((await log.read({ prefix: 'sums/2*3' })).entries.length, 1);
-});
+test.serial(
+  "a prefix that looks like a pattern is refused, but a stream's exact name may have a *",
+  async t => {
+    const { log } = await open(t);
+    for (const prefix of ['logs*', 'logs/*', 'a/*/b'])
+      await t.throwsAsync(log.read({ prefix }), invalid(/not a wildcard/));
+    await log.append([{}], { stream: 'routes/*' });
+    t.is((await log.read({ stream: 'routes/*' })).entries.length, 1);
+    await log.append([{}], { stream: 'sums/2*3' });
+    t.is((await log.read({ prefix: 'sums/2*3' })).entries.length, 1);
+  },
+);
 
 test.serial('< and > refuse an object or null', async t => {
   const client = await open(t);

@@ -3,6 +3,7 @@ import type { ExactOptional } from '../../../common/field-name.ts';
 import {
   consumerNameRule,
   isConsumerName,
+  isPattern,
   isStreamName,
   type StreamFilter,
   streamNameRule,
@@ -25,19 +26,13 @@ import {
 /** Selects one stream, the streams with a prefix, or without either, all entries. */
 export type StreamSelection = ExactOptional<StreamFilter>;
 
-/** Refuses a name that is meant as a pattern, which would select nothing. Other uses of `*` pass. */
-const withoutWildcard =
-  (wildcard: RegExp): Check =>
-  (name, path) => {
-    if (wildcard.test(name as string))
-      throw new InvalidArgumentError(`${path} is ${describeValue(name)}, but ${wildcardWarning}`);
-  };
+const notPattern: Check = (prefix, path) => {
+  if (isPattern(prefix as string))
+    throw new InvalidArgumentError(`${path} is ${describeValue(prefix)}, but ${wildcardWarning}`);
+};
 
 const stream = exactOptional(
-  all(
-    expect(streamNameRule, name => typeof name === 'string' && isStreamName(name)),
-    withoutWildcard(/(^|\/)\*+(\/|$)/),
-  ),
+  expect(streamNameRule, name => typeof name === 'string' && isStreamName(name)),
 );
 export const checkHistory = optional(nonEmptyText);
 export const checkConsumerName = expect(
@@ -60,7 +55,7 @@ export const appendTargetFields = {
   ),
 };
 
-export const checkStreamPrefix = exactOptional(all(text, withoutWildcard(/(^|\/)\*+\/|\*$/)));
+export const checkStreamPrefix = exactOptional(all(text, notPattern));
 export const streamFilterFields: FieldChecks<StreamSelection> = {
   stream,
   prefix: checkStreamPrefix,
