@@ -4,7 +4,7 @@ import { toQueuedJob } from '../../../src/sdk/jobs/queue/queued-job.ts';
 import { withMockGateway } from './mock-gateway.ts';
 import { StepWorld } from './step-world.ts';
 
-const refusal = { message: /gossip-raft\/bullmq/ };
+const refusal = { message: /gossip-raft\/bullmq.*higher priorities first/ };
 const handler = (): number => 1;
 const call = async (target: object, method: string, ...args: unknown[]): Promise<unknown> =>
   await Reflect.apply(Reflect.get(target, method), target, args);

@@ -2,8 +2,9 @@
 
 export type Advice = Readonly<Record<string, string>>;
 
+/** It names the priorities, because `priority: 1` is valid in both and so cannot be refused. */
 export const backendAdvice =
-  'To run code that was written for BullMQ, keep its classes and use gossip-raft/bullmq as their backend';
+  'To run code that was written for BullMQ, keep its classes and use gossip-raft/bullmq as their backend. Unlike them, these classes run higher priorities first';
 
 const withBackendAdvice = (advice: Advice): Advice =>
   Object.fromEntries(
