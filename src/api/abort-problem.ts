@@ -1,7 +1,11 @@
 import type { JobState } from '../machines/jobs/job.ts';
 import type { AdminAction } from '../machines/jobs/operations/admin-operations.ts';
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
-import { formatAllowedStates, prerequisiteRemovedText } from './jobs/job-problems.ts';
+import {
+  formatAllowedStates,
+  prerequisiteRemovedText,
+  scheduleTakenText,
+} from './jobs/job-problems.ts';
 
 type ProblemText = readonly [
   code: RequestProblemCode,
@@ -102,11 +106,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'the cluster was restored or replaced, and no longer has the entries that were read',
     "Nothing was changed. Read again from the consumer's stored position.",
   ],
-  scheduleTaken: [
-    'idConflict',
-    'a schedule with this ID belongs to another queue',
-    'Schedule IDs are cluster-wide. Choose another ID, or delete that schedule first.',
-  ],
+  scheduleTaken: scheduleTakenText,
   tooManySchedules: [
     'tooManySchedules',
     'the cluster has reached the maximum number of schedules',

@@ -358,7 +358,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a queue changes the job of another queue',
-    inFile('api/jobs/job-problems.ts', 'job.queue === queue', 'job.queue'),
+    inFile('requests/jobs/owners.ts', 'if (owner !== queue)', 'if (!owner)'),
   ),
   sdkMutant(
     'jobs SDK: a bulk retry is repeated after an unknown outcome',

@@ -3,6 +3,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const jobMutant = withFocus('jobs');
 
 const admin = 'machines/jobs/operations/admin-operations.ts';
+const bounded = 'machines/jobs/operations/bounded-operations.ts';
 const deletion = 'machines/jobs/operations/delete-operations.ts';
 const lifecycle = 'machines/jobs/lifecycle.ts';
 const retention = 'machines/jobs/retention.ts';
@@ -55,7 +56,11 @@ export const keptJobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'kept jobs: a bulk retry reaches jobs that have died since it began',
-    inFile(admin, 'Math.max(sortKey, run.token) < startToken', 'sortKey + run.token > 0'),
+    inFile(bounded, '!isLater(run.token, startToken)', 'run.token >= 0'),
+  ),
+  jobMutant(
+    'kept jobs: a bulk action reaches jobs that were added since it began',
+    inFile(bounded, '!isLater(sortKey, startToken)', 'sortKey >= 0'),
   ),
   jobMutant(
     'kept jobs: cleaning deletes a job that has started',

@@ -45,6 +45,7 @@ const toEtcdId = (lease: number): string =>
   Buffer.from(lease.toString(16).padStart(16, '0'), 'hex').toString('latin1');
 const firstClaim = ({ claims }: Facts) => claims[0] ?? {};
 const heldLock = ({ lockToken }: Facts) => ({ lock: 'lock-0', token: lockToken });
+const firstBulkPage = { line: 0, place: 0, startToken: 0 };
 export const readyJobs = { queue: 'ready', state: 'ready' } as const;
 export const activeJob = { queue: 'bull', id: 'active-0' };
 export const shop = { name: 'shop-0' };
@@ -255,6 +256,16 @@ export const operationRows: OperationRows = {
     { ...consumes, ...repeated },
   ),
   'jobs.clean': load('readyJobs', { ...readyJobs, limit: 1000 }, { ...consumes, copies: 10 }),
+  'jobs.steerEarlier': load(
+    'readyJobs',
+    { action: 'cancel', ...readyJobs, from: firstBulkPage },
+    { ...consumes, ...repeated },
+  ),
+  'jobs.cleanEarlier': load(
+    'readyJobs',
+    { ...readyJobs, from: firstBulkPage, limit: 1000 },
+    { ...consumes, copies: 10 },
+  ),
   'jobs.delete': load('dependentJobs', { id: 'child-0' }, consumes),
   'jobs.configure': load(
     'readyJobs',

@@ -77,6 +77,8 @@ export const queryRows: QueryRows = {
   'jobs.queuePage': load('queues', page),
   'jobs.activity': load('queues', { queues: queueNames }),
   'jobs.groupRules': load('queues', { queues: times(10_000, index => `queue-${index}`) }),
+  'jobs.groupHolders': load('queues', { queues: times(10_000, index => `queue-${index}`) }),
+  'jobs.owner': load('dependentJobs', { id: 'child-0' }, constant),
   'jobs.workers': load('claimedJobs', {}),
   'jobs.workerPage': load('claimedJobs', page),
 
@@ -125,6 +127,7 @@ export const queryRows: QueryRows = {
 
   'schedules.list': load('schedules', page),
   'schedules.inQueue': load('schedules', { queue: 'none', ...page }),
+  'schedules.owner': load('schedules', { id: 'schedule-0' }, constant),
   'schedules.get': load('schedules', { id: 'schedule-0' }, constant),
 
   'services.list': load('services', page),

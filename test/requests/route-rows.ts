@@ -124,7 +124,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     ['/v1/jobs/bulk', { action: 'cancel', queue: 'ready', state: 'ready' }],
     consumes,
   ),
-  'POST /v1/queues/:queue/clean': coveredBy('operation jobs.clean'),
+  'POST /v1/queues/:queue/clean': coveredBy('operation jobs.cleanEarlier'),
   'POST /v1/jobs/:id/remove': coveredBy('operation jobs.delete'),
   ...each(
     'DELETE /v1/jobs/:id, POST /v1/jobs/:id/retry, POST /v1/jobs/:id/promote',

@@ -30,6 +30,7 @@ const toJobFields = (job: ListedJob) => ({
   due_in_ms: job.dueInMs ?? null,
   payload_bytes: job.payloadBytes,
   ...(job.notes?.lastFailure && { last_failure: job.notes.lastFailure }),
+  ...(job.notes?.holdsGroup && { holds_group: true }),
 });
 
 export const toJobSummary = (job: ListedJob) => ({

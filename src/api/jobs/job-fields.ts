@@ -7,6 +7,7 @@ import {
   nameMaxBytes,
 } from '../../machines/jobs/job.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
+import type { BulkCursor } from '../../machines/jobs/operations/bounded-operations.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import {
   dateMaxMs,
@@ -75,10 +76,22 @@ export const dateSchema = z
     return z.NEVER;
   });
 
-const cursorPattern = /^(\d{1,4})\.(\d{1,15})$/;
+function parseCursor(text: string): BulkCursor | undefined {
+  const numbers = /^\d+(?:\.\d+){1,2}$/.test(text) ? text.split('.').map(Number) : [Number.NaN];
+  const [line = 0, place = 0, startToken = 0] = numbers;
+  return numbers.every(Number.isSafeInteger) ? { line, place, startToken } : undefined;
+}
 
-export const formatJobCursor = ({ line, place }: JobCursor): string => `${line}.${place}`;
+export const formatJobCursor = ({
+  line,
+  place,
+  startToken,
+}: JobCursor & Partial<BulkCursor>): string =>
+  startToken ? `${line}.${place}.${startToken}` : `${line}.${place}`;
+
+const cursorRule = 'the cursor returned with the previous page';
+export const bulkCursorSchema = customParam(parseCursor, cursorRule);
 export const jobCursorSchema = customParam((text): JobCursor | undefined => {
-  const [, line, place] = cursorPattern.exec(text) ?? [];
-  return line === undefined ? undefined : { line: Number(line), place: Number(place) };
-}, 'the cursor returned with the previous page');
+  const cursor = parseCursor(text);
+  return cursor && { line: cursor.line, place: cursor.place };
+}, cursorRule);

@@ -23,20 +23,12 @@ export const removedJobProblem = (id: string, state: string): RequestProblem =>
     { reason: state },
   );
 
-/** Throws `jobNotFound` unless the job exists and belongs to `queue`. */
-export function requireJobInQueue(
-  id: string,
-  job: { readonly queue: string } | undefined,
-  queue: string,
-): void {
-  if (job === undefined) throw jobNotFoundProblem(id);
-  if (job.queue === queue) return;
-  throw new RequestProblem(
+export const foreignJobProblem = (id: string, owner: string, queue: string): RequestProblem =>
+  new RequestProblem(
     'jobNotFound',
-    `the job ${JSON.stringify(id)} belongs to the queue ${JSON.stringify(job.queue)}, not to ${JSON.stringify(queue)}`,
+    `the job ${JSON.stringify(id)} belongs to the queue ${JSON.stringify(owner)}, not to ${JSON.stringify(queue)}`,
     "Nothing was changed. Use the job's own queue.",
   );
-}
 
 /** The error for a worker whose claim token does not match the job's current claim. */
 export const staleTokenProblem = (id: string, isCancelled: boolean): RequestProblem =>
@@ -88,6 +80,12 @@ export const scheduleNotFound = (id: string): RequestProblem =>
     `there is no schedule ${JSON.stringify(id)}`,
     'List the schedules with GET /v1/schedules.',
   );
+
+export const scheduleTakenText = [
+  'idConflict',
+  'a schedule with this ID belongs to another queue',
+  'Schedule IDs are cluster-wide. Choose another ID, or delete that schedule first.',
+] as const;
 
 /** A bulk action failed after it had changed `count` jobs, so it must not count as rejected. */
 export const partialBulkError = (count: number, { message }: Error): ClusterError =>

@@ -8,6 +8,7 @@ export type RateBody = { readonly last_second: number; readonly last_minute: num
 export type QueueActivityBody = ReturnType<typeof toQueueBody> & {
   readonly per_second: Readonly<Record<'added' | 'claimed' | 'done', RateBody>>;
   readonly waiting_workers: number;
+  readonly group_holders: number;
 };
 
 /** A worker in the response of `GET /v1/workers?idle=true`. */

@@ -2,12 +2,7 @@ import { z } from 'zod';
 import { jobStates } from '../../machines/jobs/job.ts';
 import type { ResultFor } from '../core/operation-result.ts';
 import { RequestProblem } from '../core/problem.ts';
-import {
-  formatJobCursor,
-  integerBetween,
-  jobCursorSchema,
-  millisecondsSchema,
-} from './job-fields.ts';
+import { bulkCursorSchema, integerBetween, millisecondsSchema } from './job-fields.ts';
 import { jobNotFoundProblem } from './job-problems.ts';
 
 /** The most jobs that one clean request scans or removes. */
@@ -18,19 +13,9 @@ export const cleanSchema = z.strictObject({
   state: removableState,
   olderThanMs: millisecondsSchema(0).default(0),
   limit: integerBetween(1, cleanPageMax).default(cleanPageMax),
-  cursor: jobCursorSchema.default({ line: 0, place: 0 }),
+  cursor: bulkCursorSchema.default({ line: 0, place: 0, startToken: 0 }),
 });
 export type CleanInput = z.input<typeof cleanSchema>;
-
-export const toCleanOperation = (
-  queue: string,
-  { cursor, ...body }: z.output<typeof cleanSchema>,
-) => ({ op: 'jobs.clean', queue, ...body, from: cursor }) as const;
-
-export const toCleanBody = ({ ids, next }: ResultFor<'jobs.clean'>) => ({
-  ids,
-  cursor: next === undefined ? null : formatJobCursor(next),
-});
 
 /** Throws unless the job was removed. */
 export function requireRemoved(id: string, { type }: ResultFor<'jobs.delete'>): void {

@@ -36,11 +36,11 @@ import type { RouteDefinition, RouteGroup } from './definition.ts';
 import { jobInputs } from './inputs.ts';
 
 const jobStateSchema = z.enum(jobStates);
-export const firstPageCursor: JobCursor = { line: 0, place: 0 };
+const firstPageCursor: JobCursor = { line: 0, place: 0 };
 const jobParamsSchema = z.strictObject({ id: existingJobIdSchema });
 const waitMaxSeconds = 600;
 
-export const bulkSchema = z
+const bulkSchema = z
   .strictObject({
     action: z.enum(['retry', 'cancel', 'remove', 'promote']),
     queue: queueNameSchema,
@@ -154,6 +154,8 @@ export const jobsGroup = {
       isEssential: true,
       permission: 'queues:manage',
       params: jobParamsSchema,
+      query: queueQuery,
+      inputs: { queue: queueInput },
       isWrite: true,
       retryHint: 'Retry the request. A 404 means that the job is already removed.',
       responses: () => ({ 200: z.object({ id: text, leader }) }),
@@ -233,7 +235,8 @@ export const jobsGroup = {
       id: 'changeJobs',
       summary: 'Retry, cancel, promote or remove the jobs in a state',
       isEssential: true,
-      description: 'It works in pages, and stops if the client disconnects.',
+      description:
+        'It works in pages, skips jobs that enter the state meanwhile, and stops if the client disconnects.',
       permission: 'queues:manage',
       body: jsonBody(bulkSchema, '{"action":"retry","queue":"mail","state":"dead"}'),
       retryHint:

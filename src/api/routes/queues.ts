@@ -157,6 +157,8 @@ export const queuesGroup = {
       summary: 'Remove a schedule but keep its jobs',
       permission: 'queues:manage',
       params: scheduleParamsSchema,
+      query: z.strictObject({ queue: queueNameSchema.optional() }),
+      inputs: { queue: 'Fail with `scheduleNotFound` unless the schedule is of this queue.' },
       isWrite: true,
       retryHint: 'Retry the request. A 404 means that the schedule is already deleted.',
       responses: ({ changedSchedule }) => ({ 200: changedSchedule }),

@@ -54,6 +54,7 @@ const summaryFields = {
   starts_at: time.nullable(),
   due_in_ms: integer.nullable().describe('Time until the delay, lease or retention ends.'),
   payload_bytes: integer,
+  holds_group: flag.optional().describe('True if the job is dead and holds its ordered group.'),
 };
 export const parent = z.object({
   id: text,

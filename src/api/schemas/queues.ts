@@ -30,6 +30,7 @@ export const queue = named(
     ...settingsFields,
     per_second: z.object({ added: rate, claimed: rate, done: rate }),
     waiting_workers: integer,
+    group_holders: integer.describe('The number of dead jobs that hold their ordered groups.'),
   }),
 );
 

@@ -1,4 +1,5 @@
 import { buffer } from 'node:stream/consumers';
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import { describeKeptFailures } from '../../api/jobs/kept-failures.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
@@ -164,13 +165,21 @@ export const listJobs = ({
     }
     const query = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
     for await (const { jobs } of api.readPages('GET /v1/jobs', { query, expects: 'jobs' }))
-      for (const job of jobs) {
-        const attempts = `${job.attempt}/${job.max_attempts}`;
-        const group = job.state === 'dead' && job.group ? [`group ${job.group}`] : [];
-        const row = formatRow(job.id, job.queue, job.type, job.state, attempts, ...group);
-        printResult(options, job, row);
-      }
+      for (const job of jobs) printResult(options, job, formatJobRow(job));
   });
+
+function formatJobRow(job: ResponseBody<'GET /v1/jobs'>['jobs'][number]): string {
+  const group = job.group === null ? 'the jobs without a group' : `the group ${job.group}`;
+  const held = job.holds_group ? [`holds ${group}`] : [];
+  return formatRow(
+    job.id,
+    job.queue,
+    job.type,
+    job.state,
+    `${job.attempt}/${job.max_attempts}`,
+    ...held,
+  );
+}
 
 /** `gossip-raft job cancel|retry|promote|remove ID...`: applies the action to each job in order. */
 export const applyJobAction = (

@@ -1,4 +1,5 @@
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
+import { quoteForShell } from '../../common/shell-quote.ts';
 import type { TerminalState } from '../../machines/jobs/job.ts';
 import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -13,14 +14,17 @@ const activityFields = ['jobs', 'oldest_ready_at', 'per_second', 'waiting_worker
 export const listQueues = (options: ClientOptions): Promise<void> =>
   withJobs(options, async api => {
     const { queues } = await api.call('GET /v1/queues', { expects: 'queues' });
-    for (const { queue: name, jobs, paused, group_ordered: isOrdered } of queues) {
-      const queue = { name, jobs, paused };
-      const nonZeroCounts = Object.entries(queue.jobs).filter(([, count]) => count > 0);
-      const summary =
-        nonZeroCounts.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
-      const held = isOrdered && jobs.dead > 0 ? ', dead jobs can hold their groups' : '';
-      const row = formatRow(name, `${summary}${paused ? ', paused' : ''}${held}`);
-      printResult(options, queue, row);
+    for (const { queue: name, jobs, paused, group_holders: holders } of queues) {
+      const counts = Object.entries(jobs).filter(([, count]) => count > 0);
+      const summary = counts.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
+      const command = `gossip-raft job list --queue ${quoteForShell(name)} --state dead`;
+      const held = holders > 0 ? [`groups held by dead jobs: ${holders}; see ${command}`] : [];
+      const row = formatRow(name, `${summary}${paused ? ', paused' : ''}`, ...held);
+      printResult(
+        options,
+        { name, jobs, paused, ...(holders > 0 && { group_holders: holders }) },
+        row,
+      );
     }
   });
 

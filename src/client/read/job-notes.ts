@@ -19,6 +19,8 @@ export type NotedJob = {
     readonly errors: readonly { readonly token: number; readonly details: Uint8Array }[];
     /** In a listing, how the last attempt of a `failed` or `dead` job ended. */
     readonly lastFailure: { readonly end: string; readonly error: string | null } | undefined;
+    /** Set if the job is dead and holds its ordered group. */
+    readonly holdsGroup?: true;
     /** Set for a single job that BullMQ has added or changed. */
     readonly bullmq?: {
       readonly id: string;
@@ -48,7 +50,15 @@ export function attachJobNotes<Result>(
   if (wireNotes.length === 0) return result;
   const { found, jobs = found ? [found] : [] } = result as { found?: Numbered; jobs?: Numbered[] };
   const jobsByNumber = new Map(jobs.map(job => [job.number, job]));
-  for (const { job, trace, errors, lastFailure: failure, bullmq: bull, steps } of wireNotes) {
+  for (const {
+    job,
+    trace,
+    errors,
+    lastFailure: failure,
+    bullmq: bull,
+    steps,
+    holdsGroup,
+  } of wireNotes) {
     const lastFailure = failure ? { end: failure.end, error: failure.error ?? null } : undefined;
     const bullmq = bull && {
       id: bull.id,
@@ -57,7 +67,11 @@ export function attachJobNotes<Result>(
       children: bull.children,
       scheduler: bull.scheduler ?? null,
     };
-    const optionalNotes = { ...(bullmq && { bullmq }), ...(steps && { steps }) };
+    const optionalNotes = {
+      ...(bullmq && { bullmq }),
+      ...(steps && { steps }),
+      ...(holdsGroup && { holdsGroup }),
+    };
     const noted = { notes: { trace, errors, lastFailure, ...optionalNotes } } as NotedJob;
     Object.assign(jobsByNumber.get(job) ?? {}, noted);
   }

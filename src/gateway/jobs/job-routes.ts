@@ -1,4 +1,3 @@
-import type { z } from 'zod';
 import {
   serializeJob,
   serializeParents,
@@ -8,22 +7,23 @@ import {
 import { formatJobCursor } from '../../api/jobs/job-fields.ts';
 import {
   jobNotFoundProblem,
-  partialBulkError,
   removedJobProblem,
   requireActionDone,
-  requireJobInQueue,
 } from '../../api/jobs/job-problems.ts';
-import { type bulkSchema, firstPageCursor, jobsGroup } from '../../api/routes/jobs.ts';
-import { leaseReadOptions } from '../../common/read-options.ts';
+import { jobsGroup } from '../../api/routes/jobs.ts';
 import type { AdminAction } from '../../machines/jobs/operations/admin-operations.ts';
-import type { JobCursor } from '../../machines/jobs/queue-index.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import { applyToAllJobs, countAllJobs } from '../../requests/jobs/bulk-actions.ts';
+import type { Execute } from '../../requests/jobs/calls.ts';
+import { rejectForeignJob } from '../../requests/jobs/owners.ts';
 import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
-import { type Route, route, type WriteOptions } from '../http/route.ts';
+import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 import { addJobs } from './add-jobs.ts';
+import { createLeaseQuery } from './lease-query.ts';
 
 function waitUntilFinished(
   ctx: Exchange,
@@ -44,11 +44,8 @@ const jobActionRoute = (
 ): Route =>
   route(jobsGroup, key, async (ctx, context, { params: { id }, query, ...options }) => {
     const { queue, from, step: name = from }: ActionQuery = query;
-    const readJob = async () =>
-      (await context.client.query('jobs.get', { id }, leaseReadOptions, options.deadlineMs)).answer
-        .found;
-    let job = queue === undefined ? undefined : await readJob();
-    if (queue !== undefined) requireJobInQueue(id, job, queue);
+    const read = createLeaseQuery(context, options.deadlineMs);
+    await rejectForeignJob(read, id, queue);
     if (name !== undefined && action !== 'cancel') {
       const steered = await runOperation(
         ctx,
@@ -60,30 +57,13 @@ const jobActionRoute = (
       return;
     }
     // The read only adds a warning, so the write decides which error the client gets.
-    if (action === 'retry') job ??= await readJob().catch(() => undefined);
+    const { found: job } =
+      (action === 'retry' && (await read('jobs.get', { id }).catch(() => undefined))) || {};
     const operation = { op: 'jobs.steer', action, ids: [id] } as const;
     const { answer, leader } = await runOperation(ctx, context, operation, options);
     const state = requireActionDone(id, action, answer);
-    ctx.body = { id, state, ...(action === 'retry' && toKeptFailures(job)), leader };
+    ctx.body = { id, state, ...toKeptFailures(job), leader };
   });
-type BulkRequest = z.output<typeof bulkSchema>;
-
-type ChunkResult = { readonly count: number; readonly next: JobCursor | undefined };
-
-/** Processes one bounded chunk of a bulk action, so that it does not block other requests. */
-async function processChunk(
-  ctx: Exchange,
-  context: RouteContext,
-  { dryRun, ...filter }: BulkRequest & { readonly from: JobCursor },
-  options: WriteOptions,
-): Promise<ChunkResult> {
-  if (!dryRun) {
-    return (await runOperation(ctx, context, { op: 'jobs.steerMany', ...filter }, options)).answer;
-  }
-  const readOptions = { consistency: 'lease' } as const;
-  const { client } = context;
-  return (await client.query('jobs.countMany', filter, readOptions, options.deadlineMs)).answer;
-}
 
 /** Routes to add, inspect, cancel, retry and promote jobs. */
 export const jobRoutes: readonly Route[] = [
@@ -103,22 +83,19 @@ export const jobRoutes: readonly Route[] = [
   }),
 
   route(jobsGroup, 'POST /v1/jobs/bulk', async (ctx, context, { body, deadlineMs }) => {
-    const clientGoneSignal = disconnectSignal(ctx, 0);
-    const options = { deadlineMs, idempotency: undefined };
-    let count = 0;
-    for (
-      let from: JobCursor | undefined = firstPageCursor;
-      from !== undefined && !clientGoneSignal.aborted;
-    ) {
-      const chunk: ChunkResult = await processChunk(ctx, context, { ...body, from }, options).catch(
-        error => {
-          throw body.dryRun || count === 0 ? error : partialBulkError(count, error as Error);
-        },
-      );
-      count += chunk.count;
-      from = chunk.next;
-    }
-    ctx.body = { action: body.action, count, dry_run: body.dryRun };
+    const { dryRun, ...action } = body;
+    const signal = disconnectSignal(ctx, 0);
+    const execute: Execute = async operation =>
+      (
+        await runOperation<Operation['op']>(ctx, context, operation, {
+          deadlineMs,
+          idempotency: undefined,
+        })
+      ).answer;
+    const count = dryRun
+      ? await countAllJobs(createLeaseQuery(context, deadlineMs), action, signal)
+      : await applyToAllJobs(execute, action, signal);
+    ctx.body = { action: action.action, count, dry_run: dryRun };
   }),
 
   route(

@@ -1,4 +1,4 @@
-import { type GroupRules, readGroupRules } from '../../api/jobs/group-rules.ts';
+import { readGroupRules } from '../../api/jobs/group-rules.ts';
 import type { QueueActivityBody, RateBody, WorkerBody } from '../../api/jobs/overview-body.ts';
 import { toQueueBody } from '../../api/jobs/queue-settings.ts';
 import { queuesGroup } from '../../api/routes/queues.ts';
@@ -8,11 +8,12 @@ import type { ReadOptions, ReadView } from '../../client/read/query.ts';
 import { secondsPerMinute } from '../../common/units.ts';
 import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
+import { orOlder, type Query } from '../../requests/jobs/calls.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 
 type Queue = QueryResult<'jobs.queues'>['queues'][number];
-type Rate = { readonly lastSecond: number; readonly lastMinute: number };
+type RecentCounts = { readonly lastSecond: number; readonly lastMinute: number };
 
 const defaultLimit = 100;
 
@@ -27,63 +28,41 @@ async function listAllQueues(client: ClusterClient, options: ReadOptions, timeou
   return { body: { queues, bytes: answer.bytes, bytes_max: answer.bytesMax }, view };
 }
 
-/** Reads the group rules of queues from the server that listed them. */
-const readRules = (
-  client: ClusterClient,
-  queues: readonly Queue[],
-  { server }: ReadView,
-  timeoutMs: number,
-): Promise<readonly GroupRules[]> =>
-  readGroupRules(
-    queues.map(({ name }) => name),
-    async fields =>
-      (await client.query('jobs.groupRules', fields, { consistency: 'local', server }, timeoutMs))
-        .answer,
-  );
-
 /** Adds the rates seen by the server that listed the queues. They are 0 if it does not respond. */
 async function describeQueues(
   client: ClusterClient,
   queues: readonly Queue[],
-  view: ReadView,
+  { server }: ReadView,
   timeoutMs: number,
 ): Promise<QueueActivityBody[]> {
-  const { server } = view;
+  const query: Query = async (name, fields) =>
+    (await client.query(name, fields, { consistency: 'local', server }, timeoutMs)).answer;
   const names = queues.map(({ name }) => name);
-  const [rules, read] = await Promise.all([
-    readRules(client, queues, view, timeoutMs),
-    client
-      .query('jobs.activity', { queues: names }, { consistency: 'local', server }, timeoutMs)
-      .catch(() => undefined),
+  const [rules, activities] = await Promise.all([
+    readGroupRules(names, fields => query('jobs.groupRules', fields)),
+    query('jobs.activity', { queues: names }).catch(() => undefined),
   ]);
+  const holders = rules.some(({ isOrdered }) => isOrdered)
+    ? await orOlder(query('jobs.groupHolders', { queues: names }), async () => ({ counts: [] }))
+    : undefined;
   return queues.map((queue, index) => {
-    const activity = read?.answer.queues[index];
-    const getRate = (event: 'added' | 'claimed' | 'done'): Rate | undefined =>
-      activity && { ...activity[event], lastMinute: activity[event].lastMinute / secondsPerMinute };
-    return toQueueWithActivity(toQueueBody(queue, rules[index]), getRate, activity?.waiting ?? 0);
+    const { added, claimed, done, waiting = 0 } = activities?.queues[index] ?? {};
+    return {
+      ...toQueueBody(queue, rules[index]),
+      per_second: {
+        added: toRateBody(added),
+        claimed: toRateBody(claimed),
+        done: toRateBody(done),
+      },
+      waiting_workers: waiting,
+      group_holders: holders?.counts[index] ?? 0,
+    };
   });
 }
 
-/** `getRate` returns jobs per second, over the last second and averaged over the last minute. */
-function toQueueWithActivity(
-  queue: ReturnType<typeof toQueueBody>,
-  getRate: (event: 'added' | 'claimed' | 'done') => Rate | undefined,
-  waitingWorkers: number,
-): QueueActivityBody {
-  return {
-    ...queue,
-    per_second: {
-      added: toRateBody(getRate('added')),
-      claimed: toRateBody(getRate('claimed')),
-      done: toRateBody(getRate('done')),
-    },
-    waiting_workers: waitingWorkers,
-  };
-}
-
-const toRateBody = (rate: Rate | undefined): RateBody => ({
-  last_second: rate?.lastSecond ?? 0,
-  last_minute: rate?.lastMinute ?? 0,
+const toRateBody = (counts: RecentCounts | undefined): RateBody => ({
+  last_second: counts?.lastSecond ?? 0,
+  last_minute: (counts?.lastMinute ?? 0) / secondsPerMinute,
 });
 
 /** Routes that list queues and workers. */

@@ -9,19 +9,17 @@ import {
 import { jobsGroup } from '../../api/routes/jobs.ts';
 import { queuesGroup } from '../../api/routes/queues.ts';
 import { serializeJobEvent } from '../../api/watch-events.ts';
-import { leaseReadOptions } from '../../common/read-options.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
-import type { RouteContext } from '../http/context.ts';
+import type { Query } from '../../requests/jobs/calls.ts';
 import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 import { transact } from '../http/transact.ts';
 import type { WatchSubject } from '../watch/paced-watch.ts';
+import { createLeaseQuery } from './lease-query.ts';
 
 /** The change has committed, so a failed read only leaves the rules out of the response. */
-const readUnchangedRules = ({ client }: RouteContext, queue: string, timeoutMs: number) =>
-  readGroupRules([queue], async fields => {
-    return (await client.query('jobs.groupRules', fields, leaseReadOptions, timeoutMs)).answer;
-  }).then(
+const readUnchangedRules = (query: Query, queue: string) =>
+  readGroupRules([queue], fields => query('jobs.groupRules', fields)).then(
     ([rules]) => toGroupRulesBody(rules),
     () => ({}),
   );
@@ -41,7 +39,7 @@ export const jobQueueRoutes: readonly Route[] = [
       const groupRules =
         answers[1]?.op === 'jobs.configureGroups'
           ? toGroupRulesBody(answers[1])
-          : await readUnchangedRules(context, queue, options.deadlineMs);
+          : await readUnchangedRules(createLeaseQuery(context, options.deadlineMs), queue);
       ctx.body = { queue, ...toSettingsBody(settings), ...groupRules, leader };
     },
   ),

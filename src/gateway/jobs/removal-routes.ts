@@ -1,15 +1,21 @@
-import { requireRemoved, toCleanBody, toCleanOperation } from '../../api/jobs/removal.ts';
+import { requireRemoved } from '../../api/jobs/removal.ts';
 import { jobsGroup } from '../../api/routes/jobs.ts';
 import { queuesGroup } from '../../api/routes/queues.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { cleanJobPage } from '../../requests/jobs/bulk-actions.ts';
+import type { Execute } from '../../requests/jobs/calls.ts';
+import { rejectForeignJob } from '../../requests/jobs/owners.ts';
 import { type Route, route } from '../http/route.ts';
-import { runOperation } from '../http/transact.ts';
+import { runOperation, transact } from '../http/transact.ts';
+import { createLeaseQuery } from './lease-query.ts';
 
 /** Routes that remove jobs and deduplication IDs. */
 export const jobRemovalRoutes: readonly Route[] = [
   route(
     jobsGroup,
     'POST /v1/jobs/{id}/remove',
-    async (ctx, context, { params: { id }, ...options }) => {
+    async (ctx, context, { params: { id }, query, ...options }) => {
+      await rejectForeignJob(createLeaseQuery(context, options.deadlineMs), id, query.queue);
       const { answer, leader } = await runOperation(
         ctx,
         context,
@@ -24,9 +30,13 @@ export const jobRemovalRoutes: readonly Route[] = [
     queuesGroup,
     'POST /v1/queues/{queue}/clean',
     async (ctx, context, { params: { queue }, body, ...options }) => {
-      const operation = toCleanOperation(queue, body);
-      const { answer, leader } = await runOperation(ctx, context, operation, options);
-      ctx.body = { ...toCleanBody(answer), leader };
+      let leader = '';
+      const execute: Execute = async operation => {
+        const applied = await transact(ctx, context, singleOperation(operation), options);
+        ({ leader } = applied);
+        return applied.answers[0];
+      };
+      ctx.body = { ...(await cleanJobPage(execute, queue, body)), leader };
     },
   ),
   route(

@@ -3,10 +3,12 @@ import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
 import { toPutSchedule } from '../../api/jobs/schedule-fields.ts';
 import { queuesGroup } from '../../api/routes/queues.ts';
 import { mapInSteps } from '../../common/steps.ts';
+import { rejectForeignSchedule, rejectTakenScheduleId } from '../../requests/jobs/owners.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { computeInSlices } from '../http/request/compute.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
+import { createLeaseQuery } from './lease-query.ts';
 
 /** Computing a schedule's next time can take as long as parsing this much JSON. */
 const scheduleWorkBytes = 8192;
@@ -18,6 +20,11 @@ export const scheduleRoutes: readonly Route[] = [
     'PUT /v1/schedules/{id}',
     async (ctx, context, { params: { id }, body, bytes, ...options }) => {
       const operation = toPutSchedule(id, body, bytes);
+      await rejectTakenScheduleId(
+        createLeaseQuery(context, options.deadlineMs),
+        id,
+        operation.queue,
+      );
       const { answer, leader } = await runOperation(ctx, context, operation, options);
       ctx.status = answer.isNew ? 201 : 200;
       ctx.body = { id, leader };
@@ -56,7 +63,8 @@ export const scheduleRoutes: readonly Route[] = [
   route(
     queuesGroup,
     'DELETE /v1/schedules/{id}',
-    async (ctx, context, { params: { id }, ...options }) => {
+    async (ctx, context, { params: { id }, query, ...options }) => {
+      await rejectForeignSchedule(createLeaseQuery(context, options.deadlineMs), id, query.queue);
       const operation = { op: 'schedules.remove', id } as const;
       const { answer, leader } = await runOperation(ctx, context, operation, options);
       if (!answer.wasThere) throw scheduleNotFound(id);

@@ -1,4 +1,4 @@
-import { fields, flag, list, optional } from '../../common/codec/codecs.ts';
+import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
@@ -7,7 +7,7 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { type GroupRules, groupRuleFields } from './group-rules.ts';
-import { type JobRecord, queueNameCodec, toQueueKey } from './job.ts';
+import { holdsGroup, type JobRecord, queueNameCodec, toQueueKey } from './job.ts';
 import { needsQueueStatus } from './permissions.ts';
 import type { GroupLimit } from './queue-index.ts';
 import { getSettingsQuotaFactor } from './quota-rules.ts';
@@ -61,6 +61,25 @@ export const groupRulesQuery = query({
   cost: (_: JobsState, { queues }) => queues.length,
   execute: (state: JobsState, { queues }) => ({
     rules: queues.map(queue => describeRules(state, queue)),
+  }),
+});
+
+/** Whether the job is dead, and keeps the later jobs of its group from running. */
+export const isGroupHolder = (state: JobsState, job: JobRecord): boolean =>
+  holdsGroup(job) && describeRules(state, job.queue).isOrdered;
+
+/** Counts the dead jobs that hold their groups in each queue, in the order given. */
+export const countGroupHolders = query({
+  input: groupRulesQuery.input,
+  output: { counts: list(count()) },
+  permission: groupRulesQuery.permission,
+  cost: (_: JobsState, { queues }) => queues.length,
+  execute: (state: JobsState, { queues }) => ({
+    counts: queues.map(queue =>
+      describeRules(state, queue).isOrdered
+        ? (state.table.queue(queue)?.groupHolders.size ?? 0)
+        : 0,
+    ),
   }),
 });
 

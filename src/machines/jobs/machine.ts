@@ -23,7 +23,12 @@ import {
 } from './deduplication.ts';
 import { expireDoneIds, getDoneIdExpiryMs } from './done-ids.ts';
 import { changes, details, newest } from './events/feeds.ts';
-import { configureGroups, expireGroupWindows, groupRulesQuery } from './groups.ts';
+import {
+  configureGroups,
+  countGroupHolders,
+  expireGroupWindows,
+  groupRulesQuery,
+} from './groups.ts';
 import { jobStates } from './job.ts';
 import { logWeigher } from './job-log.ts';
 import { queueSettingsBytes } from './memory.ts';
@@ -33,6 +38,7 @@ import {
   manageJobs,
   manageMatchingJobs,
 } from './operations/admin-operations.ts';
+import { cleanEarlierJobs, manageEarlierJobs } from './operations/bounded-operations.ts';
 import { clean, deleteJob } from './operations/delete-operations.ts';
 import { appendLog, readLog } from './operations/log-operations.ts';
 import {
@@ -43,7 +49,15 @@ import {
   settleOperation,
 } from './operations/worker-operations.ts';
 import { activity, queuePage, workerPage } from './overview-queries.ts';
-import { claimedJobsQuery, getJobQuery, listJobs, parents, queues, workers } from './queries.ts';
+import {
+  claimedJobsQuery,
+  getJobOwner,
+  getJobQuery,
+  listJobs,
+  parents,
+  queues,
+  workers,
+} from './queries.ts';
 import {
   configured,
   deduplication,
@@ -104,6 +118,8 @@ export const jobs = machine(jobsSlot, {
     send: sendMessage,
     change: changeJob,
     steerStep,
+    steerEarlier: manageEarlierJobs,
+    cleanEarlier: cleanEarlierJobs,
   },
   conditions: { holds: claimHeldCondition },
   queries: {
@@ -122,6 +138,8 @@ export const jobs = machine(jobsSlot, {
     activity,
     groupRules: groupRulesQuery,
     steps: listSteps,
+    owner: getJobOwner,
+    groupHolders: countGroupHolders,
   },
   timerRule: {
     nextMs: (state: JobsState, { nowMs, wallMs }) => {

@@ -2,7 +2,7 @@ import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
 import { getState, type States } from '../contract/draft.ts';
-import { type QueryContext, query } from '../contract/machine.ts';
+import { type QueryContext, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { getQueueSettings } from './configure.ts';
 import { countDependencies, type Dependency, listDependencies } from './dependencies.ts';
@@ -20,7 +20,7 @@ import {
   workerNameCodec,
 } from './job.ts';
 import { jobCursorCodec } from './operations/admin-operations.ts';
-import { needsClaims, needsJobs, needsResults } from './permissions.ts';
+import { needsClaims, needsJobStatus, needsJobs, needsResults } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields, withDefaultCounts } from './settings.ts';
 import { countQueues, type JobsState, jobsSlot } from './state.ts';
@@ -108,6 +108,15 @@ export const getJobQuery = query({
     const job = table.find(id);
     return { found: job && toDetails(job, listDependencies(table, job, states), queryContext) };
   },
+});
+
+/** Returns the queue of a job, which any grant on that queue may know. */
+export const getJobOwner = query({
+  input: { id: jobIdCodec },
+  output: { queue: optional(queueNameCodec) },
+  permission: ({ id }, states) => needsJobStatus([id], states),
+  cost: unitCost,
+  execute: ({ table }: JobsState, { id }) => ({ queue: table.find(id)?.queue }),
 });
 
 function listDependencyQueues(states: States, id: string, from: number): string[] {

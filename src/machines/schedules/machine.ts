@@ -249,13 +249,25 @@ const getScheduleQuery = query({
   execute: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
 });
 
+/** Returns the queue of a schedule, which any grant on that queue may know. */
+const getOwner = query({
+  input: { id: scheduleIdCodec },
+  output: { queue: optional(queueNameCodec) },
+  permission: ({ id }, states) =>
+    needs.queueStatus(getState(states, schedulesSlot).schedules.get(id)?.queue, {
+      isNameHidden: true,
+    }),
+  cost: unitCost,
+  execute: ({ schedules }: SchedulesState, { id }) => ({ queue: schedules.get(id)?.queue }),
+});
+
 /** The state machine for recurring jobs. Each occurrence fires at most once. */
 export const schedules = machine(schedulesSlot, {
   code: 5,
   since: featureLevels.jobs,
   operations: { put: putSchedule, remove: removeSchedule, fire },
   conditions: {},
-  queries: { list: listSchedules, inQueue, get: getScheduleQuery },
+  queries: { list: listSchedules, inQueue, get: getScheduleQuery, owner: getOwner },
   // Only the leader evaluates cron patterns, because time zone data may differ between servers.
   timerRule: noTimers,
   leasesEnded: noLeases,

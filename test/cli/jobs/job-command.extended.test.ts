@@ -1,6 +1,7 @@
 import test from 'ava';
 import { createCliRunner } from '../../fixtures/cli-runner.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
+import { until } from '../../fixtures/until.ts';
 
 /* The job, worker, queue and schedule commands of the CLI. */
 
@@ -67,5 +68,36 @@ test.serial(
       t.regex(text, pattern);
       t.is(text.trim().split('\n').length, 1, text);
     }
+  },
+);
+
+test.serial(
+  'queue list, job list, job get and doctor show a dead job while it holds its group',
+  async t => {
+    const print = async (...[name = '', ...args]: string[]) => (await run(name, ...args)).text;
+    const kill = async (id: string): Promise<void> => {
+      await run('job', 'add', 'orders', '1', '--id', id, '--group', 'ada');
+      const { body } = await request('POST', '/v1/jobs/claim', { worker: 'w', queues: ['orders'] });
+      const [{ token }] = (body as { jobs: [{ token: number }] }).jobs;
+      await request('POST', `/v1/jobs/${id}/fail`, { token, error: 'down', retry: false });
+    };
+    await kill('unordered');
+    await run('queue', 'set', 'orders', '{"groupOrdered":true}');
+    t.regex(await print('queue', 'list'), /^orders\t1 dead$/m);
+    await kill('packed');
+    const [, command = ''] =
+      /^orders\t2 dead\tgroups held by dead jobs: 1; see gossip-raft (.*)$/m.exec(
+        await print('queue', 'list'),
+      ) ?? [];
+    t.regex(
+      await print(...command.split(' ')),
+      /^unordered\t.*\t1\/3\npacked\t.*\t1\/3\tholds the group ada\n$/,
+    );
+    t.regex(await print('job', 'get', 'packed'), /"holds_group":true/);
+    await until('doctor to name the job', async () =>
+      (await print('doctor')).includes('"packed" holds'),
+    );
+    await run('queue', 'set', 'orders', '{"groupOrdered":false}');
+    t.notRegex((await print('queue', 'list')) + (await print(...command.split(' '))), /held|holds/);
   },
 );

@@ -47,6 +47,21 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
     },
   );
 
+  consoleTest('the list of queues leads to a dead job that holds its ordered group', async tab => {
+    await api('PATCH /v1/queues/parcels', { groupOrdered: true });
+    await api('POST /v1/jobs', { id: 'packed', queue: 'parcels', group: 'ada', payload: 1 });
+    const { token } = (await claim('packer', 'parcels')).jobs[0] ?? {};
+    await api('POST /v1/jobs/packed/fail', { token, error: 'down', retry: false });
+    await tab.follow('Queues');
+    await tab.see('groups held', tab.row('Queues', 'parcels'));
+    await tab.follow('parcels', 'Show the dead jobs');
+    await tab.row('Jobs', 'packed holds group ada').waitFor();
+    await tab.follow('packed');
+    await tab.see('holds group');
+    await tab.button('Retry job packed').click();
+    await tab.page.getByText('holds group').waitFor({ state: 'detached' });
+  });
+
   consoleTest(
     'a waiting job shows its steps, takes a message, and its steps can be steered',
     async (tab, t) => {

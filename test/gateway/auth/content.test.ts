@@ -110,3 +110,35 @@ test('over gRPC, queues:submit adds and counts jobs, but reads no job and no con
   );
   t.regex(answer.consumers[0]?.error ?? '', /^hidden: .*journal:read/);
 });
+
+test('queues:manage suffices to steer and remove the jobs and schedules of a Queue, and only those', async t => {
+  const { token } = await gateway.addUserWithGrants('queues:manage');
+  const config = join(gateway.cluster.folder, 'client.json');
+  const grpc = connect({ config, token });
+  t.teardown(() => grpc.close());
+  const { url, security } = gateway.cluster;
+  for (const [id, cluster] of [
+    ['grpc', grpc],
+    ['http', url],
+  ] as const) {
+    const access = cluster === url ? { token, ca: security.ca } : {};
+    const [own, other] = [
+      new Queue(cluster, 'steered', access),
+      new Queue(cluster, 'other', access),
+    ];
+    for (const queue of [own, other]) t.teardown(() => queue.close());
+    await gateway.admin('POST /v1/jobs', { id, queue: 'steered', payload: 1, delayMs: 1e9 });
+    await gateway.admin(`PUT /v1/schedules/${id}`, { everyMs: 1e9, queue: 'steered', payload: 1 });
+    await t.throwsAsync(own.get(id), { code: 'permissionDenied' });
+    await t.throwsAsync(own.promote(id, { step: 'nap' }), { code: 'wrongState' });
+    for (const action of ['promote', 'cancel', 'retry'] as const) {
+      await t.throwsAsync(other[action](id), { code: 'jobNotFound' });
+      await own[action](id);
+    }
+    for (const action of ['remove', 'removeSchedule'] as const)
+      t.deepEqual(
+        [await other[action](id), await own[action](id), await own[action](id)],
+        [false, true, false],
+      );
+  }
+});

@@ -42,7 +42,7 @@ test('the /v1/schedules routes create, read, list, replace and delete recurring 
   t.like((await app.get('/v1/schedules')).body, { count: 1 });
 });
 
-test('a schedule cannot replace that of another queue, except below the level of that rule', async t => {
+test('a schedule cannot replace that of another queue, also while the feature level is held', async t => {
   const app = new InMemoryGateway();
   const put = (queue: string) =>
     app.request({
@@ -56,9 +56,10 @@ test('a schedule cannot replace that of another queue, except below the level of
   };
   setLevel(featureLevels.scheduleOwners - 1);
   await put('mail');
-  t.is((await put('backups')).status, 200);
+  t.like((await put('backups')).body, { status: 409, code: 'idConflict' });
+  t.is((await put('mail')).status, 200);
   setLevel(featureLevels.scheduleOwners);
-  t.like((await put('reports')).body, { status: 409, code: 'idConflict' });
-  t.like((await app.get('/v1/schedules/daily')).body, { queue: 'backups' });
-  t.is((await put('backups')).status, 200);
+  await app.request({ method: 'DELETE', path: '/v1/schedules/daily' });
+  const responses = await Promise.all([put('backups'), put('reports')]);
+  t.deepEqual(responses.map(({ status }) => status).sort(), [201, 409]);
 });

@@ -56,7 +56,7 @@ export const queueStatusNames = [
   'jobs.holds jobs.held jobs.countMany jobs.queues jobs.queuePage jobs.workers jobs.workerPage',
   'jobs.activity jobs.groupRules bullmq.state bullmq.queue bullmq.priorities bullmq.delayed',
   'bullmq.range bullmq.ranges bullmq.metrics bullmq.clients bullmq.key bullmq.schedulers',
-  'bullmq.schedulerPage',
+  'bullmq.schedulerPage jobs.groupHolders jobs.owner schedules.owner',
 ].flatMap(names => names.split(' '));
 
 export const permissionTable = {
@@ -117,6 +117,7 @@ export const permissionTable = {
     row('jobs.delete jobs.clean jobs.releaseDeduplication', writers, ['queues:manage:app/']),
     row('jobs.reportSteps jobs.finishStep', writers, ['queues:work:app/']),
     row('jobs.send', writers, ['queues:submit:app/']),
+    row('jobs.steerEarlier jobs.cleanEarlier', writers, ['queues:manage:app/']),
     row('jobs.change', writers, ['queues:manage:app/']),
     row('jobs.steerStep', writers, ['queues:manage:app/']),
     row('jobs.configureGroups', writers, ['queues:manage:app/']),
@@ -238,7 +239,7 @@ export const permissionTable = {
     row('journal.usage', `${admins} monitor server`),
     row('journal.planTrim', admins, ['cluster:admin']),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
-    row('schedules.get', readers, ['queues:read:app/']),
+    row('schedules.get schedules.owner jobs.owner', readers, ['queues:read:app/']),
     row('jobs.list schedules.list', readers, ['queues:read'], allQueues),
     row('jobs.logs jobs.steps schedules.inQueue', readers, ['queues:read:app/']),
     row('jobs.claimed', writers, ['queues:work:app/']),
@@ -246,7 +247,7 @@ export const permissionTable = {
     row('jobs.queues jobs.workers', monitors, ['queues:read'], allQueues),
     row('jobs.queuePage jobs.workerPage', monitors, ['queues:read']),
     row('jobs.queuePage', monitors, ['queues:read:app/'], { prefix: 'app/' }),
-    row('jobs.activity jobs.groupRules', monitors, ['queues:read:app/'], {
+    row('jobs.activity jobs.groupRules jobs.groupHolders', monitors, ['queues:read:app/'], {
       queues: ['app/q', 'app/r'],
     }),
     ...[

@@ -6,9 +6,11 @@ import { servedLevelMin, supportedFeatureLevel } from '../../../src/common/featu
 import { listKeptJobConditions } from '../../../src/host/jobs/kept-jobs.ts';
 import type { NewJob } from '../../../src/machines/jobs/add.ts';
 import type { AdminAction } from '../../../src/machines/jobs/operations/admin-operations.ts';
+import type { BulkCursor } from '../../../src/machines/jobs/operations/bounded-operations.ts';
 import type { JobCursor } from '../../../src/machines/jobs/queue-index.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { nextDueMs } from '../../../src/machines/runtime/replicated-state.ts';
+import { addBullJobs, newBullJob } from '../../fixtures/bullmq-operations.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJob, claimJobs, newJob } from '../../fixtures/state-fillers.ts';
 import { BullmqLog } from '../bullmq/bullmq-log.ts';
@@ -16,6 +18,7 @@ import { BullmqLog } from '../bullmq/bullmq-log.ts';
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
 const firstPage: JobCursor = { line: 0, place: 0 };
+const firstBulkPage: BulkCursor = { ...firstPage, startToken: 0 };
 const after = (...ids: string[]) => ({ after: { ids, ifDead: 'wait' } }) as const;
 
 /** A log with one queue, `q`. */
@@ -249,10 +252,13 @@ export const keptCases: readonly Case[] = [
         log.work('dead');
         log.work('dead', 500);
         let total = 0;
-        for (let from: JobCursor | undefined = firstPage; from !== undefined && total < 5000; ) {
+        for (
+          let from: BulkCursor | undefined = firstBulkPage;
+          from !== undefined && total < 5000;
+        ) {
           const selector = { queue: 'q', state: 'dead', olderThanMs: 0 } as const;
-          const page = log.answer({ op: 'jobs.steerMany', action: 'retry', ...selector, from });
-          assert.ok(page.op === 'jobs.steerMany');
+          const page = log.answer({ op: 'jobs.steerEarlier', action: 'retry', ...selector, from });
+          assert.ok(page.op === 'jobs.steerEarlier');
           total += page.count;
           from = page.next;
           if (groupOrdered) log.work('done');
@@ -260,6 +266,65 @@ export const keptCases: readonly Case[] = [
         }
         assert.equal(total, 1500);
       }
+    },
+  },
+  ...(['cancel', 'clean'] as const).map(action => ({
+    title: `a bulk ${action} of ready jobs covers all earlier ones, and none that arrive between its pages`,
+    run: () => {
+      const log = new QueueLog();
+      const addEverywhere = (prefix: string): void => {
+        for (const priority of [900, 501, 500, 1])
+          log.addMany(`${prefix}-${priority}-`, 600, { priority });
+        // Each goes to the front of its priority, which is the back of the rank before it.
+        log.do(
+          addBullJobs(
+            ...[0, 7].map(priority =>
+              newBullJob(`${prefix}-${priority}`, { priority, isLifo: true }),
+            ),
+          ),
+        );
+      };
+      addEverywhere('old');
+      const oldCount = log.table.size;
+      const selector = { queue: 'q', state: 'ready', olderThanMs: 0 } as const;
+      let pageCount = 0;
+      for (let from: BulkCursor | undefined = firstBulkPage; from !== undefined; ) {
+        const page = log.answer(
+          action === 'clean'
+            ? { op: 'jobs.cleanEarlier', ...selector, limit: 1000, from }
+            : { op: 'jobs.steerEarlier', action, ...selector, from },
+        );
+        assert.ok(page.op === 'jobs.cleanEarlier' || page.op === 'jobs.steerEarlier');
+        from = page.next;
+        pageCount += 1;
+        assert.ok(pageCount < 10, 'the action does not end');
+        addEverywhere(`new${pageCount}`);
+      }
+      const ready = [...log.table.entries(0)].filter(([, { state }]) => state === 'ready');
+      assert.deepEqual(
+        ready.filter(([, { name }]) => name?.includes('old')),
+        [],
+      );
+      assert.equal(ready.length, pageCount * oldCount);
+    },
+  })),
+  {
+    title: "BullMQ's drain skips a job that has steps",
+    run: () => {
+      const log = new QueueLog();
+      log.do(addJob('started'), addJob('delayed', { delayMs: dayMs }), claimJobs('claim', 1));
+      const held = { id: 'started', token: log.table.find('started')?.run.token ?? 0 };
+      log.do(
+        {
+          op: 'jobs.reportSteps',
+          reports: [{ ...held, type: 'sleep', name: 'nap', delayMs: dayMs }],
+        },
+        { op: 'jobs.settle', words: [{ ...held, type: 'postpone', delayMs: dayMs }] },
+        addJob('waiting'),
+      );
+      const action = { type: 'drain', includesDelayed: true } as const;
+      log.do({ op: 'bullmq.steerMany', queue: 'q', atMs: log.wallMs, action, limit: 1000 });
+      assert.deepEqual([log.table.size, log.table.find('started')?.state], [1, 'scheduled']);
     },
   },
   {

@@ -3,8 +3,9 @@ import { EventEmitter, once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
-import { requireJobInQueue } from '../../../src/api/jobs/job-problems.ts';
 import type { SettleRequest } from '../../../src/api/jobs/settle-request.ts';
+import type { Query } from '../../../src/requests/jobs/calls.ts';
+import { rejectForeignJob } from '../../../src/requests/jobs/owners.ts';
 import type { JobBackend } from '../../../src/sdk/jobs/backend/backend.ts';
 import { HttpBackend } from '../../../src/sdk/jobs/backend/http-backend.ts';
 import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
@@ -52,12 +53,34 @@ export const workerSafetyCases: readonly Case[] = [
     },
   },
   {
+    title:
+      'a queue removes only its own jobs and schedules through a gateway of the previous release',
+    run: async () => {
+      const removals: string[] = [];
+      const gateway: RequestListener = ({ method, url = '' }, response) => {
+        if (url.includes('queue='))
+          return void response.writeHead(400).end('{"code":"badParameter"}');
+        if (method !== 'GET') removals.push(url);
+        response.end(JSON.stringify({ leader: 'n0', queue: 'own', max_attempts: 1 }));
+      };
+      await withMockGateway(gateway, async url => {
+        for (const name of ['other', 'own']) {
+          const queue = new Queue(url, name);
+          assert.equal(await queue.remove('a'), name === 'own');
+          assert.equal(await queue.removeSchedule('a'), name === 'own');
+        }
+      });
+      assert.deepEqual(removals, ['/v1/jobs/a/remove', '/v1/schedules/a']);
+    },
+  },
+  {
     title: 'a queue does not cancel the job of another queue',
     run: async () => {
-      const gateway: RequestListener = ({ url = '' }, response) => {
+      const findOwner = (async () => ({ queue: 'own' })) as Query;
+      const gateway: RequestListener = async ({ url = '' }, response) => {
         const queue = new URL(url, 'http://gateway').searchParams.get('queue') ?? 'own';
         try {
-          requireJobInQueue('a', { queue: 'own' }, queue);
+          await rejectForeignJob(findOwner, 'a', queue);
           response.end(JSON.stringify({ leader: 'n0' }));
         } catch (error) {
           response.writeHead(404).end(JSON.stringify({ code: Object(error).code }));

@@ -5,7 +5,7 @@ import { formatBytes, none } from '../../model/format.ts';
 import type { JobSummary } from '../../model/job-types.ts';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, StateBadge, Time } from '../../ui/values.tsx';
+import { Badge, Name, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
 import { describeWaits } from './job-steps.tsx';
 import { JobLink } from './links.tsx';
@@ -13,8 +13,27 @@ import { JobLink } from './links.tsx';
 export const formatAttempts = ({ attempt, max_attempts: max }: JobSummary): string =>
   max === null ? `${attempt}` : `${attempt} of ${max}`;
 
+/** Marks a dead job that holds its ordered group. */
+export const HeldGroup = ({
+  holds_group: isHeld,
+  group,
+}: Pick<JobSummary, 'holds_group' | 'group'>) =>
+  isHeld ? (
+    <>
+      <Badge tone="warn">holds group</Badge> {group !== null && <Name text={group} />}
+    </>
+  ) : null;
+
 const columns: Column<JobSummary>[] = [
-  { title: 'Job', kind: 'text', cell: JobLink },
+  {
+    title: 'Job',
+    kind: 'text',
+    cell: job => (
+      <>
+        <JobLink id={job.id} /> <HeldGroup {...job} />
+      </>
+    ),
+  },
   { title: 'Type', kind: 'text', cell: ({ type }) => <Name text={type} /> },
   {
     title: 'Worker',

@@ -8,7 +8,7 @@ import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, pageSize, Table } from '../../ui/table.tsx';
 import { Code, Name, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
-import { formatAttempts } from './job-list.tsx';
+import { formatAttempts, HeldGroup } from './job-list.tsx';
 import { describeWaits, JobSteps } from './job-steps.tsx';
 import { JobLink } from './links.tsx';
 import { SendMessage } from './step-actions.tsx';
@@ -45,7 +45,13 @@ export function JobPage({ id }: { readonly id: string }) {
       <ItemHeader
         crumbs={[{ label: 'All queues', href: linkTo('/queues') }, ...queueCrumbs]}
         name={id}
-        status={job && <StateBadge state={job.state} />}
+        status={
+          job && (
+            <>
+              <StateBadge state={job.state} /> <HeldGroup {...job} />
+            </>
+          )
+        }
       >
         {job !== undefined && <SendMessage job={job} />}
         {job !== undefined && <JobActions job={job} />}

@@ -52,9 +52,10 @@ export function QueuePage({ name }: { readonly name: string }) {
       <Loaded resource={resource}>
         {queue => (
           <>
-            {queue.group_ordered && queue.jobs.dead > 0 && (
+            {queue.group_holders > 0 && (
               <p class="notice warn" role="status">
-                A job that dies in an ordered group holds that group until you retry or remove it.{' '}
+                Groups held by dead jobs: {formatCount(queue.group_holders)}. Retry or remove each
+                such job to let its group continue.{' '}
                 <a href={linkTo('/queues', { queue: name, state: 'dead' })}>Show the dead jobs</a>
               </p>
             )}

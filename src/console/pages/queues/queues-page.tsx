@@ -8,7 +8,7 @@ import { Lookup, PrefixFilter } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Count, StateBadge, Time } from '../../ui/values.tsx';
+import { Badge, Count, StateBadge, Time } from '../../ui/values.tsx';
 import { JobPage } from './job-page.tsx';
 import { QueueLink } from './links.tsx';
 import { QueuePage } from './queue-page.tsx';
@@ -35,9 +35,10 @@ const columns: Column<Queue>[] = [
   {
     title: 'Queue',
     kind: 'text',
-    cell: ({ queue, paused }) => (
+    cell: ({ queue, paused, group_holders: holders }) => (
       <>
-        <QueueLink queue={queue} /> {paused && <StateBadge state="paused" />}
+        <QueueLink queue={queue} /> {paused && <StateBadge state="paused" />}{' '}
+        {holders > 0 && <Badge tone="warn">groups held</Badge>}
       </>
     ),
   },

@@ -6,8 +6,11 @@ import { type BullFields, bullReasonMaxBytes } from './bull-fields.ts';
 
 /* How a job's BullMQ fields take part in the job's order, timers and transitions. */
 
+/** Turns increasing tokens into decreasing sort keys, above all tokens. */
+export const mirrorToken = (token: number): number => Number.MAX_SAFE_INTEGER - token;
+
 /** Returns a sort key that puts a ready job before all others of its priority. */
-export const nextFrontKey = (draft: Draft): number => Number.MAX_SAFE_INTEGER - draft.nextToken();
+export const nextFrontKey = (draft: Draft): number => mirrorToken(draft.nextToken());
 
 /** The lowest rank of the jobs that have a BullMQ priority. They follow all other ready jobs. */
 export const firstPrioritizedRank = priorityMax + 1;

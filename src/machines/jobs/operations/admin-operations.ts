@@ -120,7 +120,7 @@ export const changeJob = operation({
 });
 
 export const jobCursorCodec = fields({
-  /** The priority rank for ready jobs. Otherwise 0, or the token at which a bulk action began. */
+  /** The priority rank for ready jobs, and otherwise 0. */
   line: count(),
   /** The sort key or job number at which the page starts. */
   place: count(),
@@ -134,7 +134,7 @@ export const selector = {
   /** The cursor returned by the previous page. */
   from: jobCursorCodec,
 };
-type JobSelector = ValuesOf<typeof selector>;
+export type JobSelector = ValuesOf<typeof selector>;
 type JobPage = { readonly jobs: readonly JobRecord[]; readonly next: JobCursor | undefined };
 
 /** Scans one page of jobs. Returns those that match the selector, and the next cursor. */
@@ -154,24 +154,20 @@ export function selectJobs(
   return { jobs, next: undefined };
 }
 
-/**
- * Drops the jobs that have entered the state since the first page. Otherwise a bulk retry would reach
- * the jobs that have died again. The cursor carries the token at which the action began.
- */
-function limitToStart(draft: Draft, { state, from }: JobSelector, page: JobPage): JobPage {
-  const isOnlyPage = from.line === 0 && page.next === undefined;
-  if (draft.level < featureLevels.boundedBulkActions || state === 'ready' || isOnlyPage)
-    return page;
-  const startToken = from.line || draft.nextToken();
-  // A job of an ordered group keeps its sort key, so only its claim shows that it has run since.
-  const jobs = page.jobs.filter(({ sortKey, run }) => Math.max(sortKey, run.token) < startToken);
-  const { place = startToken } = page.next ?? {};
-  return { jobs, next: place < startToken ? { line: startToken, place } : undefined };
-}
-
 /** The `cost` of an operation that calls `selectJobs`. */
 export const estimateSelection = ({ queue, state }: JobSelector, states: States): number =>
   Math.min(getState(states, jobsSlot).table.queue(queue)?.countOf(state) ?? 0, jobsPerActionMax);
+
+/** Applies an admin action to those of the jobs that allow it, and returns their number. */
+export function applyToEligible(
+  draft: Draft,
+  action: AdminAction,
+  jobs: readonly JobRecord[],
+): number {
+  const eligibleJobs = jobs.filter(isEligibleInBulk(draft.get(jobsSlot), draft.level, action));
+  for (const job of eligibleJobs) actionHandlers[action](draft, job);
+  return eligibleJobs.length;
+}
 
 /** Applies an admin action to one page of matching jobs. Repeat from `next` to cover them all. */
 export const manageMatchingJobs = operation({
@@ -186,12 +182,8 @@ export const manageMatchingJobs = operation({
   resultBytes: noResultBytes,
   cost: estimateSelection,
   apply: (draft, { action, ...selector }) => {
-    const state = draft.get(jobsSlot);
-    const { jobs, next } = selectJobs(state, selector, draft.at.wallMs);
-    const page = limitToStart(draft, selector, { jobs, next });
-    const eligibleJobs = page.jobs.filter(isEligibleInBulk(state, draft.level, action));
-    for (const job of eligibleJobs) actionHandlers[action](draft, job);
-    return { count: eligibleJobs.length, next: page.next };
+    const { jobs, next } = selectJobs(draft.get(jobsSlot), selector, draft.at.wallMs);
+    return { count: applyToEligible(draft, action, jobs), next };
   },
   text: ({ action, queue, state }) =>
     `JOBS ${action.toUpperCase()}_ALL ${quoteToken(queue)} ${state}`,

@@ -57,10 +57,17 @@ const isHalfDone = (draft: Draft, job: JobRecord): boolean =>
   job.state !== 'failed' &&
   (isRetrying(job) || job.run.attempts.length + countSteps(draft.get(jobsSlot), job.number) > 0);
 
-/**
- * Deletes up to `limit` matching jobs from one page, in queue order, and skips those that are still
- * needed. `next` continues after the page.
- */
+/** Deletes up to `limit` of the jobs, skips those that are still needed, and returns the deleted IDs. */
+export function deleteUnneeded(draft: Draft, jobs: readonly JobRecord[], limit: number): string[] {
+  const ids: string[] = [];
+  for (const job of jobs) {
+    if (isHalfDone(draft, job) || isKeptForRetry(draft.get(jobsSlot), draft.level, job)) continue;
+    if (ids.length < limit && tryDelete(draft, job) === 'deleted') ids.push(getJobId(job));
+  }
+  return ids;
+}
+
+/** Deletes up to `limit` matching jobs from one page, in queue order. `next` continues after the page. */
 export const clean = operation({
   code: 13,
   since: featureLevels.jobExtensions,
@@ -74,12 +81,7 @@ export const clean = operation({
   cost: estimateSelection,
   apply: (draft, { limit, ...selection }) => {
     const { jobs, next } = selectJobs(draft.get(jobsSlot), selection, draft.at.wallMs);
-    const ids: string[] = [];
-    for (const job of jobs) {
-      if (isHalfDone(draft, job) || isKeptForRetry(draft.get(jobsSlot), draft.level, job)) continue;
-      if (ids.length < limit && tryDelete(draft, job) === 'deleted') ids.push(getJobId(job));
-    }
-    return { ids, next };
+    return { ids: deleteUnneeded(draft, jobs, limit), next };
   },
   text: ({ queue, state }) => `JOBS CLEAN ${quoteToken(queue)} ${state}`,
 });

@@ -54,7 +54,8 @@ type SchedulePage = { readonly schedules: readonly ScheduleBody[]; readonly next
 export type AdminBackend = {
   list(request: ListRequest): Promise<JobPage>;
   dependencies(id: string, from: number): Promise<DependencyPage>;
-  remove(id: string): Promise<void>;
+  /** With `queue`, this and `removeSchedule` treat an ID of another queue as missing. */
+  remove(id: string, queue?: string): Promise<void>;
   clean(queue: string, request: CleanInput): Promise<CleanPage>;
   /** Returns the number of affected jobs. */
   applyToAll(request: BulkRequest): Promise<number>;
@@ -75,5 +76,5 @@ export type AdminBackend = {
   putSchedule(id: string, schedule: ScheduleInput): Promise<void>;
   getSchedule(id: string): Promise<ScheduleBody>;
   listSchedules(queue: string, start: string | undefined): Promise<SchedulePage>;
-  removeSchedule(id: string): Promise<void>;
+  removeSchedule(id: string, queue: string): Promise<void>;
 };

@@ -4,18 +4,8 @@ import { validateInput } from '../../../api/core/validate.ts';
 import { serializeParents, toJobSummary } from '../../../api/jobs/job-body.ts';
 import { formatJobCursor, jobCursorSchema } from '../../../api/jobs/job-fields.ts';
 import { requireLogged, toLogBody, toLogOperation } from '../../../api/jobs/job-log.ts';
-import {
-  jobNotFoundProblem,
-  partialBulkError,
-  requireJobInQueue,
-  scheduleNotFound,
-} from '../../../api/jobs/job-problems.ts';
-import {
-  cleanSchema,
-  requireRemoved,
-  toCleanBody,
-  toCleanOperation,
-} from '../../../api/jobs/removal.ts';
+import { jobNotFoundProblem, scheduleNotFound } from '../../../api/jobs/job-problems.ts';
+import { cleanSchema, requireRemoved } from '../../../api/jobs/removal.ts';
 import { serializeSchedule } from '../../../api/jobs/schedule-body.ts';
 import { scheduleSchema, toPutSchedule } from '../../../api/jobs/schedule-fields.ts';
 import {
@@ -26,12 +16,14 @@ import {
   toValueLimit,
 } from '../../../api/jobs/steps.ts';
 import type { JobCursor } from '../../../machines/jobs/queue-index.ts';
-import type {
-  Operation,
-  QueryFields,
-  QueryName,
-  QueryResult,
-} from '../../../machines/runtime/registry.ts';
+import type { Operation } from '../../../machines/runtime/registry.ts';
+import { applyToAllJobs, cleanJobPage } from '../../../requests/jobs/bulk-actions.ts';
+import type { Query } from '../../../requests/jobs/calls.ts';
+import {
+  rejectForeignJob,
+  rejectForeignSchedule,
+  rejectTakenScheduleId,
+} from '../../../requests/jobs/owners.ts';
 import type { AdminBackend } from './admin-backend.ts';
 
 type Calls = {
@@ -39,7 +31,7 @@ type Calls = {
     operation: Operation & { readonly op: Op },
     timeoutMs?: number,
   ): Promise<ResultFor<Op>>;
-  query<Name extends QueryName>(name: Name, fields: QueryFields<Name>): Promise<QueryResult<Name>>;
+  readonly query: Query;
 };
 
 const firstPosition: JobCursor = { line: 0, place: 0 };
@@ -57,25 +49,13 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
     if (found === undefined) throw jobNotFoundProblem(id);
     return JSON.parse(serializeParents(found));
   },
-  remove: async id => requireRemoved(id, await execute({ op: 'jobs.delete', id })),
-  async clean(queue, request) {
-    return toCleanBody(await execute(toCleanOperation(queue, validateInput(cleanSchema, request))));
+  async remove(id, queue) {
+    await rejectForeignJob(query, id, queue);
+    requireRemoved(id, await execute({ op: 'jobs.delete', id }));
   },
-  async applyToAll(request) {
-    let total = 0;
-    for (let from: JobCursor | undefined = firstPosition; from !== undefined; ) {
-      const page: ResultFor<'jobs.steerMany'> = await execute({
-        op: 'jobs.steerMany',
-        ...request,
-        from,
-      }).catch((error: Error) => {
-        throw total === 0 ? error : partialBulkError(total, error);
-      });
-      total += page.count;
-      from = page.next;
-    }
-    return total;
-  },
+  clean: async (queue, request) =>
+    cleanJobPage(execute<Operation['op']>, queue, validateInput(cleanSchema, request)),
+  applyToAll: request => applyToAllJobs(execute<Operation['op']>, request),
   async releaseDeduplication(queue, id) {
     return (await execute({ op: 'jobs.releaseDeduplication', queue, id })).wasHeld;
   },
@@ -97,12 +77,14 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
     );
   },
   async steerStep(id, action, name, queue) {
-    if (queue !== undefined) requireJobInQueue(id, (await query('jobs.get', { id })).found, queue);
+    await rejectForeignJob(query, id, queue);
     await execute({ op: 'jobs.steerStep', action, id, name });
   },
   async putSchedule(id, schedule) {
     const body = validateInput(scheduleSchema, schedule);
-    await execute(toPutSchedule(id, body, Buffer.from(JSON.stringify(schedule))));
+    const operation = toPutSchedule(id, body, Buffer.from(JSON.stringify(schedule)));
+    await rejectTakenScheduleId(query, id, operation.queue);
+    await execute(operation);
   },
   async getSchedule(id) {
     const { found } = await query('schedules.get', { id });
@@ -114,7 +96,8 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
     const schedules = page.schedules.map(schedule => JSON.parse(serializeSchedule(schedule)));
     return { schedules, next: page.next ?? null };
   },
-  async removeSchedule(id) {
+  async removeSchedule(id, queue) {
+    await rejectForeignSchedule(query, id, queue);
     if (!(await execute({ op: 'schedules.remove', id })).wasThere) throw scheduleNotFound(id);
   },
 });

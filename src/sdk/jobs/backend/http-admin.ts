@@ -1,3 +1,5 @@
+import { unlessRejected } from '../../../api/core/problem.ts';
+import { jobNotFoundProblem, scheduleNotFound } from '../../../api/jobs/job-problems.ts';
 import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
 import type { AdminBackend } from './admin-backend.ts';
 import type { HttpCalls } from './http-calls.ts';
@@ -6,9 +8,18 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
   list: query => calls.read('GET /v1/jobs', { query, expects: 'jobs' }),
   dependencies: (id, from) =>
     calls.read('GET /v1/jobs/{id}/after', { params: { id }, query: { from }, expects: 'jobs' }),
-  async remove(id) {
-    await calls.write('POST /v1/jobs/{id}/remove', { params: { id } });
-  },
+  remove: (id, queue) =>
+    removeFromQueue(
+      queue,
+      query => calls.write('POST /v1/jobs/{id}/remove', { params: { id }, query }),
+      async () => {
+        const job = await calls.read('GET /v1/jobs/{id}', {
+          params: { id },
+          expects: 'max_attempts',
+        });
+        if (job.queue !== queue) throw jobNotFoundProblem(id);
+      },
+    ),
   clean: (queue, body) =>
     calls.write('POST /v1/queues/{queue}/clean', { params: { queue }, body, expects: 'ids' }),
   async applyToAll(body) {
@@ -57,7 +68,29 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
       query: { queue, start },
       expects: 'schedules',
     }) as Promise<object> as ReturnType<AdminBackend['listSchedules']>,
-  async removeSchedule(id) {
-    await calls.write('DELETE /v1/schedules/{id}', { params: { id } });
-  },
+  removeSchedule: (id, queue) =>
+    removeFromQueue(
+      queue,
+      query => calls.write('DELETE /v1/schedules/{id}', { params: { id }, query }),
+      async () => {
+        const found = await calls.read('GET /v1/schedules/{id}', {
+          params: { id },
+          expects: 'queue',
+        });
+        if (found.queue !== queue) throw scheduleNotFound(id);
+      },
+    ),
 });
+
+/** A gateway of the previous release refuses `queue` in a removal, so `checkQueue` then takes its place. */
+async function removeFromQueue(
+  queue: string | undefined,
+  remove: (query: { readonly queue?: string | undefined }) => Promise<object>,
+  checkQueue: () => Promise<void>,
+): Promise<void> {
+  if (queue !== undefined) {
+    if (await unlessRejected('badParameter', remove({ queue }))) return;
+    await checkQueue();
+  }
+  await remove({});
+}

@@ -311,14 +311,14 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
         'Queue.remove takes no options; remove the jobs from queue.dependencies(id) separately',
       );
     }
-    if ((await this.get(id))?.queue !== this.name) return false;
-    const removal = this.#backend.admin.remove(id).then(() => true);
+    const removal = this.#backend.admin.remove(id, this.name).then(() => true);
     return (await unlessMissing('jobNotFound', removal)) ?? false;
   }
 
   /**
-   * Removes the jobs in a state, in queue order, and returns their IDs. It skips jobs that an
-   * unfinished job depends on. Each 1,000 jobs are removed separately, so an error may leave some.
+   * Removes the jobs in a state, in queue order, and returns their IDs. It skips jobs that are
+   * still needed or enter the state meanwhile. Each 1,000 jobs are removed separately, so an error
+   * may leave some.
    */
   async clean(options: CleanOptions): Promise<string[]> {
     if (typeof options === 'number')
@@ -380,8 +380,7 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
    */
   async removeSchedule(id: string): Promise<boolean> {
     assertArgument('Queue.removeSchedule', 'id', scheduleIdSchema, id);
-    if ((await this.getSchedule(id)) === undefined) return false;
-    const removal = this.#backend.admin.removeSchedule(id).then(() => true);
+    const removal = this.#backend.admin.removeSchedule(id, this.name).then(() => true);
     return (await unlessMissing('scheduleNotFound', removal)) ?? false;
   }
 

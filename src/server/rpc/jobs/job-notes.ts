@@ -3,6 +3,7 @@ import { findJob } from '../../../machines/bullmq/job-view.ts';
 import type { States } from '../../../machines/contract/draft.ts';
 import { getState } from '../../../machines/contract/draft.ts';
 import { countChildren, getLinks } from '../../../machines/jobs/bull/bull-links.ts';
+import { isGroupHolder } from '../../../machines/jobs/groups.ts';
 import { getJobId, type JobRecord } from '../../../machines/jobs/job.ts';
 import { jobsSlot } from '../../../machines/jobs/state.ts';
 import { countSteps } from '../../../machines/jobs/steps/step-store.ts';
@@ -24,7 +25,11 @@ export const jobResultHandlers: ResultHandlers = {
   'jobs.claimed': describeClaimedJobs,
   'jobs.list': (context, { jobs }) => {
     const selectWaits = createWaitSelector(getState(context.applyLoop.state.states, jobsSlot));
-    return collectNotes(context, jobs, job => selectLastFailure(job) ?? selectWaits(job));
+    return collectNotes(
+      context,
+      jobs,
+      (job, states) => selectLastFailure(job, states) ?? selectWaits(job),
+    );
   },
 };
 
@@ -59,13 +64,15 @@ function selectForWorker(job: JobRecord, states: States): JobNotes | undefined {
 
 function selectAll(job: JobRecord, states: States): JobNotes | undefined {
   const steps = summarizeSteps(getState(states, jobsSlot), job);
-  if ((job.notes ?? job.bull ?? steps) === undefined) return undefined;
+  const holdsGroup = isGroupHolder(getState(states, jobsSlot), job);
+  if ((job.notes ?? job.bull ?? steps) === undefined && !holdsGroup) return undefined;
   const { errors = [] } = job.notes ?? {};
   return {
     errors: errors.map(({ token, details }) => ({ token, details: toBuffer(details) })),
     ...selectTrace(job),
     ...selectBullmq(job, states),
     ...(steps && { steps }),
+    holdsGroup,
   };
 }
 
@@ -84,12 +91,14 @@ function selectBullmq({ number, bull }: JobRecord, states: States): JobNotes | u
   };
 }
 
-function selectLastFailure({ state, run }: JobRecord): JobNotes | undefined {
+function selectLastFailure(job: JobRecord, states: States): JobNotes | undefined {
+  const { state, run } = job;
   const attempt = state === 'dead' || state === 'failed' ? run.attempts.at(-1) : undefined;
   if (attempt === undefined) return undefined;
   const { end, error } = attempt;
   // A cut inside a character leaves bytes that the streaming decoder holds back.
   const start = error && toBuffer(error).subarray(0, listedErrorMaxBytes);
   const message = start && new TextDecoder().decode(start, { stream: true });
-  return { lastFailure: { end, ...(message && { error: message }) } };
+  const holdsGroup = isGroupHolder(getState(states, jobsSlot), job);
+  return { lastFailure: { end, ...(message && { error: message }) }, holdsGroup };
 }

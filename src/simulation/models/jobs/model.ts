@@ -205,6 +205,30 @@ function notifyAllDependents(draft: ModelDraft): void {
     notifyDependents(draft, ended);
 }
 
+/** A model's queues fit in one page. */
+function steerMany(
+  draft: ModelDraft,
+  {
+    action,
+    queue,
+    state,
+    olderThanMs,
+  }: Omit<Extract<Operation, { readonly op: 'jobs.steerMany' }>, 'op'>,
+) {
+  const matchingJobs = sortInQueueOrder(
+    listJobs(draft).filter(job => job.queue === queue && job.state === state),
+  );
+  const oldJobs = matchingJobs.filter(
+    job =>
+      draft.at.wallMs - job.changedAtMs >= olderThanMs &&
+      !(state === 'done' && isNeededForRetry(draft, job)),
+  );
+  return {
+    count: oldJobs.filter(job => jobActions[action](draft, job)).length,
+    next: undefined,
+  };
+}
+
 /** The reference model of the jobs state machine. */
 export const jobsModel: MachineModel<'jobs'> = {
   name: 'jobs',
@@ -260,20 +284,8 @@ export const jobsModel: MachineModel<'jobs'> = {
     'jobs.steer': (draft, { action, ids }) => ({
       outcomes: ids.map(id => runJobAction(draft, action, id)),
     }),
-    'jobs.steerMany': (draft, { action, queue, state, olderThanMs }) => {
-      const matchingJobs = sortInQueueOrder(
-        listJobs(draft).filter(job => job.queue === queue && job.state === state),
-      );
-      const oldJobs = matchingJobs.filter(
-        job =>
-          draft.at.wallMs - job.changedAtMs >= olderThanMs &&
-          !(state === 'done' && isNeededForRetry(draft, job)),
-      );
-      return {
-        count: oldJobs.filter(job => jobActions[action](draft, job)).length,
-        next: undefined,
-      };
-    },
+    'jobs.steerMany': steerMany,
+    'jobs.steerEarlier': steerMany,
     'jobs.finish': (draft, { id, token, result }) => {
       const job = findJob(draft, id);
       if (job?.run.claim === undefined || job.run.token !== token) {
