@@ -28,7 +28,7 @@ async function startWithoutServices(t: ExecutionContext): Promise<TestCluster> {
   await cluster.send('PATCH', '/v1/placement', '{"graceMs":600000}');
   const client = connect({ config: join(cluster.folder, 'client.json') });
   const success = [{ op: 'services.begin', node: 'n0' }] as const;
-  const options = { timeoutMs: 30_000, idempotency: undefined };
+  const options = { timeoutMs: 30_000 };
   await client
     .transact({ compare: [], success, failure: [] }, options)
     .finally(() => client.close());

@@ -109,7 +109,7 @@ test('without a security section, only the owner deploys and executes programs',
     units: [createProcessUnit('other')],
   } as const;
   const empty = { compare: [], success: [], failure: [] };
-  const options = { timeoutMs: 30_000, idempotency: undefined };
+  const options = { timeoutMs: 30_000 };
   await client.transact(empty, options);
   // The three share a message, of which the leader refuses only two transactions.
   const error = { code: 'permissionDenied', message: refusal };

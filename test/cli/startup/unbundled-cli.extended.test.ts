@@ -67,7 +67,7 @@ test.serial(
       by: 'test',
       units,
     } as const;
-    const options = { timeoutMs: 30_000, idempotency: undefined };
+    const options = { timeoutMs: 30_000 };
     await client.transact({ compare: [], success: [deploy], failure: [] }, options);
     await until(
       'a healthy instance',

@@ -87,10 +87,7 @@ export class EngineHosts {
     const balancing = { ...noPolicyChange.balancing, levels: 0 };
     const change = { ...noPolicyChange, fenceMs, graceMs, balancing };
     const success = [{ op: 'services.configure', change, by: 'test' } as const];
-    await this.client.transact(
-      { compare: [], success, failure: [] },
-      { timeoutMs, idempotency: undefined },
-    );
+    await this.client.transact({ compare: [], success, failure: [] }, { timeoutMs });
   }
 
   get client(): ReturnType<typeof connect> {
