@@ -82,7 +82,7 @@ export class ClusterAgentBackend implements AgentBackend, VolumeBackend {
   }
 
   async submit(operation: Operation): Promise<OperationResult | undefined> {
-    const options = { timeoutMs: writeTimeoutMs, idempotency: undefined };
+    const options = { timeoutMs: writeTimeoutMs };
     const { result, index } = await this.#client.transact(singleOperation(operation), options);
     this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);
     return result.type === 'done' ? result.answers[0] : undefined;
