@@ -91,7 +91,7 @@ export const journalGroup = {
         grouped:
           'In ascending order, return the entries of a batch as one item whose `data` is an array.',
         consistency:
-          '`lease` saves the round trip to a majority. By default, a page that may include the newest entry is a `quorum` read. `bounded` lets a follower that is nearer than the leader answer alone.',
+          '`lease`, the default, and `quorum` are linearizable. `quorum` trusts no clock, and costs a round trip to a majority. `bounded` lets a follower that is nearer than the leader answer alone.',
         minIndex: 'With `consistency=bounded`, a log index that the follower must have applied.',
         server: "Read this server's own copy, which may be stale.",
       },

@@ -91,7 +91,7 @@ for (const [title, read] of leaders) {
       page.entries.map(({ seq, data }) => [seq, Buffer.from(data).toString()]),
       [2, 3, 4, 5, 6, 7].map(seq => [seq, `{"n":${seq}}`]),
     );
-    t.like(page, { server: 'n2', lastSeq, consistency: 'quorum' });
+    t.like(page, { server: 'n2', lastSeq, consistency: 'lease' });
   });
 }
 
@@ -131,14 +131,12 @@ test.serial(
   },
 );
 
-test.serial('a page needs a quorum unless it ends before a known entry or has a level', async t => {
+test.serial('a page is read under the lease unless the caller asks for a quorum', async t => {
   const leader = createFakeServer({ id: 'n0', leads: true, read: fullPage });
   const client = await connectToFakeServers(t, [leader]);
   for (const [range, consistency] of [
-    [{ from: 1, limit: 1 }, 'quorum'],
-    [{ from: 1, limit: lastSeq - 1 }, 'lease'],
-    [{ from: 1, limit: lastSeq }, 'quorum'],
-    [{ from: 1, limit: 1, stream: 'a' }, 'quorum'],
+    [{ from: 1, limit: lastSeq }, 'lease'],
+    [{ from: 1, limit: 1, stream: 'a' }, 'lease'],
     [{ from: 1, limit: 1, stream: 'a', consistency: 'lease' }, 'lease'],
     [{ from: 1, limit: 1, consistency: 'quorum' }, 'quorum'],
   ] as const)
