@@ -268,6 +268,11 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     `cannot trim entries that do not exist yet: the next entry will be ${nextSeq}`,
     `Nothing was trimmed. To trim every entry, pass ${nextSeq}.`,
   ],
+  cannotSkip: lastSeq => [
+    'aborted',
+    `cannot skip journal numbers after entry ${lastSeq}`,
+    'Nothing was changed. Restore into a new cluster that nothing else writes to.',
+  ],
   tooManyRules: max => [
     'badParameter',
     `the journal already has ${max} retention rules`,

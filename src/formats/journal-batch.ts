@@ -77,14 +77,14 @@ export function decodeBatch(frame: Buffer): ArchivedBatch {
   return { index, term: -term, wallMs, firstSeq, count, data, stream, trace };
 }
 
-/** A hole is a batch without data. It keeps the numbers of entries that were trimmed. */
+/** A hole is a batch without data. It keeps numbers that were trimmed, or skipped by a restore. */
 export const isHole = ({ data }: Pick<ArchivedBatch, 'data'>): boolean => data.length === 0;
 
 const noData = Buffer.alloc(0);
 
 /** Returns a hole in place of a batch's entries in `[firstSeq, endSeq)`. */
 export const toHole = (
-  { index, term, wallMs }: ArchivedBatch,
+  { index, term, wallMs }: Pick<ArchivedBatch, 'index' | 'term' | 'wallMs'>,
   firstSeq: number,
   endSeq: number,
 ): ArchivedBatch => ({ index, term, wallMs, firstSeq, count: endSeq - firstSeq, data: noData });

@@ -309,6 +309,10 @@ export const operationRows: OperationRows = {
     { ...serversOnly, ...consumes },
   ),
   'journal.acceptLoss': load('streams', { name: 'c' }, constant),
+  'journal.skipNumbers': load('streams', ({ lastEntry }) => ({ through: lastEntry + 1e12 }), {
+    ...constant,
+    ...consumes,
+  }),
   'journal.markQuiet': load('streams', { ranges: [] }),
   'journal.redate': load(
     'streams',

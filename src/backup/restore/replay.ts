@@ -39,7 +39,7 @@ import {
   type Interval,
 } from '../target/catalog.ts';
 import { readObject, readObjects } from '../target/objects.ts';
-import { joinBatches } from './join-batches.ts';
+import { joinBatches, listUsed } from './join-batches.ts';
 import { readEntries } from './read-entries.ts';
 import { StoredJournal } from './stored-journal.ts';
 
@@ -164,12 +164,13 @@ export class Replay {
     const state = this.#state;
     const journal = getJournalState(state);
     const stored = this.openJournal();
-    const [firstSeq, lost] = [stored.span.first, await stored.listLost()];
+    const [firstSeq, unread] = [stored.span.first, await stored.listUnread()];
+    const lost = unread.flatMap(range => listUsed(journal, range));
     const header = {
       ...(await readObject(store, base)),
       position: { term: this.#term, index: state.appliedIndex } as Position,
       keys: getState(state.states, keysSlot).keys.size,
-      firstSeq: lost[0]?.first === firstSeq ? lost[0].last + 1 : firstSeq,
+      firstSeq: unread[0]?.first === firstSeq ? unread[0].last + 1 : firstSeq,
       lastSeq: journal.lastSeq,
       madeAt: formatTime(state.clock.wallMs),
     };
@@ -179,7 +180,10 @@ export class Replay {
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of captureBackup(state))
         yield { type: 'record', bytes, keys: countKeysInRecord(bytes) };
-      for await (const batch of removeTrimmed(journal, joinBatches(batches, header.firstSeq, lost)))
+      for await (const batch of removeTrimmed(
+        journal,
+        joinBatches(batches, header.firstSeq, unread, journal),
+      ))
         yield { type: 'batch', batch };
     }
     return { header, items: listItems(), lost, warnings: stored.warnings, auth: this.access.auth };
@@ -200,7 +204,7 @@ export class Replay {
     // The log is read again, because its journal entries may not fit in memory.
     for await (const entry of readEntries(this.#input, this.#state.appliedIndex)) {
       if (position.index !== entry.index) continue;
-      const getBatch = createBatchLookup(entry);
+      const getBatch = createBatchLookup(entry, getJournalState(this.#state));
       for (; position?.index === entry.index; position = positions.next().value)
         yield getBatch(position);
       if (position === undefined) return;

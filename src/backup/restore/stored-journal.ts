@@ -57,8 +57,8 @@ export class StoredJournal {
       absent === undefined ? [] : [describeAbsence({ first, last: absent.last }, base)];
   }
 
-  /** Lists the entries of the span that `read` leaves out. */
-  async listLost(): Promise<Interval[]> {
+  /** Lists the numbers of the span that `read` leaves out. */
+  async listUnread(): Promise<Interval[]> {
     const lost: Interval[] = [];
     for (const gap of this.#gaps) {
       let next = gap.first;

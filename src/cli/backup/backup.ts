@@ -9,6 +9,7 @@ import { rmSync } from '../../common/platform/held-files.ts';
 import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
 import { hourMs } from '../../common/units.ts';
 import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';
+import { restoreStep } from '../../machines/runtime/apply/restore-jump.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import {
@@ -152,15 +153,19 @@ async function* withProgress(
   { header, items }: DecodedBackup,
   onItem: (item: BackupItem) => void,
 ): AsyncGenerator<BackupItem> {
-  const progressBar = new SingleBar(
-    { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
-    Presets.shades_classic,
-  );
-  progressBar.start(header.keys + header.lastSeq - header.firstSeq + 1, 0);
+  const total = header.keys + header.lastSeq - header.firstSeq + 1;
+  // The header does not tell how many numbers a restore has skipped.
+  const isTotalKnown = total < restoreStep;
+  const format = isTotalKnown
+    ? '{bar} {value}/{total} keys and entries, {eta_formatted} left'
+    : '{value} keys and entries';
+  const progressBar = new SingleBar({ format }, Presets.shades_classic);
+  progressBar.start(total, 0);
   try {
     for await (const item of items) {
       onItem(item);
-      progressBar.increment(item.type === 'record' ? item.keys : item.batch.count);
+      if (item.type === 'record') progressBar.increment(item.keys);
+      else progressBar.increment(isTotalKnown ? item.batch.count : countEntries(item));
       yield item;
     }
   } finally {

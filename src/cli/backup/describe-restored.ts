@@ -3,12 +3,12 @@ import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts
 import { describeData } from '../../machines/runtime/restored-state.ts';
 import { describeLimits } from '../journal/retention-text.ts';
 
-/** Describes a new cluster's data, and where the readers of its journal must continue. */
+/** Describes a new cluster's data, and the effect on the readers of its journal. */
 export function describeRestored(state: ReplicatedState): string {
   const { lastSeq } = getJournal(state);
   return (
     `data in the new cluster: ${describeData(state)}\n` +
-    `the last journal number is ${lastSeq}; a reader that is past it must continue from ${lastSeq + 1}` +
+    `the last journal number is ${lastSeq}; new entries get much higher numbers, and a reader that is past it fails with "restored"` +
     describeRules(state)
   );
 }

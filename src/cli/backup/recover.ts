@@ -7,6 +7,7 @@ import type { ClusterId, NodeId, Term } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { findServer } from '../../config/stateful-set-settings.ts';
 import type { Config } from '../../consensus/state/types.ts';
+import { countEntries } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import {
   findCommittedStart,
@@ -168,7 +169,7 @@ async function describeJournal(inspection: DirectoryInspection): Promise<string>
   let count = 0;
   const gaps: string[] = [];
   for await (const chunk of scanJournal(inspection)) {
-    if (chunk.type === 'batch') count += chunk.batch.count;
+    if (chunk.type === 'batch') count += countEntries(chunk);
     else gaps.push(`; ${chunk.from} to ${chunk.to} are missing (${chunk.reason})`);
   }
   return `${count}, up to ${getJournal(inspection.sources.state).lastSeq}${gaps.join('')}`;

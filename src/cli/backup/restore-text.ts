@@ -2,19 +2,22 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { requireText, toLineFeeds } from '../../common/platform/decode-text.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { hasCalls } from '../../machines/runtime/apply/machine-calls.ts';
+import { chooseFloor } from '../../machines/runtime/apply/restore-jump.ts';
 import {
   parseCommandLine,
   UnreadableLine,
 } from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { printResult } from '../support/print.ts';
+import { printNotice, printResult } from '../support/print.ts';
 import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
 
@@ -59,6 +62,7 @@ export async function restoreText(path: string, options: ClientOptions): Promise
       else if (pendingReplays.size >= inFlightMax) await Promise.race(pendingReplays);
     }
     await Promise.all(pendingReplays);
+    await skipLostNumbers(client);
   }).finally(() => progressBar.stop());
   const abortedSuffix = abortedCount === 0 ? '' : `; ${abortedCount} of them could not be replayed`;
   printResult(
@@ -66,6 +70,23 @@ export async function restoreText(path: string, options: ClientOptions): Promise
     { file: path, lines: commands.length, failed: abortedCount },
     `restored from ${commands.length} lines of ${path}${abortedSuffix}`,
   );
+}
+
+/** The lost cluster may have issued numbers after the file's last line. */
+async function skipLostNumbers(client: ClusterClient): Promise<void> {
+  const { lastSeq } = await client.readEntries({ from: 1, limit: 0 }, requestTimeoutMs);
+  const skip = singleOperation({
+    op: 'journal.skipNumbers',
+    through: chooseFloor(lastSeq, Date.now()),
+  });
+  const isSkipped = await replayTransaction(client, skip).catch(error => {
+    if (error instanceof ClusterError && error.code === 'level') return false;
+    throw error;
+  });
+  if (!isSkipped)
+    printNotice(
+      `warning: the cluster cannot skip journal numbers below feature level ${featureLevels.skippedNumbers}, so new entries use the lost numbers after ${lastSeq} again`,
+    );
 }
 
 function parseCommands(text: string, path: string): Transaction[] {

@@ -1,6 +1,7 @@
 import { exactLagMax } from '../../common/consumer-limits.ts';
 import { isFiltered } from '../../common/journal-filter.ts';
 import { isHole } from '../../formats/journal-batch.ts';
+import { countUsed } from '../../machines/journal/histories.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import { readPage } from '../journal/journal-page.ts';
 import { getJournalState, type JournalSources } from '../journal/journal-reader.ts';
@@ -52,10 +53,11 @@ export function estimateLag(
   { stream, prefix }: Consumer,
   { count, countedBefore: firstSeq }: Backlog,
 ): number {
-  const { lastSeq } = getJournalState(sources.state);
+  const journal = getJournalState(sources.state);
+  const { lastSeq } = journal;
   const rest = narrowToStream(sources, { stream, prefix, firstSeq, lastSeq });
   const hasMore = rest.firstSeq <= rest.lastSeq && maySelectAny(sources, rest);
-  return count + (hasMore ? rest.lastSeq + 1 - rest.firstSeq : 0);
+  return count + (hasMore ? countUsed(journal, rest.firstSeq, rest.lastSeq) : 0);
 }
 
 async function readEntries(

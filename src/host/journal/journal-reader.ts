@@ -1,7 +1,8 @@
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
-import { type ArchivedBatch, clipHole, sliceBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, clipHole, sliceBatch, toHole } from '../../formats/journal-batch.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { isAppend } from '../../machines/journal/appends.ts';
+import { findSkipped } from '../../machines/journal/histories.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
 import { type JournalState, journalSlot } from '../../machines/journal/state.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
@@ -257,7 +258,7 @@ export async function* readLogBatches(
   }
   for await (const entry of readLogEntries(sources, location.index, throughIndex, buffer)) {
     if (location?.index !== entry.index) continue;
-    const getBatch = createBatchLookup(entry);
+    const getBatch = createBatchLookup(entry, getJournalState(state));
     while (location?.index === entry.index) {
       yield getBatch(location);
       location = locations.next().value;
@@ -269,11 +270,16 @@ export async function* readLogBatches(
 
 type JournalAppend = Pick<ArchivedBatch, 'count' | 'data' | 'stream' | 'trace'>;
 
-/** Decodes a log entry once, and returns a function that looks up its batches. */
-export function createBatchLookup(entry: Entry): (position: AppendPosition) => ArchivedBatch {
+/** Decodes a log entry once, and returns a function that looks up its batches and skipped ranges. */
+export function createBatchLookup(
+  entry: Entry,
+  journal: JournalState,
+): (position: AppendPosition) => ArchivedBatch {
   const { index, term, wallMs, payload } = entry;
   const findAppend = createAppendLookup(payload);
   return position => {
+    const skipped = findSkipped(journal, position.first);
+    if (skipped !== undefined) return toHole(entry, skipped.first, skipped.last + 1);
     const append = findAppend(position);
     if (append === undefined)
       throw new UnreadableJournalError(position.first, `log entry ${index} does not contain it`);

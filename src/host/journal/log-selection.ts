@@ -8,6 +8,7 @@ import type { LogPlace } from '../../machines/journal/position-table.ts';
 import {
   createBatchLookup,
   getJournal,
+  getJournalState,
   type JournalSources,
   LogCompactedError,
   readLogEntries,
@@ -76,7 +77,7 @@ async function decodeEntry(
 ): Promise<BatchChunk> {
   const { value: entry } = await readLogEntries(sources, index, index).next();
   await sources.timers.yieldToEventLoop();
-  const getBatch = createBatchLookup(entry);
+  const getBatch = createBatchLookup(entry, getJournalState(sources.state));
   const all: ArchivedBatch[] = [];
   for (const position of getJournal(sources.state).places.fromIndex(index)) {
     if (position.index !== index) break;

@@ -1,5 +1,6 @@
 import { type BatchExtent, estimateFrameBytes } from '../../formats/journal-batch.ts';
 import { findGroupFloor, listPrefixes } from '../../machines/journal/groups.ts';
+import { findSkipped, skipUnused } from '../../machines/journal/histories.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
@@ -117,12 +118,13 @@ export class JournalUsage {
 
   #listParts(): Part[] {
     const { archive, state } = this.#sources;
-    const { lastSeq } = getJournalState(state);
+    const journal = getJournalState(state);
+    const { lastSeq } = journal;
     const parts: Part[] = [...archive.files];
-    for (let firstSeq = archive.lastSeq + 1; firstSeq <= lastSeq; ) {
+    for (let firstSeq = skipUnused(journal, archive.lastSeq + 1); firstSeq <= lastSeq; ) {
       const endSeq = firstSeq - (firstSeq % logPartEntries) + logPartEntries;
       parts.push({ firstSeq, lastSeq: Math.min(lastSeq, endSeq - 1) });
-      firstSeq = endSeq;
+      firstSeq = skipUnused(journal, endSeq);
     }
     return parts;
   }
@@ -167,8 +169,11 @@ export class JournalUsage {
   }
 }
 
-function listLogExtents({ places }: JournalState, range: SeqRange): BatchExtent[] {
-  const found = places.select(range, Number.POSITIVE_INFINITY);
+function listLogExtents(journal: JournalState, range: SeqRange): BatchExtent[] {
+  const { places } = journal;
+  const found = places
+    .select(range, Number.POSITIVE_INFINITY)
+    .filter(({ firstSeq }) => findSkipped(journal, firstSeq) === undefined);
   // The entries were archived meanwhile, or a snapshot has restored their positions without sizes.
   if (!places.covers(range.firstSeq) || found.some(({ sizeBytes }) => sizeBytes === 0))
     throw new Error(`the size of the journal entries from ${range.firstSeq} on is unknown`);

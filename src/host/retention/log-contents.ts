@@ -1,10 +1,12 @@
 import type { Entry } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import { isAppend } from '../../machines/journal/appends.ts';
+import { skipUnused } from '../../machines/journal/histories.ts';
 import { decodeCommand } from '../../machines/runtime/command.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import {
   firstRetainedSeq,
+  getJournalState,
   type JournalSources,
   readBatches,
   readLogEntries,
@@ -24,8 +26,11 @@ export async function logHoldsHiddenEntries(sources: JournalSources): Promise<bo
   const compacted = archive.files.findLast(({ throughIndex }) => throughIndex < log.firstIndex);
   const from = Math.max((compacted?.lastSeq ?? 0) + 1, firstRetainedSeq(sources));
   // A hole has the log index of its last entry.
-  for await (const batch of readBatches(sources, from))
-    if (isHole(batch) && batch.index >= log.firstIndex) return true;
+  for await (const batch of readBatches(sources, from)) {
+    if (!isHole(batch) || batch.index < log.firstIndex) continue;
+    const { firstSeq, count } = batch;
+    if (skipUnused(getJournalState(sources.state), firstSeq) < firstSeq + count) return true;
+  }
   return false;
 }
 

@@ -3,7 +3,7 @@ import { text } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation, unitCost } from '../contract/machine.ts';
+import { type JumpPoint, operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { needsServer } from './permissions.ts';
@@ -28,9 +28,9 @@ export function appendAuditRecord(draft: Draft, author: string, action: string):
 export const restoreAction = 'RESTORE';
 
 /** Records a restore under `number`, from which later records continue. */
-export const recordRestore = (state: AuthState, number: number, atMs: number): AuthState => ({
+export const recordRestore = (state: AuthState, number: number, at: JumpPoint): AuthState => ({
   ...state,
-  ...addRecord(state, { number, atMs, author: 'leader', action: restoreAction }),
+  ...addRecord(state, { number, atMs: at.wallMs, author: 'leader', action: restoreAction }),
 });
 
 function addRecord(

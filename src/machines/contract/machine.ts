@@ -212,15 +212,23 @@ export type ChangeParts<Change> = Generator<
   { readonly changes: readonly Change[]; readonly through: number }
 >;
 
+/** The first command of a restored cluster: its log position, the leader's time and its feature level. */
+export type JumpPoint = {
+  readonly index: number;
+  readonly term: number;
+  readonly wallMs: number;
+  readonly level: number;
+};
+
 /** A sequence of numbers that clients can hold, such as revisions, IDs or watch cursors. */
 export type CounterRule<State> = {
   /** Returns the number that the counter has reached. */
   last(state: State): number;
   /**
    * Continues the counter above `floor` in a restored cluster. The floor exceeds `last` and every
-   * number that an earlier cluster has issued. `wallMs` is the leader's time.
+   * number that an earlier cluster has issued.
    */
-  jump(state: State, floor: number, wallMs: number): State;
+  jump(state: State, floor: number, at: JumpPoint): State;
 };
 
 type OperationRuleMap = Readonly<Record<string, OperationRule<FieldCodecs, FieldCodecs>>>;

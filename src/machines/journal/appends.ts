@@ -12,7 +12,8 @@ import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
 import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
-import { findDivergence, historyCodec, type JournalState, journalSlot } from './state.ts';
+import { findDivergence } from './histories.ts';
+import { historyCodec, type JournalState, journalSlot } from './state.ts';
 import { streamNameCodec } from './streams.ts';
 
 export const batchIdMaxBytes = 256;

@@ -2,9 +2,7 @@ import { murmur3 } from '../../common/codec/murmur3.ts';
 
 /** The location of a batch of journal entries in the journal and in the Raft log. */
 export type JournalBatch = {
-  /**
-   * Sequence number of the batch's first entry. Journal entries are numbered from 1 without gaps.
-   */
+  /** Sequence number of the batch's first entry. */
   readonly first: number;
   readonly last: number;
   /** Term of the log entry that contains the batch. */

@@ -18,14 +18,9 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
 import { findHighestGroupFloor } from './groups.ts';
+import { findDivergence } from './histories.ts';
 import { addMissed } from './retention-state.ts';
-import {
-  type Consumer,
-  findDivergence,
-  historyCodec,
-  type JournalState,
-  journalSlot,
-} from './state.ts';
+import { type Consumer, historyCodec, type JournalState, journalSlot } from './state.ts';
 import { needsStreams, streamFilterFields } from './streams.ts';
 
 /* A consumer is a named position in the journal. A lock decides which process works on it. */
@@ -74,6 +69,7 @@ export const openConsumer = operation({
       return { next: existing.next };
     }
     draft.require(consumers.size < consumersMax, `tooManyConsumers ${consumersMax}`);
+    draft.require(!findDivergence(draft.get(journalSlot), undefined, next - 1), 'consumerRestored');
     saveConsumer(draft, { name, stream, prefix, next });
     return { next };
   },

@@ -3,6 +3,7 @@ import type { StreamFilter } from '../../common/journal-filter.ts';
 import type { DeletionMark } from './deletion-marks.ts';
 import { type Floor, findFloor, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
+import { skipUnused } from './histories.ts';
 import { countRemovals, getDeletionMarks, getUnmarkedFloors } from './removals.ts';
 import type { JournalState } from './state.ts';
 import { listNameRanges, toNameRange } from './streams.ts';
@@ -48,7 +49,7 @@ export function findLoss(
   if (end !== undefined) return { oldest: undefined, detail: `${describeReader(reader)}: ${end}` };
   // The start of a stream is that of its present entries, whatever had its name before.
   const start = continuesStream ? (journal.streams.get(stream ?? '')?.first ?? Infinity) : from;
-  const rest = { ...reader, from: Math.max(from, start) };
+  const rest = { ...reader, from: skipUnused(journal, Math.max(from, start)) };
   let last = 0;
   for (const scope of listRemoved(journal, rest, firstKept)) last = Math.max(last, scope.last);
   if (last === 0 || isQuiet(journal, reader, last)) return undefined;

@@ -4,6 +4,7 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
 import { persisted, persistedMap } from '../contract/machine.ts';
 import { type GroupFloor, groupFloorCodec } from './groups.ts';
+import { type SkippedRange, skipUnused } from './histories.ts';
 import { streamFilterFields, streamNameCodec } from './streams.ts';
 
 /* What the cluster has agreed about trimmed and expired entries. All of it is empty below level 16. */
@@ -112,7 +113,7 @@ export const countTrims = ({ trims }: RetentionState): number => trims.at(-1)?.n
 
 /** Returns `from` if a reader misses nothing between there and `firstKept`, and else `firstKept`. */
 export function findFirstKeptFor(
-  { quietRanges }: RetentionState,
+  journal: RetentionState & { readonly skipped: readonly SkippedRange[] },
   {
     stream,
     prefix,
@@ -121,10 +122,13 @@ export function findFirstKeptFor(
   }: StreamFilter & { readonly from: number; readonly isDescending?: boolean | undefined },
   firstKept: number,
 ): number {
+  if (isDescending || from >= firstKept) return firstKept;
   const isQuiet = (range: QuietRange): boolean =>
     range.from <= from &&
     firstKept <= range.before &&
     range.stream === stream &&
     range.prefix === prefix;
-  return !isDescending && from < firstKept && quietRanges.values().some(isQuiet) ? from : firstKept;
+  const missesNothing =
+    skipUnused(journal, from) >= firstKept || journal.quietRanges.values().some(isQuiet);
+  return missesNothing ? from : firstKept;
 }

@@ -4,7 +4,7 @@ import type { Slot } from '../contract/draft.ts';
 import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import type { GroupFloor } from './groups.ts';
-import { findHistoryEnd, type HistoryStart } from './histories.ts';
+import type { HistoryStart, SkippedRange } from './histories.ts';
 import { PositionTable } from './position-table.ts';
 import { createRetentionState, type RetentionState } from './retention-state.ts';
 import { StreamMap } from './stream-map.ts';
@@ -43,6 +43,8 @@ export type JournalState = StreamTable &
     readonly consumerErrors: PersistentMap<{ readonly name: string; readonly error: string }>;
     /** The histories that the cluster's start and its restores have begun, oldest first. */
     readonly histories: readonly HistoryStart[];
+    /** The numbers that restores have skipped, in ascending order. */
+    readonly skipped: readonly SkippedRange[];
   };
 
 /**
@@ -60,6 +62,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     places: new PositionTable(),
     byBatchId: new BatchTable(indexedBatchesMax),
     histories: [],
+    skipped: [],
     streams: StreamMap.empty,
     forgottenBefore: 1,
     floors: PersistentMap.empty(),
@@ -73,14 +76,3 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
 };
 
 export const historyCodec = text({ max: 16 });
-
-/** Returns undefined unless a restore has taken back entry `seq` of the client's history. */
-export function findDivergence(
-  journal: JournalState,
-  history: string | undefined,
-  seq: number,
-): { readonly lastShared: number | undefined } | undefined {
-  if (history === undefined) return undefined;
-  const lastShared = findHistoryEnd(journal, history);
-  return seq > (lastShared ?? 0) ? { lastShared } : undefined;
-}

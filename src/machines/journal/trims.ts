@@ -11,6 +11,7 @@ import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { eraseMarks } from './deletion-marks.ts';
 import { findFloor, toFloorKey } from './floors.ts';
+import { countUsed, findSkipped, skipUnused } from './histories.ts';
 import { beginRemoval } from './removals.ts';
 import { countTrims, quietRangeCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
@@ -59,17 +60,22 @@ export const trim = stepwiseOperation({
   input: { before: count({ min: 1 }) },
   output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
   cost: estimateTrim,
-  *apply(draft, { before }) {
+  *apply(draft, input) {
     const state = beginRemoval(draft);
+    const before = toTrimEnd(state, input.before);
     const { firstSeq, lastSeq } = state;
     draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
     // The trim to `firstSeq` has already forgotten every stream that this one could.
     if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
     draft.set(journalSlot, { ...state, ...(yield* trimTable(state, before)), firstSeq: before });
-    return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };
+    return { trimmedCount: countUsed(state, firstSeq, before - 1), firstKept: before, lastSeq };
   },
   text: ({ before }) => `TRIM ${before}`,
 });
+
+/** Moves a trim's end out of a skipped range, so that a reader can start at the first kept number. */
+export const toTrimEnd = (journal: JournalState, before: number): number =>
+  findSkipped(journal, before - 1) === undefined ? before : skipUnused(journal, before);
 
 /** A name and a flag cannot express a missing or empty filter, which would widen a trim. */
 type TrimTarget = { readonly name: string; readonly isPrefix: boolean };

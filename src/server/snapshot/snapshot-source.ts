@@ -5,13 +5,14 @@ import { isSamePosition } from '../../consensus/state/position.ts';
 import type { Envelope, Identity, LogIndex, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { StateRepair } from '../../host/integrity/state-repair.ts';
-import type { JournalSources } from '../../host/journal/journal-reader.ts';
+import { getJournalState, type JournalSources } from '../../host/journal/journal-reader.ts';
 import {
   type JournalOffer,
   offerJournal,
   readForRepair,
 } from '../../host/journal/journal-transfer.ts';
 import { captureTrims } from '../../host/journal/peer-trims.ts';
+import { countUsed } from '../../machines/journal/histories.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { listSnapshotPaths, readSnapshotHeader } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
@@ -116,10 +117,11 @@ export class SnapshotSource {
 
   /** The archive ends at about the newest snapshot. A file that is sent in part counts in proportion. */
   #estimateJournalBytes(fromSeq: number): number {
+    const journal = getJournalState(this.#journalSources.state);
     let bytes = 0;
     for (const { firstSeq, lastSeq, sizeBytes } of this.#journalSources.archive.files) {
-      const sentCount = lastSeq + 1 - Math.max(firstSeq, fromSeq);
-      if (sentCount > 0) bytes += (sizeBytes * sentCount) / (lastSeq + 1 - firstSeq);
+      const sentCount = countUsed(journal, Math.max(firstSeq, fromSeq), lastSeq);
+      if (sentCount > 0) bytes += (sizeBytes * sentCount) / countUsed(journal, firstSeq, lastSeq);
     }
     return Math.round(bytes);
   }

@@ -188,9 +188,11 @@ export const permissionTable = {
     ),
     row('services.exec', admins, ['services:exec']),
     row('services.publishAllowList', servers),
-    row('journal.trimStreams journal.setRule journal.setSizedRule journal.markQuiet', admins, [
-      'cluster:admin',
-    ]),
+    row(
+      'journal.trimStreams journal.setRule journal.setSizedRule journal.markQuiet journal.skipNumbers',
+      admins,
+      ['cluster:admin'],
+    ),
     row('keys.compact journal.trim services.configure', admins, ['cluster:admin']),
     row('services.mark', `${admins} server`, ['cluster:admin']),
     row('keys.limit jobs.limit leases.expire leases.checkpoint schedules.fire', servers),

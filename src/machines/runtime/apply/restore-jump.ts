@@ -30,14 +30,15 @@ export function jumpIfRestored(
   if (!isJustRestored(state)) return;
   const level = Math.max(state.level, command.type === 'raiseLevel' ? command.level : 0);
   if (level < featureLevels.restoreJump) return;
-  const floor = chooseFloor(findHighestNumber(state), entry.wallMs);
+  const { index, term, wallMs } = entry;
+  const floor = chooseFloor(findHighestNumber(state), wallMs);
   state.token = floor;
   state.sessionBase = floor - entry.index;
   state.states = Object.fromEntries(
     machines.map(({ slot, counters }) => [
       slot.name,
       Object.values(counters).reduce(
-        (machineState, { jump }) => jump(machineState, floor, entry.wallMs),
+        (machineState, { jump }) => jump(machineState, floor, { index, term, wallMs, level }),
         state.states[slot.name] ?? slot.create(),
       ),
     ]),
@@ -52,7 +53,8 @@ export function findHighestNumber({ states, token, appliedIndex }: ReplicatedSta
   return Math.max(token, appliedIndex, ...numbers);
 }
 
-function chooseFloor(highest: number, wallMs: number): number {
+/** Returns the number above which a restore continues, given the highest one in its data. */
+export function chooseFloor(highest: number, wallMs: number): number {
   const clockFloor = wallMs * numbersPerMs;
   if (clockFloor > highest && clockFloor <= clockFloorMax) return clockFloor;
   // This clock or an earlier one is wrong. It still sets two restores of one backup apart.

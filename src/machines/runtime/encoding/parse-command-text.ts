@@ -193,6 +193,8 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
     }
     case 'CONSUMER':
       return JSON.parse(firstArgument);
+    case 'SKIP':
+      return { op: 'journal.skipNumbers', through: Number(firstArgument) };
     case 'TRIM':
       return { op: 'journal.trim', before: Number(firstArgument) };
     case 'TRIM_STREAM':

@@ -7,8 +7,9 @@ import { rejectIfDiverged } from '../../../host/core/rejection.ts';
 import { whenRestoreFinished } from '../../../host/core/restore-finisher.ts';
 import { rejectIfUpgrading } from '../../../host/core/upgrading.ts';
 import { rejectIfRestored } from '../../../host/journal/journal-queries.ts';
-import { getJournal, type JournalEntry } from '../../../host/journal/journal-reader.ts';
+import { getJournalState, type JournalEntry } from '../../../host/journal/journal-reader.ts';
 import { JournalWatch } from '../../../host/journal/journal-watch.ts';
+import { countUsed, currentHistory } from '../../../machines/journal/histories.ts';
 import { authorizeWatch } from '../../../machines/runtime/access/authorize.ts';
 import { decodeFilter, encodeChange } from '../../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../../machines/runtime/registry.ts';
@@ -61,11 +62,7 @@ function openWatch(context: ServerContext, call: Call): void {
       servesData: true,
     };
     context.access.admit(caller, rule, denial => {
-      const restored =
-        name === 'journal.select' &&
-        rejectIfRestored(context.applyLoop.state, (filter as WatchFilter<typeof name>).history);
       if (denial !== undefined) denyStream(call, denial);
-      else if (restored) end(hostRejectionToRefusal(restored));
       else if (!call.cancelled) streamChanges(context, call, { name, filter, end, caller, rule });
     });
   } catch (error) {
@@ -87,13 +84,23 @@ function streamChanges<Name extends WatchName>(
 ): void {
   const { requests, host, access } = context;
   const { name, filter, end, caller, rule } = watch;
+  const { state } = context.applyLoop;
+  const { history = currentHistory(getJournalState(state)) } = filter as { history?: string };
+  const endIfRestored = (): boolean => {
+    const rejection = isJournalFeed(name) && rejectIfRestored(state, history, call.request.after);
+    if (rejection) end(hostRejectionToRefusal(rejection));
+    return Boolean(rejection);
+  };
+  if (endIfRestored()) return;
   const endIfDiverged = (): void => {
     const rejection = rejectIfDiverged(context);
     if (rejection !== undefined) end(hostRejectionToRefusal(rejection));
   };
   const onFailure = (error: unknown): void => end(reportFailure(context, error));
-  const isFarBehind = (cursor: number): boolean =>
-    getJournal(context.applyLoop.state).lastSeq - cursor > farBehindEntries;
+  const isFarBehind = (cursor: number): boolean => {
+    const journal = getJournalState(state);
+    return countUsed(journal, cursor + 1, journal.lastSeq) > farBehindEntries;
+  };
   const pacer = new WatchPacer<WatchChange<Name> | Uint8Array>({
     stream: call,
     buffers: new CallBuffers(call, 'Watch'),
@@ -115,7 +122,11 @@ function streamChanges<Name extends WatchName>(
     end: refusal => end(hostRejectionToRefusal(refusal)),
     onFailure,
   });
-  const unsubscribe = requests.onAdvance(pacer.advance);
+  const unsubscribe = requests.onAdvance(() => {
+    // A restore from text ends while the cluster is running.
+    if (endIfRestored()) stop();
+    else pacer.advance();
+  });
   const stopAwaiting = requests.awaitCommits();
   // A server without a leader sends no pings, so that its clients time out and fail over.
   const pingTimer = system.setInterval(() => {
