@@ -1,12 +1,17 @@
 import test from 'ava';
 import { Coverage } from '../../src/simulation/core/coverage.ts';
+import { readerKinds } from '../../src/simulation/restore/reader-kinds.ts';
 import { runRestores } from '../../src/simulation/restore/run-restores.ts';
 
 const requiredCoverage = [
   'reader of an unknown history',
   'reader past the shared history',
   'reader within the shared history',
-  'reader told of a restore',
+  ...readerKinds
+    .filter(({ name }) => name !== 'rebuild')
+    .flatMap(({ name }) => [name, `${name}-with-history`])
+    .flatMap(name => [`${name} told of a restore`, `${name} continued`]),
+  'rebuild continued',
   'page served by a follower',
   'crashed between effects',
   'snapshotInstalled',

@@ -18,8 +18,10 @@ import type { Environment } from '../cluster/environment.ts';
 import { offlineHooks } from '../cluster/file-hooks.ts';
 import { SimulatedServer } from '../cluster/server.ts';
 import type { Coverage } from '../core/coverage.ts';
+import { assertInvariant } from '../core/failure.ts';
 import { Network } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
+import { decodeBatches, JournalModel } from './journal-model.ts';
 import { Timeline } from './timeline.ts';
 
 export type Backup = SimulatedSnapshot & { readonly journal: readonly ArchivedBatch[] };
@@ -41,6 +43,7 @@ export class Generation {
   readonly number: number;
   readonly env: Environment;
   readonly servers: readonly SimulatedServer[];
+  readonly journal = new JournalModel();
   readonly #timeline: Timeline;
 
   constructor(
@@ -77,6 +80,7 @@ export class Generation {
 
   /** Restores the backup on each server. Call it before they start. */
   async restore({ position, records, journal }: Backup): Promise<void> {
+    this.journal.restored = decodeBatches(journal);
     const builder = new StateBuilder();
     for (const record of records) builder.add(record);
     const state = builder.finish();
@@ -101,6 +105,17 @@ export class Generation {
       journal => onDone({ position, records, journal }),
       () => this.env.coverage.increment('backup interrupted'),
     );
+  }
+
+  /** Runs the healthy cluster until a call of the shipped client has ended. */
+  async settle<Result>(call: Promise<Result>): Promise<Result> {
+    let hasEnded = false;
+    void Promise.allSettled([call]).then(() => {
+      hasEnded = true;
+    });
+    await this.runFor(100 * this.env.options.timings.electionTimeoutMs, () => hasEnded);
+    assertInvariant(hasEnded, `liveness: a call to cluster ${this.number} did not end`);
+    return await call;
   }
 
   runFor(durationMs: number, isDone?: () => boolean): Promise<void> {

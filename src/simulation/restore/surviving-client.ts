@@ -8,6 +8,7 @@ import type { Result } from '../../machines/runtime/result.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import type { Generation } from './generation.ts';
+import { type CopiedEntry, decodeEntries, type EntryData, isSameEntry } from './journal-model.ts';
 
 /** Checks that each cluster issues only numbers above those of all earlier clusters. */
 export class IssuedNumbers {
@@ -34,7 +35,7 @@ export class SurvivingClient {
   readonly #issued: IssuedNumbers;
   #session: { readonly id: number; readonly generation: Generation } | undefined;
   #sequence = 0;
-  #copy: { readonly history: string; readonly entries: readonly string[] } | undefined;
+  #copy: { readonly history: string; readonly entries: readonly CopiedEntry[] } | undefined;
 
   constructor(name: string, issued: IssuedNumbers) {
     this.#name = name;
@@ -53,9 +54,10 @@ export class SurvivingClient {
     }
     this.#sequence += 1;
     const sequence = this.#sequence;
+    const data = { id: `${this.#name} ${sequence}`, generation: generation.number };
     const transaction = {
       compare: [],
-      success: createWrite(`${this.#name} ${sequence}`),
+      success: createWrite(this.#name, data),
       failure: [],
     };
     const items = [{ sequence, idempotency: undefined, transaction }];
@@ -63,7 +65,7 @@ export class SurvivingClient {
     endpoint.submit({ session: session.id, sequence }, payload, outcome => {
       if (outcome.type !== 'acknowledged') return;
       const { result } = outcome.ack;
-      if (session.generation === generation) this.#recordNumbers(generation, result);
+      if (session.generation === generation) this.#recordNumbers(generation, result, data);
       else if (result.type !== 'sessionExpired')
         generation.env.fail(`${this.#name} wrote in session ${session.id} of another cluster`);
       else if (this.#session === session) this.#session = undefined;
@@ -76,40 +78,51 @@ export class SurvivingClient {
     const journal = getState(process.host.applyLoop.state.states, journalSlot);
     const history = currentHistory(journal);
     endpoint.readJournal({ from: 1, limit: journal.lastSeq, isDescending: false }, page => {
-      const entries = page.entries.map(({ data }) => Buffer.from(data).toString());
+      const entries = decodeEntries(page.entries);
       const copy = this.#copy ?? { history, entries };
       this.#copy = { history, entries };
       const end = findHistoryEnd(journal, copy.history);
       if (end === undefined) return env.coverage.increment('reader of an unknown history');
       if (copy.history !== history)
         env.coverage.increment(
-          `reader ${copy.entries.length > end ? 'past' : 'within'} the shared history`,
+          `reader ${(copy.entries.at(-1)?.seq ?? 0) > end ? 'past' : 'within'} the shared history`,
         );
       for (const [offset, entry] of copy.entries.slice(0, entries.length).entries()) {
         assertInvariant(
-          (entry === entries[offset]) === offset < end,
-          `history ${copy.history} ends at ${end}, but entry ${offset + 1} was ${entry} and is ${entries[offset]}`,
+          isSameEntry(entry, entries[offset]) === entry.seq <= end,
+          `history ${copy.history} ends at ${end}, but its entry ${entry.seq} says otherwise`,
         );
       }
     });
   }
 
-  #recordNumbers(generation: Generation, result: Result): void {
+  #recordNumbers(generation: Generation, result: Result, data: EntryData): void {
     if (result.type !== 'done') return;
     this.servedBy = generation.number;
     for (const answer of result.answers) {
       if (answer.op === 'keys.add') this.#issued.record(generation, 'revision', answer.revision);
       if (answer.op === 'leases.grant') this.#issued.record(generation, 'lease', answer.lease);
+      if (answer.op !== 'journal.appendToStream') continue;
+      this.#issued.record(generation, 'journal number', answer.first);
+      generation.journal.acknowledged.push({ seq: answer.first, data });
     }
   }
 }
 
-const createWrite = (batchId: string): Operation[] => [
+const createWrite = (stream: string, data: EntryData): Operation[] => [
   {
     op: 'keys.add',
     key: encodeUtf8('count'),
     by: 1,
   },
   { op: 'leases.grant', ttlMs: 60_000 },
-  { op: 'journal.append', batchId, count: 1, data: Buffer.from(JSON.stringify([{ batchId }])) },
+  {
+    op: 'journal.appendToStream',
+    batchId: data.id,
+    count: 1,
+    data: Buffer.from(JSON.stringify([data])),
+    stream,
+    after: undefined,
+    history: undefined,
+  },
 ];
