@@ -35,6 +35,8 @@ export type ProposalOptions = {
   readonly stepMs?: number | undefined;
   /** Whether the command leads to the served feature level, below which all others are refused. */
   readonly isUpgrade?: boolean;
+  /** Skips the listeners of `onProposing`, so that none of their commands precedes this one. */
+  readonly isFirst?: boolean;
 };
 
 type AppliedWaiter = { readonly index: number; readonly end: (isApplied: boolean) => void };
@@ -79,7 +81,7 @@ export class PendingRequests {
   propose(
     payloads: readonly Uint8Array[],
     callback: (result: RequestResult) => void,
-    { stepMs, isUpgrade = false }: ProposalOptions = {},
+    { stepMs, isUpgrade = false, isFirst = false }: ProposalOptions = {},
   ): void {
     // A member of an older release could halt at the entry, or apply it differently.
     if (!isUpgrade && !this.#isServed() && this.#host.view().role === 'leader') {
@@ -87,7 +89,7 @@ export class PendingRequests {
         callback({ type: 'refused', reason: 'transferring', leader: undefined });
       return;
     }
-    this.#prepare();
+    if (!isFirst) this.#prepare();
     const proposals = payloads.map(payload => ({ id: this.#register(callback), payload }));
     this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow(), stepMs });
   }

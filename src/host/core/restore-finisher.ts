@@ -41,7 +41,7 @@ export class RestoreFinisher {
       ({ type }) => {
         if (type !== 'appended') this.#proposedTerm = undefined;
       },
-      { isUpgrade: true },
+      { isUpgrade: true, isFirst: true },
     );
   }
 
