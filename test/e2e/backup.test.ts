@@ -53,7 +53,7 @@ test.serial('a backup restores keys and journal entries into a new cluster', asy
   t.is(greeting.body, 'hello');
   t.is(greeting.headers.get('content-type'), 'text/x-mine');
   const nextPut = await newCluster.put([{ after: 'the restore' }]);
-  t.is(nextPut.body['first'], entries.length + 1);
+  t.true((nextPut.body['first'] as number) > 1e15);
 
   const retryResult = await cli(newCluster, 'restore', file);
   t.is(retryResult.code, 1);

@@ -105,8 +105,10 @@ test.serial(
     t.not(view.cluster_id, viewBefore.cluster_id);
     t.is(view.members.filter(({ voter }) => voter).length, 3);
     const nextPut = await cluster.put([{ after: 'the recovery' }]);
-    t.is(nextPut.body['first'], entries.length + 1);
-    await writers.check(t);
+    const first = nextPut.body['first'] as number;
+    t.true(first > 1e15);
+    for (const journal of await cluster.entriesPerServer())
+      t.like(journal, [...entries, { seq: first }]);
   },
 );
 

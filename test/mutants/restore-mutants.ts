@@ -2,6 +2,8 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const mutant = withFocus('restore');
 const jump = 'machines/runtime/apply/restore-jump.ts';
+const skip = 'machines/journal/skip-numbers.ts';
+const queries = 'host/journal/journal-queries.ts';
 const histories = 'machines/journal/histories.ts';
 
 /** Mutants of the counters and journal histories of a restored cluster. */
@@ -63,5 +65,49 @@ export const restoreMutants: readonly Mutant[] = [
   mutant(
     'restore: another command can precede the raise of the level',
     inFile('host/core/restore-finisher.ts', 'requests.onProposing(propose), ', ''),
+  ),
+  mutant(
+    'skipped numbers: a restore uses the lost numbers again',
+    inFile(skip, 'at.level < featureLevels.skippedNumbers', 'true'),
+  ),
+  mutant(
+    'skipped numbers: a restore skips below its feature level',
+    inFile(skip, 'at.level < featureLevels.skippedNumbers', 'false'),
+  ),
+  mutant(
+    'skipped numbers: a skip can go backwards',
+    inFile(skip, 'through > journal.lastSeq &&', ''),
+  ),
+  mutant(
+    'skipped numbers: a lost position passes without a history',
+    inFile(histories, 'range === undefined || seq === range.last', 'true'),
+  ),
+  mutant(
+    'skipped numbers: the end of the range is refused',
+    inFile(histories, ' || seq === range.last', ''),
+  ),
+  mutant(
+    'skipped numbers: a position of another restore is told that it shares entries',
+    inFile(histories, 'seq < restoredSeqMin', 'true'),
+  ),
+  mutant(
+    'skipped numbers: a tail starts at a lost position',
+    inFile(queries, 'findDivergence(journal, history, after)', 'undefined'),
+  ),
+  mutant(
+    'skipped numbers: a position is judged before the jump',
+    inFile(queries, 'isJustRestored(state) &&', 'false &&'),
+  ),
+  mutant(
+    'skipped numbers: they count as a loss',
+    inFile('machines/journal/losses.ts', 'skipUnused(journal, ', 'Math.max(0, '),
+  ),
+  mutant(
+    'skipped numbers: a trim ends within them',
+    inFile('machines/journal/trims.ts', 'toTrimEnd(state, input.before)', 'input.before'),
+  ),
+  mutant(
+    'skipped numbers: a tick precedes the jump',
+    inFile('host/core/restore-finisher.ts', 'isFirst: true', 'isFirst: false'),
   ),
 ];

@@ -36,9 +36,9 @@ test.serial(
       for (const { child } of commands) child.kill();
       await Promise.all(clients.map(client => client.close()));
     });
-    const receive = async (n: number) => {
-      for (const tail of tails) t.deepEqual(await take(tail, 1), [{ seq: n, data: { n } }]);
-      for (const command of commands) await command.waitForOutput(new RegExp(`^${n}\\t`, 'm'));
+    const receive = async (n: number, seq: number) => {
+      for (const tail of tails) t.deepEqual(await take(tail, 1), [{ seq, data: { n } }]);
+      for (const command of commands) await command.waitForOutput(new RegExp(`^${seq}\\t`, 'm'));
     };
     const file = join(cluster.folder, 'one.backup');
     const restore = async () => {
@@ -48,18 +48,18 @@ test.serial(
       cluster.startServer('n0');
       await cluster.leader();
     };
-    await receive(1);
+    await receive(1, 1);
     const keptId = await readEventId(cluster, 1);
     await cli.run('backup', file);
     await restore();
-    await cluster.put([{ n: 2 }]);
-    await receive(2);
+    const second = (await cluster.put([{ n: 2 }])).body['first'] as number;
+    await receive(2, second);
     await cluster.kill('client');
     cluster.startGateway();
     await cluster.leader();
     await cluster.put([{ n: 3 }]);
-    await receive(3);
-    const lostId = await readEventId(cluster, 3);
+    await receive(3, second + 1);
+    const lostId = await readEventId(cluster, second + 1);
 
     await restore();
     await cluster.put([{}, {}, {}, {}]);
@@ -69,7 +69,7 @@ test.serial(
     for (const [id, status] of [
       [keptId, 200],
       [lostId, 410],
-      ['3', 200],
+      [`${second + 1}`, 410],
       ['3@', 400],
     ] as const) {
       const response = await fetch(`${cluster.url}/v1/entries/tail?from=1`, {

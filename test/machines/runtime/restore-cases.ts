@@ -23,7 +23,7 @@ import { addJobOperation, putKey } from '../../fixtures/commands.ts';
 import { createUnit, servers, VolumeHarness } from '../services/volume-harness.ts';
 import { append, LogHarness, restoreState } from './log-harness.ts';
 
-const { restoreJump, randomHistory } = featureLevels;
+const { restoreJump, randomHistory, skippedNumbers } = featureLevels;
 const todayMs = Date.UTC(2026, 0);
 
 /** A cluster that is replaced by restores, one second apart. */
@@ -90,7 +90,11 @@ const issuers: Readonly<Record<string, (cluster: Cluster) => number>> = {
 /** Which backup each restore uses. Backup 0 precedes the counter's first use; each cluster adds one. */
 const restoreOrder = [0, 0, 1, 1, 4, 5, 6, 6, 0, 7, 2, 0];
 
-function checkRising(issue: (cluster: Cluster) => number, level: number): void {
+function checkRising(
+  issue: (cluster: Cluster) => number,
+  level: number,
+  restoredLevel?: number,
+): void {
   const cluster = new Cluster(level);
   const backups = [cluster.backUp()];
   let highest = 0;
@@ -103,7 +107,7 @@ function checkRising(issue: (cluster: Cluster) => number, level: number): void {
     issueHigher();
     backups.push(cluster.backUp());
     issueHigher();
-    cluster.restore(backups[backup] ?? []);
+    cluster.restore(backups[backup] ?? [], restoredLevel);
   }
   issueHigher();
 }
@@ -116,6 +120,17 @@ export const restoreCases: readonly Case[] = [
       checkRising(issue, restoreJump - 1);
     },
   })),
+  {
+    title: 'journal numbers rise, however often and in whichever order backups are restored',
+    run: () => {
+      const issue = (cluster: Cluster): number => {
+        cluster.do(append('any', 1));
+        return cluster.journal.lastSeq;
+      };
+      for (const level of [skippedNumbers, skippedNumbers - 1, restoreJump - 1])
+        checkRising(issue, level, skippedNumbers);
+    },
+  },
   {
     title: 'every declared counter has a test, and the cursor of every change feed is a counter',
     run: () => {
