@@ -61,6 +61,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   discovery: 'discovery',
   legacy: 'machines',
   limits: 'limits',
+  losses: 'retention',
   regions: 'regions',
   restore: 'restore',
   retention: 'retention',

@@ -61,7 +61,11 @@ export const clientMutants: readonly Mutant[] = [
   ),
   clientMutant(
     'a journal watch skips the entries that retention has dropped',
-    inFile('host/journal/journal-watch.ts', 'firstKept > from', 'entries.length === 0'),
+    inFile(
+      'host/journal/journal-watch.ts',
+      'if (allowTruncated) return [];',
+      'if (firstSelectableSeq(this.#sources, {}) > 1) return [];',
+    ),
   ),
   clientMutant(
     'client transactions: numbers are compared as text',

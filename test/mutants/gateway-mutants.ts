@@ -155,15 +155,11 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'watch feed: a subscriber joins across a gap',
-    inFile(
-      feed,
-      'this.#bufferStartRevision <= through',
-      'this.#bufferStartRevision <= through + 1',
-    ),
+    inFile(feed, 'start <= through', 'start <= through + 1'),
   ),
   gatewayMutant(
     'watch feed: dropped changes still count as buffered',
-    inFile(feed, 'this.#bufferStartRevision = this.#routing.revision(change);', ''),
+    inFile(feed, 'this.#startAfter(this.#routing.revision(change));', ''),
   ),
   gatewayMutant(
     'watch feed: the last revision is delivered twice',

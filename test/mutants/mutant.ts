@@ -42,6 +42,7 @@ export type Mutant = {
     | 'discovery'
     | 'legacy'
     | 'limits'
+    | 'losses'
     | 'regions'
     | 'restore'
     | 'retention'

@@ -32,6 +32,7 @@ import { leaseMutants } from './lease-mutants.ts';
 import { legacyMutants } from './legacy-mutants.ts';
 import { limitMutants } from './limit-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
+import { lossMutants } from './loss-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import { midEntryMutants } from './mid-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
@@ -99,6 +100,7 @@ export const mutants: readonly Mutant[] = [
   ...historyMutants,
   ...quotaMutants,
   ...limitMutants,
+  ...lossMutants,
   ...bufferMutants,
   ...admissionMutants,
   ...customMutants,

@@ -167,9 +167,9 @@ export const retentionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'a page hides that a stream was trimmed',
-    'machines/journal/trims.ts',
-    'Math.max(firstKept, floor)',
-    'firstKept',
+    'machines/journal/losses.ts',
+    'findFloor(floors, { stream }), findGroupFloor(groupFloors, stream)',
+    '1',
   ),
   retentionMutant(
     'a new stream revives the trimmed one of its name',

@@ -29,39 +29,43 @@ export const streamMutants: readonly Mutant[] = [
     inFile('sdk/client/journal/journal-scan.ts', 'history = page.history;', ''),
   ),
   mutant(
-    'scan: a stream that is deleted between two pages passes for complete',
-    inFile('sdk/client/journal/journal-scan.ts', 'page !== firstPage', 'false'),
-  ),
-  mutant(
     'after: a deleted stream counts as unchanged',
-    inFile('machines/journal/trims.ts', 'after === 0 ? undefined', 'true ? undefined'),
+    inFile('machines/journal/losses.ts', 'return emptyStreamLoss', 'return undefined'),
   ),
   mutant(
     'after: a stream that began again continues the old one',
-    inFile('machines/journal/trims.ts', 'after > 0 && after < first', 'false'),
+    inFile('machines/journal/losses.ts', 'after < record.first', 'false'),
   ),
   mutant(
     'after: an entry beyond the end of the stream is accepted',
-    inFile('machines/journal/trims.ts', 'after > last', 'false'),
+    inFile('machines/journal/losses.ts', 'after > record.last', 'false'),
   ),
   mutant(
     'after: the loss of the next entry goes unnoticed',
-    inFile('machines/journal/trims.ts', 'first, after + 1)', 'first, after + 2)'),
+    inFile(
+      'machines/journal/losses.ts',
+      'Math.max(from, record.first)',
+      'Math.max(from + 1, record.first)',
+    ),
   ),
   mutant(
     'after: a trim up to the snapshot counts as a loss',
-    inFile('machines/journal/trims.ts', 'first, after + 1)', 'first, after)'),
+    inFile(
+      'machines/journal/losses.ts',
+      'Math.max(from, record.first)',
+      'Math.max(from - 1, record.first)',
+    ),
   ),
   mutant(
     'after: a trim during the read goes unnoticed',
-    inFile('host/journal/journal-queries.ts', 'earlierLoss ?? findLoss()', 'earlierLoss'),
+    inFile('host/journal/journal-queries.ts', 'earlierLoss ?? check()', 'earlierLoss'),
   ),
   mutant(
     'after: only the first page of a scan is checked',
     inFile(
       'sdk/client/journal/journal-scan.ts',
-      '{ after: from - 1 }',
-      '{ from, after: undefined }',
+      'toStart({ from: page.next, asOf: page.asOf, continuesStream })',
+      '{ after: undefined, from: page.next, allowTruncated: true }',
     ),
   ),
   mutant(

@@ -89,6 +89,15 @@ export const queryRows: QueryRows = {
     isDescending: true,
     isGrouped: false,
   }),
+  'journal.read': load('streams', {
+    from: 1,
+    ...longPage,
+    prefix: '',
+    isDescending: false,
+    isGrouped: false,
+    allowTruncated: false,
+    continuesStream: false,
+  }),
   'journal.selectStreams': load('streams', {
     from: 1,
     ...longPage,

@@ -9,6 +9,7 @@ import {
   type StreamFilter,
   streamNameRule,
 } from '../../common/journal-filter.ts';
+import { findAfterConflict } from '../../common/journal-position.ts';
 import { booleanParam, customParam, integerParam, pageLimitParam } from '../core/fields.ts';
 import { checkReadOptions, readOptionFields, stalenessMaxMs } from '../kv/key-parameters.ts';
 
@@ -89,37 +90,38 @@ function checkBoundedFields(
   context.addIssue({ code: 'custom', path: ['minIndex'], message });
 }
 
-function checkContinuation(
-  query: {
-    readonly [Name in 'after' | 'stream' | 'from' | 'order' | 'consistency' | 'server']?: unknown;
+function checkAfter(
+  query: Parameters<typeof findAfterConflict>[0] & {
+    readonly [Name in 'consistency' | 'server']?: unknown;
   },
   context: z.RefinementCtx,
 ): void {
-  if (query.after === undefined) return;
-  const reject = (message: string): void =>
-    context.addIssue({ code: 'custom', path: ['after'], message });
-  if (query.stream === undefined) reject('which needs "stream"');
-  if (query.from !== undefined) reject('which cannot be combined with "from"');
-  if (query.order === 'descend') reject('which needs ascending order');
-  if (query.server !== undefined || query.consistency === 'bounded')
-    reject(
-      'which cannot be combined with "server" or "bounded", because lag would look like a loss',
-    );
+  const mayLag = query.server !== undefined || query.consistency === 'bounded';
+  const conflict =
+    mayLag && query.after !== undefined
+      ? 'cannot be combined with "server" or "bounded", because lag would look like a loss'
+      : findAfterConflict(query);
+  if (conflict) context.addIssue({ code: 'custom', path: ['after'], message: `which ${conflict}` });
 }
 
 const tailFields = {
   from: seqParam(1).optional(),
+  after: integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER - 1 }).optional(),
   history: historyName.optional(),
+  asOf: seqParam(0).optional(),
+  allowTruncated: booleanParam().optional(),
   ...streamFilterFields,
   since: timeParam.optional(),
 };
-export const tailQuery = z.strictObject(tailFields).superRefine(checkStreamFilter);
+export const tailQuery = z
+  .strictObject(tailFields)
+  .superRefine(checkStreamFilter)
+  .superRefine(checkAfter);
 export type TailQuery = z.output<typeof tailQuery>;
 
 export const pageQuery = z
   .strictObject({
     ...tailFields,
-    after: integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER - 1 }).optional(),
     until: timeParam.optional(),
     order: z.enum(['ascend', 'descend']).default('ascend'),
     limit: integerParam({ min: 1, max: pageMaxEntries }).default(defaultPageEntries),
@@ -131,7 +133,7 @@ export const pageQuery = z
   })
   .superRefine(checkStreamFilter)
   .superRefine(checkBoundedFields)
-  .superRefine(checkContinuation)
+  .superRefine(checkAfter)
   .refine(({ since, until }) => since === undefined || until === undefined || since <= until, {
     path: ['until'],
     error: 'which is earlier than "since"',

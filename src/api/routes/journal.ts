@@ -24,6 +24,13 @@ const positionEvent = z
   .object({})
   .describe('Its ID includes the history. Sent only with `Accept: text/event-stream`.');
 
+const positionInputs = {
+  after:
+    'Instead of `from`: an entry of `stream`, or 0. The read fails unless it continues the stream exactly there.',
+  asOf: 'The `as_of` of the page that gave `from`. The read accepts the removals before that page.',
+  allowTruncated: 'Continue although entries from `from` on may have been removed.',
+};
+
 const append = {
   description: 'A `traceparent` header is stored as the `trace` of the entries.',
   permission: 'journal:write',
@@ -84,8 +91,7 @@ export const journalGroup = {
       query: pageQuery,
       inputs: {
         from: 'The first sequence number. Defaults to the oldest, or with `descend` the newest.',
-        after:
-          'Instead of `from`: an entry of `stream`, or 0. The read fails unless it continues the stream exactly there.',
+        ...positionInputs,
         until: 'Only entries before this time.',
         order: '`descend` returns the newest entries first.',
         grouped:
@@ -106,10 +112,11 @@ export const journalGroup = {
       query: tailQuery,
       headers: z.strictObject({ 'Last-Event-ID': tailEventId.optional() }),
       inputs: {
-        from: 'The first sequence number. Without it and `since`, only new entries are sent.',
+        from: 'The first sequence number. Without it, `after` and `since`, only new entries are sent.',
+        ...positionInputs,
       },
       responses: ({ entry }) => ({ 200: eventStream({ entry, position: positionEvent }) }),
-      errors: ['restored'],
+      errors: ['forgotten', 'restored', 'level'],
     },
     'GET /v1/streams': {
       id: 'listStreams',

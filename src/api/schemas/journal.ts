@@ -38,11 +38,14 @@ export const entryPage = z.object({
   truncated: flag
     .optional()
     .describe(
-      'True if the `stream`, or with `prefix` any stream on the page, has lost its first entries.',
+      'True if the `stream`, or without one any stream on the page, has lost its first entries.',
     ),
   history: text
     .optional()
     .describe('Pass it beside a later `from`. Absent while a server is starting.'),
+  as_of: integer
+    .optional()
+    .describe('Pass it as `asOf` beside `next`. Absent until entries have been removed.'),
   view: z
     .object({ server: text, applied: integer, known_commit: integer, behind: integer })
     .optional()

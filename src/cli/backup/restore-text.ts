@@ -126,7 +126,10 @@ async function requireEmptyCluster(client: ClusterClient, machines: Machines): P
     { consistency: 'lease' },
     requestTimeoutMs,
   );
-  const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, requestTimeoutMs);
+  const { lastSeq } = await client.readEntries(
+    { from: 1, limit: 1, allowTruncated: true },
+    requestTimeoutMs,
+  );
   const hasMachineData = machines.some(({ revision }) => revision > 0);
   if (answer.count === 0 && lastSeq === 0 && !hasMachineData) return;
   throw new StartupError(

@@ -29,6 +29,12 @@ export function addJournalCommands(program: Command): void {
     .action(async (file: string | undefined, options) =>
       (await import('./put.ts')).putEntries(file, options),
     );
+  addLogCommand(program);
+  addTrimCommands(program);
+  addAdminCommands(program);
+}
+
+function addLogCommand(program: Command): void {
   program
     .command('log')
     .description('print journal entries with their sequence numbers')
@@ -44,8 +50,9 @@ export function addJournalCommands(program: Command): void {
         'start after this entry of --stream, and fail if a later one is gone',
       )
         .argParser(integerParser(0))
-        .conflicts(['from', 'tail', 'reverse', 'follow']),
+        .conflicts(['from', 'tail', 'reverse', 'allowTruncated']),
     )
+    .option('--allow-truncated', 'continue where entries have been removed, instead of failing')
     .option('--limit <count>', 'stop after this many entries', integerParser(1))
     .option('--stream <name>', 'print only this stream')
     .addOption(
@@ -63,8 +70,6 @@ export function addJournalCommands(program: Command): void {
     .option('-f, --follow', 'keep printing new entries, also across failovers')
     .addOption(configOption())
     .action(async options => (await import('./log.ts')).printLog(options));
-  addTrimCommands(program);
-  addAdminCommands(program);
 }
 
 function parseTrimTarget(text: string, previous: string | undefined): string {

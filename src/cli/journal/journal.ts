@@ -61,10 +61,7 @@ function ungroup(item: Buffer): string[] {
 export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<TextPage> =>
   readPage(api, { stream, prefix, from: Number.MAX_SAFE_INTEGER, limit: 1 });
 
-/** The gateway sends `seq` as the first member of an entry, and `data` as the last. */
-export const getSeq = (entry: string): number => Number.parseInt(entry.slice('{"seq":'.length), 10);
-export const hasStream = (entry: string): boolean =>
-  entry.lastIndexOf(',"stream":', entry.indexOf(dataName)) >= 0;
+/** The gateway sends `data` as the last member of an entry. */
 export const getData = (entry: string): string =>
   entry.slice(entry.indexOf(dataName) + dataName.length, -1);
 

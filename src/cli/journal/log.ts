@@ -3,14 +3,13 @@ import { logTimeSchema } from '../../api/services/log-period.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import { timerMaxMs } from '../../common/types.ts';
+import { getSeq } from '../../sdk/client/journal/journal-entries.ts';
 import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { printNotice, toJsonLine } from '../support/print.ts';
 import {
   getData,
-  getSeq,
-  hasStream,
   readBounds,
   readPage,
   type TextPage,
@@ -29,6 +28,7 @@ type LogOptions = ClientOptions &
     readonly until?: string;
     readonly reverse?: boolean;
     readonly follow?: boolean;
+    readonly allowTruncated?: boolean;
   };
 
 const pageLimit = 5000;
@@ -63,15 +63,16 @@ async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<str
 
 /** Yields the entries that exist now and then, with `follow`, the new ones. */
 async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<readonly string[]> {
-  const { stream, prefix, reverse, follow, limit = pageLimit } = options;
+  const { stream, prefix, reverse, follow, allowTruncated, limit = pageLimit } = options;
   const filter = {
     stream,
     prefix,
     since: parseTime(options, 'since'),
     until: parseTime(options, 'until'),
+    allowTruncated,
   };
   checkWildcard(options);
-  if (options.after !== undefined) return yield* readAfter(api, filter, options.after, limit);
+  if (options.after !== undefined) return yield* readAfter(api, filter, options.after, options);
   const bounds = await readBounds(api, options);
   const query = {
     ...filter,
@@ -84,18 +85,19 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
   const patience = follow ? { timeoutMs: timerMaxMs } : {};
   let { history, last } = bounds;
   let from: number | null = await findStart(api, filter, bounds, options);
-  // Without --from, retention may move the start until the first page is read.
+  // Without --from, the output starts at whatever the first page finds.
   let isFixed = options.from !== undefined;
+  let asOf: number | undefined;
   const warnIfTruncated = createTruncationWarning(options);
-  await warnIfTruncated(bounds);
+  warnIfTruncated(bounds);
   while (from !== null && from >= 1 && from <= last) {
-    const pageQuery = { ...query, from, history };
-    const page: TextPage = await readPage(api, pageQuery, patience);
-    if (isFixed) requireRetained(page, from);
-    await warnIfTruncated(page, () => readPage(api, { ...pageQuery, prefix: '' }, patience));
+    const start = isFixed || reverse || from > 1 ? from : undefined;
+    const position = { from: start, history, asOf: isFixed || reverse ? asOf : bounds.as_of };
+    const page: TextPage = await readPage(api, { ...query, ...position }, patience);
+    warnIfTruncated(page);
     last = Math.min(last, page.last);
     yield page.entries.filter(entry => getSeq(entry) <= last);
-    [from, history, isFixed] = [page.next, page.history, true];
+    [from, history, asOf, isFixed] = [page.next, page.history, page.as_of, true];
   }
   if (follow === true) yield* tailEntries(api, filter, { from: last + 1, history });
 }
@@ -105,9 +107,14 @@ async function* readAfter(
   api: Api,
   filter: QueryParameters,
   after: number,
-  limit: number,
+  { limit = pageLimit, follow }: LogOptions,
 ): AsyncGenerator<readonly string[]> {
   if (filter['stream'] === undefined) throw new StartupError('--after needs --stream');
+  if (follow === true) {
+    // Unlike the tail, this read fails if the cluster cannot be reached.
+    const { history } = await readPage(api, { ...filter, after, limit: 1 });
+    return yield* tailEntries(api, filter, { from: after + 1, history, continuesStream: true });
+  }
   const query = { ...filter, limit: Math.min(pageLimit, limit), grouped: true };
   let page = await readPage(api, { ...query, after });
   const { last } = page;
@@ -118,32 +125,16 @@ async function* readAfter(
   }
 }
 
-/**
- * Returns a function that checks each page, and warns once. Only filtered pages report `truncated`,
- * so output that can become a copy calls `readStreams` for the same entries, with a filter.
- */
-function createTruncationWarning({ stream, prefix, json }: LogOptions) {
+/** Returns a function that checks each page, and warns once. */
+function createTruncationWarning({ stream, prefix, json, allowTruncated }: LogOptions) {
   const subject = stream === undefined ? 'some of these streams' : `the stream "${stream}"`;
-  const isUnfilteredCopy = json === true && (stream ?? prefix) === undefined;
-  let [hasWarned, entryCount] = [false, 0];
-  return async (page: TextPage, readStreams?: () => Promise<TextPage>): Promise<void> => {
-    if (hasWarned) return;
-    const { entries } = page;
-    entryCount += entries.length;
-    const hasGap = entries.length > 0 && getSeq(entries.at(-1) ?? '') !== entryCount;
-    const isInDoubt = isUnfilteredCopy && hasGap && entries.some(hasStream);
-    hasWarned = (isInDoubt ? await readStreams?.() : page)?.truncated === true;
-    if (hasWarned)
-      printNotice(`warning: retention or a trim has deleted the first entries of ${subject}`);
+  // Without a filter or --json, the output does not show streams.
+  let isSilent = allowTruncated === true || ((stream ?? prefix) === undefined && json !== true);
+  return ({ truncated }: TextPage): void => {
+    if (isSilent || truncated !== true) return;
+    isSilent = true;
+    printNotice(`warning: retention or a trim has deleted the first entries of ${subject}`);
   };
-}
-
-function requireRetained(
-  { entries: [entry = ''], first_kept: firstKept }: TextPage,
-  from: number,
-): void {
-  if (from >= firstKept || getSeq(entry) === from) return;
-  throw new StartupError(`retention has dropped entry ${from}; continue with --from ${firstKept}`);
 }
 
 async function findStart(

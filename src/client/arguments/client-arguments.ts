@@ -7,6 +7,7 @@ import {
   stringSchema,
 } from '../../common/errors/arguments.ts';
 import { assertSecrets } from '../../common/errors/invalid-argument.ts';
+import { findAfterConflict } from '../../common/journal-position.ts';
 import { historyCodec } from '../../machines/journal/state.ts';
 import { streamFilterFields } from '../../machines/journal/streams.ts';
 import { idempotencyCodec } from '../../machines/runtime/command.ts';
@@ -46,11 +47,17 @@ const journalRangeFields = {
   isGrouped: z.boolean().optional(),
   history: codecSchema(historyCodec).optional(),
   continuesStream: z.boolean().optional(),
+  asOf: integerSchema(0).optional(),
+  allowTruncated: z.boolean().optional(),
 } satisfies FieldSchemas<JournalRange>;
-const checkContinuation = z.refine<{ readonly [Name in keyof JournalRange]?: unknown }>(
-  ({ continuesStream, stream, isDescending }) =>
-    !continuesStream || (stream !== undefined && !isDescending),
-  { path: ['continuesStream'], error: 'which needs "stream" and ascending order' },
+const hasContinuableStream = z.refine<{ readonly [Name in keyof JournalRange]?: unknown }>(
+  ({ continuesStream, stream, isDescending, allowTruncated }) =>
+    !continuesStream ||
+    !findAfterConflict({ after: 0, stream, order: isDescending && 'descend', allowTruncated }),
+  {
+    path: ['continuesStream'],
+    error: 'which needs "stream" and ascending order, without "allowTruncated"',
+  },
 );
 const memberChangeSchema = z.discriminatedUnion('type', [
   optionsSchema({
@@ -118,6 +125,11 @@ const checkWatch = createArgumentCheck('ClusterClient.watch', {
     machine: nameSchema(watchNames),
     filter: z.object({}),
     after: integerSchema(0),
+    reader: optionsSchema({
+      asOf: integerSchema(0).optional(),
+      beganAfter: integerSchema(0).optional(),
+      allowTruncated: z.boolean().optional(),
+    }).optional(),
     onChanges: functionSchema,
     onEnd: functionSchema.optional(),
   } satisfies FieldSchemas<WatchArgument<WatchName>>),
@@ -165,12 +177,12 @@ export const clientArgumentChecks = {
       consistency: z.enum(['lease', 'quorum', 'bounded']).optional(),
       maxStalenessMs: z.number().min(0).optional(),
       minIndex: integerSchema(0).exactOptional(),
-    } satisfies FieldSchemas<LeaderRange>).check(checkContinuation),
+    } satisfies FieldSchemas<LeaderRange>).check(hasContinuableStream),
     timeoutMs: timeoutSchema,
   }),
   readEntriesAt: createArgumentCheck('ClusterClient.readEntriesAt', {
     server: idSchema,
-    range: optionsSchema(journalRangeFields).check(checkContinuation),
+    range: optionsSchema(journalRangeFields).check(hasContinuableStream),
     timeoutMs: timeoutSchema,
   }),
   openWork: createArgumentCheck('ClusterClient.openWork', {

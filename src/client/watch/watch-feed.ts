@@ -1,5 +1,7 @@
+import type { RemovalReport } from '../../common/journal-position.ts';
 import type { WatchChange, WatchName } from '../../machines/runtime/registry.ts';
 import { PrefixIndex } from './prefix-index.ts';
+import { matchScopes } from './removal-routing.ts';
 import type { WatchRouting } from './watch-routing.ts';
 import type { WatchSpec } from './watch-stream.ts';
 
@@ -9,6 +11,8 @@ export type FeedSubscriber = {
   readonly spec: WatchSpec<WatchName>;
   /** Every matching change up to this revision has been delivered. */
   through: number;
+  /** No removal of journal entries up to this one concerns the subscriber. */
+  asOf?: number | undefined;
 };
 
 /**
@@ -32,16 +36,39 @@ export class WatchFeed {
   /** The buffer has every change after this revision. */
   #bufferStartRevision: number;
   #publishedRevision: number;
+  /** The latest removal of journal entries that the stream has reported, or that preceded it. */
+  #asOf: number;
 
-  constructor(routing: WatchRouting<WatchName>, after: number, bufferMaxBytes: number) {
+  constructor(routing: WatchRouting<WatchName>, after: number, bufferMaxBytes: number, asOf = 0) {
+    this.#asOf = asOf;
     this.#routing = routing;
     this.#bufferMaxBytes = bufferMaxBytes;
     this.#bufferStartRevision = after;
     this.#publishedRevision = after;
   }
 
-  canJoin({ through }: FeedSubscriber): boolean {
-    return this.#bufferStartRevision <= through;
+  canJoin(subscriber: FeedSubscriber): boolean {
+    const { through, spec } = subscriber;
+    const start = Math.max(this.#bufferStartRevision, spec.reader?.beganAfter ?? 0);
+    return start <= through && !mayConcern(subscriber, { asOf: this.#asOf, last: start });
+  }
+
+  /** Removes and returns the subscribers that a server must check before they can join again. */
+  removeConcerned({ asOf, removed }: RemovalReport): FeedSubscriber[] {
+    const concerned = new Set<FeedSubscriber>();
+    for (const [subscriber, { last }] of matchScopes(
+      removed,
+      this.#subscribers,
+      this.#subscribersByPrefix,
+    )) {
+      const through = Math.max(subscriber.through, this.#publishedRevision);
+      if (mayConcern({ ...subscriber, through }, { asOf, last })) concerned.add(subscriber);
+    }
+    for (const subscriber of concerned) this.leave(subscriber);
+    this.#asOf = asOf;
+    // The buffer may lack removed entries, or still hold them.
+    for (const { last } of removed) this.#startAfter(last);
+    return [...concerned];
   }
 
   has(subscriber: FeedSubscriber): boolean {
@@ -66,6 +93,7 @@ export class WatchFeed {
     this.#subscribersByPrefix.delete(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
     // Otherwise an idle subscriber could resume at a revision that is already compacted.
     subscriber.through = Math.max(subscriber.through, this.#publishedRevision);
+    subscriber.asOf = Math.max(subscriber.asOf ?? 0, this.#asOf);
   }
 
   publish(changes: readonly AnyChange[], throughRevision: number): void {
@@ -111,6 +139,10 @@ export class WatchFeed {
     return this.#routing.revision(change) > subscriber.through;
   }
 
+  #startAfter(revision: number): void {
+    this.#bufferStartRevision = Math.max(this.#bufferStartRevision, revision);
+  }
+
   #append(changes: readonly AnyChange[]): void {
     for (const change of changes) {
       this.#buffer.push(change);
@@ -123,11 +155,20 @@ export class WatchFeed {
       if (this.#bufferBytes <= this.#bufferMaxBytes / 2) break;
       droppedCount += 1;
       this.#bufferBytes -= this.#routing.sizeBytes(change);
-      this.#bufferStartRevision = this.#routing.revision(change);
+      this.#startAfter(this.#routing.revision(change));
     }
     this.#buffer = this.#buffer.slice(droppedCount);
   }
 }
+
+/** Whether a removal of entries up to `last` could end a tail, if they were of its streams. */
+const mayConcern = (
+  { spec: { reader }, through, asOf = 0 }: FeedSubscriber,
+  removal: { readonly asOf: number; readonly last: number },
+): boolean =>
+  !reader?.allowTruncated &&
+  asOf < removal.asOf &&
+  (reader?.beganAfter !== undefined || through < removal.last);
 
 /** Passes changes to a subscriber, unless it is already at or past `through`. */
 export function deliverChanges(

@@ -21,7 +21,8 @@ const progressIntervalMs = 1000;
 
 /**
  * Serves many watches from one stream, which is open while the group has members. A watch that
- * starts before the feed's buffer first catches up on a filtered stream of its own.
+ * starts before the feed's buffer first catches up on a filtered stream of its own. So does a tail
+ * that a removal of entries may concern, because only a server can decide whether it must end.
  */
 export class WatchGroup {
   readonly #openStream: OpenWatchStream;
@@ -57,20 +58,26 @@ export class WatchGroup {
   }
 
   #start(): void {
+    let startAsOf = 0;
     this.#stream = this.#openStream({
       ...this.#source,
       after: undefined,
+      reader: { isShared: true },
+      onRemovals: report => {
+        startAsOf = report.asOf;
+        for (const tail of this.#feed?.removeConcerned(report) ?? []) this.#queueCatchUp(tail);
+      },
       onChanges: (changes, through) => {
-        if (this.#feed === undefined) this.#createFeed(through);
+        if (this.#feed === undefined) this.#createFeed(through, startAsOf);
         else this.#feed.publish(changes, through);
       },
       onEnd: error => this.#onStreamFailure(error),
     });
   }
 
-  #createFeed(after: number): void {
+  #createFeed(after: number, asOf: number): void {
     const routing = watchRouting[this.#source.machine];
-    const feed = new WatchFeed(routing, after, this.#limits.bufferMaxBytes);
+    const feed = new WatchFeed(routing, after, this.#limits.bufferMaxBytes, asOf);
     this.#feed = feed;
     this.#progressTimer = system
       .setInterval(() => feed.reportProgress(), progressIntervalMs)
@@ -103,10 +110,12 @@ export class WatchGroup {
     if (feed.canJoin(subscriber)) {
       this.#stopCatchUp(subscriber);
       feed.join(subscriber);
-    } else if (!this.#catchUpStreams.has(subscriber)) {
-      this.#catchUpQueue.add(subscriber);
-      this.#startCatchUps();
-    }
+    } else if (!this.#catchUpStreams.has(subscriber)) this.#queueCatchUp(subscriber);
+  }
+
+  #queueCatchUp(subscriber: FeedSubscriber): void {
+    this.#catchUpQueue.add(subscriber);
+    this.#startCatchUps();
   }
 
   #startCatchUps(): void {
@@ -123,6 +132,12 @@ export class WatchGroup {
       const stream = this.#openStream({
         ...subscriber.spec,
         after: subscriber.through,
+        reader: { ...subscriber.spec.reader, asOf: subscriber.asOf },
+        onRemovals: ({ asOf }) => {
+          subscriber.asOf = asOf;
+          // The changes of the same reply come first.
+          queueMicrotask(() => this.#attachToFeed(subscriber));
+        },
         onChanges: (changes, through) => {
           deliverChanges(subscriber, changes, through);
           this.#attachToFeed(subscriber);

@@ -109,7 +109,11 @@ export class WatchMultiplexer {
       control = this.#openUnshared({ ...member.spec, after: member.through, onEnd: spec.onEnd });
     };
     // Copy the filter. The watch is indexed by it, and the caller may modify the original object.
-    const member = { spec: { ...spec, filter: { ...spec.filter }, onEnd }, through: spec.after };
+    const member: FeedSubscriber = {
+      spec: { ...spec, filter: { ...spec.filter }, onEnd },
+      through: spec.after,
+      asOf: spec.reader?.asOf,
+    };
     const close = (): void => {
       group.remove(member);
       if (members.delete(member) && members.size === 0) this.#groups.delete(groupKey);

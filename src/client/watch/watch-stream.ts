@@ -1,5 +1,6 @@
 import { type ClientReadableStream, type ServiceError, status } from '@grpc/grpc-js';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { RemovalReport, TailReader } from '../../common/journal-position.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { startTimer } from '../../common/platform/response-timer.ts';
@@ -27,6 +28,8 @@ export type WatchSpec<Name extends WatchName> = {
   readonly filter: WatchFilter<Name>;
   /** The watch delivers the changes after this revision. Required. */
   readonly after: number;
+  /** For the journal. By default, the watch ends with `forgotten` if it may lack an entry. */
+  readonly reader?: TailReader | undefined;
   /** Receives the changes of complete revisions. All changes up to `through` are now delivered. */
   readonly onChanges: (changes: readonly WatchChange<Name>[], through: number) => void;
   /** Called when the watch fails permanently, for example because its revision was compacted. */
@@ -36,6 +39,8 @@ export type WatchSpec<Name extends WatchName> = {
 export type WatchStreamSpec<Name extends WatchName> = Omit<WatchSpec<Name>, 'after'> & {
   /** If undefined, starts at the server's current revision and reports that revision first. */
   readonly after: number | undefined;
+  /** Runs before the `onChanges` of the same reply. */
+  readonly onRemovals?: (report: RemovalReport) => void;
 };
 export type WatchControl = { close(): void; pause(): void; resume(): void };
 export type OpenWatchStream = (spec: WatchStreamSpec<WatchName>) => WatchControl;
@@ -67,6 +72,7 @@ const stayMs = { first: 5000, max: 160_000 };
 export class GrpcWatchStream<Name extends WatchName> {
   readonly #options: StreamOptions<Name>;
   #deliveredRevision: number | undefined;
+  #reader: TailReader | undefined;
   /** The servers that this round of attempts has used. */
   #triedIds: string[] = [];
   #openedAtMs = 0;
@@ -87,6 +93,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   constructor(options: StreamOptions<Name>) {
     this.#options = options;
     this.#deliveredRevision = options.after;
+    this.#reader = options.reader;
     // Without the cluster ID, a server of another cluster with the same name could serve the watch.
     options.directory
       .identify()
@@ -138,6 +145,7 @@ export class GrpcWatchStream<Name extends WatchName> {
       encodeFilter(machine, filter),
       this.#deliveredRevision,
       token,
+      this.#reader,
     );
     this.#stream = stream;
     stream.on('data', (reply: WatchReply) => {
@@ -194,6 +202,11 @@ export class GrpcWatchStream<Name extends WatchName> {
     if (changes.length > 0) this.#unreadableCount = 0;
     const decodedReply = this.#decode(reply);
     if (decodedReply === undefined) return;
+    if (reply.asOf > (this.#reader?.asOf ?? 0)) {
+      this.#reader = { ...this.#reader, asOf: reply.asOf };
+      this.#options.onRemovals?.(reply);
+      if (this.#isClosed) return;
+    }
     const previousRevision = this.#deliveredRevision ?? -1;
     if (decodedReply.through <= previousRevision && decodedReply.changes.length === 0) return;
     this.#deliveredRevision = Math.max(previousRevision, decodedReply.through);

@@ -13,8 +13,9 @@ export const tailRoutes: readonly Route[] = [
     async (ctx, context, { query, headers, deadlineMs }) => {
       // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
       const last = headers['Last-Event-ID'];
+      const seq = Math.min(last?.seq ?? 0, Number.MAX_SAFE_INTEGER - 1);
       const position = last && {
-        from: Math.min(last.seq + 1, Number.MAX_SAFE_INTEGER),
+        ...(query.after === undefined ? { from: seq + 1 } : { after: seq }),
         history: last.history ?? query.history,
       };
       const { after, history, ...feed } = await prepareTail(

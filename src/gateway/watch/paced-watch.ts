@@ -2,6 +2,7 @@ import { type EventSerializer, encodeChanges, type WatchMessage } from '../../ap
 import type { ClusterWatch, WatchOptions } from '../../client/watch/cluster-watch.ts';
 import { type WatchRouting, watchRouting } from '../../client/watch/watch-routing.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { TailReader } from '../../common/journal-position.ts';
 import { BufferGate } from '../../common/memory/buffer-gate.ts';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
@@ -19,6 +20,7 @@ export type OpenWatch<Name extends WatchName> = (
 export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
+  readonly reader?: TailReader;
   readonly serialize: EventSerializer<WatchChange<Name>, object | string>;
   /** The journal's history. If set, a `position` event with it follows each event. */
   readonly history?: string | undefined;
@@ -96,6 +98,7 @@ export class PacedWatch<Name extends WatchName> {
       machine: subject.machine,
       filter: subject.filter,
       after: this.#receivedRevision,
+      reader: subject.reader,
       onChanges: (changes, through) => this.#receive(changes, through),
       onEnd: error => {
         this.#error = error;
@@ -140,14 +143,11 @@ export class PacedWatch<Name extends WatchName> {
     const before = this.#deliveredRevision;
     this.#deliveredRevision = through;
     this.#queueHolder.add(-bytes);
-    onMessage(
-      encodeChanges(
-        this.#queue.splice(0, count),
-        { before, through },
-        subject.serialize,
-        subject.history,
-      ),
-    );
+    const changes = this.#queue.splice(0, count);
+    const message = encodeChanges(changes, { before, through }, subject.serialize, subject.history);
+    // The position of a tail with `after` must remain an entry of its stream.
+    const isSilent = message.isProgress && subject.reader?.beganAfter !== undefined;
+    onMessage(isSilent ? { ...message, bytes: Buffer.alloc(0) } : message);
     if (this.#queue.length > 0 || this.isSuspended || this.#error !== undefined) this.resume();
   }
 

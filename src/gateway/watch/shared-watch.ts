@@ -279,7 +279,9 @@ export class SharedWatch<Name extends WatchName> {
    * started on a server that was replaying its log. Such a reader loses nothing to a compaction.
    */
   #onUpstreamEnd(error: ClusterError): void {
-    const { code, oldest = 0 } = error;
+    const { code } = error;
+    // The journal reports its oldest entry, and not the oldest cursor.
+    const oldest = (error.oldest ?? 0) - Number(this.#subject.machine === 'journal.select');
     const canSkip = code === 'forgotten' && oldest > this.#lastRevision;
     const readers = [
       ...this.#readers,

@@ -50,7 +50,7 @@ export class WatchHub {
     // Never share a watch between tokens. The server checks only the token that opened the watch,
     // so revoking another would not end its stream.
     const { machine, filter, history } = subject;
-    const watchKey = JSON.stringify([caller.token, machine, filter, history]);
+    const watchKey = JSON.stringify([caller.token, machine, filter, history, subject.reader]);
     const canJoin = (): boolean => this.#watches.get(watchKey)?.isSuspended === false;
     if (!canJoin()) {
       const after = await this.#getStartRevision(caller, subject, reader.seen);

@@ -1,3 +1,4 @@
+import type { RemovalReport } from '../../common/journal-position.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type QueryContext, QueryRefused } from '../../machines/contract/machine.ts';
 import { ChangePage } from '../../machines/runtime/change-page.ts';
@@ -12,7 +13,7 @@ export type Watcher<Change> = {
   /** Bytes that were sent but that the client has not read yet. */
   readonly waitingBytes: number;
   /** Sends changes. Afterwards the client has all changes up to `through`. */
-  send(changes: readonly Change[], through: number): void;
+  send(changes: readonly Change[], through: number, report?: RemovalReport): void;
   /** Ends the stream with an error. */
   end(refusal: ReadRejection): void;
 };

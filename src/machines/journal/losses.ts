@@ -1,5 +1,6 @@
 import { MinimumSearch } from '../../common/collections/btree-minimum.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
+import type { RemovedScope } from '../../common/journal-position.ts';
 import type { DeletionMark } from './deletion-marks.ts';
 import { type Floor, findFloor, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
@@ -29,10 +30,9 @@ export type Loss = {
   readonly oldest: number | undefined;
   /** The message of the error `forgotten`. */
   readonly detail: string;
+  /** The part of `detail` that does not name the reader. */
+  readonly cause: string;
 };
-
-/** Entries up to `last` may be gone from the streams under a key, which is like that of a floor. */
-export type RemovedScope = { readonly key: string; readonly last: number };
 
 /**
  * Returns undefined only if every entry that the reader has yet to get is still there. `firstKept`
@@ -46,24 +46,39 @@ export function findLoss(
 ): Loss | undefined {
   const { stream, from, continuesStream } = reader;
   const end = stream === undefined ? undefined : describeEnd(journal, stream, reader);
-  if (end !== undefined) return { oldest: undefined, detail: `${describeReader(reader)}: ${end}` };
+  if (end !== undefined) return toLoss(reader, end);
   // The start of a stream is that of its present entries, whatever had its name before.
-  const start = continuesStream ? (journal.streams.get(stream ?? '')?.first ?? Infinity) : from;
+  const start = continuesStream ? findStreamOrigin(journal, stream ?? '') + 1 : from;
   const rest = { ...reader, from: skipUnused(journal, Math.max(from, start)) };
   let last = 0;
   for (const scope of listRemoved(journal, rest, firstKept)) last = Math.max(last, scope.last);
   if (last === 0 || isQuiet(journal, reader, last)) return undefined;
-  const remedy = continuesStream
-    ? 'use a snapshot that includes them, or a backup'
-    : `continue from entry ${last + 1}, or accept the gap with "allowTruncated"`;
+  const remedy =
+    continuesStream || reader.beganAfter !== undefined
+      ? 'use a snapshot that includes them, or a backup'
+      : `continue from entry ${last + 1}, or accept the gap with "allowTruncated"`;
   const cause = `a trim or retention has removed its entries before ${last + 1}`;
-  return { oldest: last + 1, detail: `${describeReader(reader)}: ${cause}; ${remedy}` };
+  return toLoss(reader, `${cause}; ${remedy}`, last + 1);
 }
+
+/** Returns the number after which the present stream of a name began, or the next one will. */
+export const findStreamOrigin = ({ streams, lastSeq }: JournalState, stream: string): number =>
+  (streams.get(stream)?.first ?? lastSeq + 1) - 1;
+
+/** Lists the scopes in which a removal after `asOf` may concern a tail that has reached `from`. */
+export const listNewRemovals = (
+  journal: JournalState,
+  { from, asOf }: Pick<JournalReader, 'from' | 'asOf'>,
+): RemovedScope[] => [
+  ...listDeleted(journal, { from: 1, asOf }),
+  ...listShortened(journal, { from }, journal.firstSeq),
+  ...listExpired(journal, { from }),
+];
 
 const byHighestFloor = new MinimumSearch<Floor>(({ before }) => -before);
 
 /** Yields the scopes in which a reader may lack an entry. */
-export function* listRemoved(
+function* listRemoved(
   journal: JournalState,
   reader: JournalReader,
   firstKept: number,
@@ -87,10 +102,7 @@ export function* listRemoved(
 const byHighestMark = new MinimumSearch<DeletionMark>(({ last }) => -last);
 
 /** Yields the scopes of a reader in which a deleted stream may have reached its position. */
-export function* listDeleted(
-  journal: JournalState,
-  reader: JournalReader,
-): Generator<RemovedScope> {
+function* listDeleted(journal: JournalState, reader: JournalReader): Generator<RemovedScope> {
   const { from } = reader;
   // A restore can take the count back.
   const asOf = (reader.asOf ?? 0) > countRemovals(journal) ? undefined : reader.asOf;
@@ -158,10 +170,10 @@ const emptyStreamLoss =
 function describeEnd(
   journal: JournalState,
   stream: string,
-  { from, continuesStream, beganAfter }: JournalReader,
+  { from, asOf, continuesStream, beganAfter }: JournalReader,
 ): string | undefined {
   if (beganAfter !== undefined && journal.streams.get(stream)?.first !== beganAfter + 1) {
-    const [deletion] = listDeleted(journal, { stream, from: beganAfter + 1 });
+    const [deletion] = listDeleted(journal, { stream, from: beganAfter + 1, asOf });
     if (deletion !== undefined) return 'it was deleted, or has lost all its entries';
   }
   const after = from - 1;
@@ -172,10 +184,10 @@ function describeEnd(
   return after > record.last ? `it ends at entry ${record.last}; ${startAgain}` : undefined;
 }
 
-function describeReader({ stream, prefix, from }: JournalReader): string {
+function toLoss({ stream, prefix, from }: JournalReader, cause: string, oldest?: number): Loss {
   const others = prefix === undefined ? 'the journal' : `the prefix "${prefix}"`;
   const subject = stream === undefined ? others : `the stream "${stream}"`;
-  return `cannot continue ${subject} after entry ${from - 1}`;
+  return { oldest, cause, detail: `cannot continue ${subject} after entry ${from - 1}: ${cause}` };
 }
 
 /** Whether a stream's first entry was trimmed, or precedes `firstKept`. */

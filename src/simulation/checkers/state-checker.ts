@@ -369,7 +369,7 @@ export class StateChecker {
     );
     const isTruncated = streams
       .filter(({ name }) =>
-        (request.prefix === undefined ? [request] : entries).some(({ stream }) => stream === name),
+        (request.stream === undefined ? entries : [request]).some(({ stream }) => stream === name),
       )
       .some(({ name: stream, first: seq }) => seq < firstKept || isTrimmed(trims, { stream, seq }));
     assertInvariant(page.isTruncated === isTruncated, `${read} misreports a truncated stream`);

@@ -30,7 +30,7 @@ function createFakeServer({
   last = lastSeq,
 }: FakeJournal): FakeServer {
   return serveQueries(request => {
-    const { from, limit } = decodeQuery('journal.select', request.fields);
+    const { from, limit } = decodeQuery('journal.read', request.fields);
     if (request.consistency === 'CONSISTENCY_QUORUM' && !leads) {
       const refused = { reason: 'REFUSAL_NOT_LEADER', leader: 'n0', detail: 'n0 leads' } as const;
       return { refused };
@@ -48,7 +48,10 @@ function createFakeServer({
       groupSize: undefined,
       data: Buffer.from(`{"n":${seq}}`),
     }));
-    const fields = encodeQueryResult(request.name as 'journal.selectStreams', {
+    const fields = encodeQueryResult(request.name as 'journal.read', {
+      asOf: 0,
+      beganAfter: undefined,
+      loss: undefined,
       isTruncated: false,
       next: from + limit > last ? undefined : from + limit,
       history: '0',

@@ -54,8 +54,8 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
   t.like(await grpc.log.trim({ stream: 'a/1', before: 8 }), { trimmed: 3 });
   t.like(await log.trim({ stream: 'b', olderThanMs: 1 }), { trimmed: 2, consumers: [] });
   for (const reader of [log, grpc.log]) {
-    t.deepEqual(toSeqs((await reader.read({ from: 1 })).entries), [3, 4, 8]);
-    t.deepEqual(toSeqs(await take(reader.tail({ from: 1 }), 3)), [3, 4, 8]);
+    t.deepEqual(toSeqs((await reader.read()).entries), [3, 4, 8]);
+    t.deepEqual(toSeqs(await take(reader.tail({ from: 1, allowTruncated: true }), 3)), [3, 4, 8]);
     const pages = await Promise.all(
       [{ stream: 'a/1' }, { prefix: 'a/' }, { stream: 'a/10' }].map(filter => reader.read(filter)),
     );

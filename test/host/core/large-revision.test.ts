@@ -25,7 +25,7 @@ function createLog(): { log: LogHarness; cursor: number } {
 
 test('a watch encodes a very large revision over several turns and sends it whole, even if it is compacted meanwhile', t => {
   const { log, cursor } = createLog();
-  const sent: [changes: readonly string[], through: number][] = [];
+  const sent: [changes: readonly string[], through: number, report?: unknown][] = [];
   const counts = { encoded: 0, continued: 0 };
   const watch = new MachineWatch<'keys', string>(
     { isClosed: false, waitingBytes: 0, send: (...args) => sent.push(args), end: () => t.fail() },

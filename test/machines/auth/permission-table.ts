@@ -224,11 +224,13 @@ export const permissionTable = {
     row('leases.byChosenId', readers, [], { id: noLeaseId }),
     row('leases.list', readers, ['keys:read']),
     row('leases.keepAlive', writers),
-    row('journal.select journal.selectStreams journal.streams', readers, ['journal:read']),
+    row('journal.read journal.select journal.selectStreams journal.streams', readers, [
+      'journal:read',
+    ]),
     row('journal.select journal.selectStreams journal.streams', readers, ['journal:read:app/'], {
       prefix: 'app/',
     }),
-    row('journal.select journal.continueStream', readers, ['journal:read:app/'], {
+    row('journal.read journal.select journal.continueStream', readers, ['journal:read:app/'], {
       stream: 'app/s',
     }),
     row('journal.awaitConsumers', writers, ['locks:write:consumers:c'], {

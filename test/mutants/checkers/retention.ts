@@ -3,7 +3,9 @@ import { journalStartCases } from '../../host/journal/journal-start-cases.ts';
 import { groupCases } from '../../host/retention/group-cases.ts';
 import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { trimCases } from '../../host/retention/trim-cases.ts';
+import { gapCases } from '../../sdk/client/gap-cases.ts';
 import { expiryCases } from '../../simulation/retention/expiry-cases.ts';
+import { readerSeeds } from '../../simulation/retention/reader-seeds.ts';
 import { smallDiskCases } from '../../simulation/retention/small-disk-cases.ts';
 import type { Checker } from '../checker.ts';
 
@@ -14,5 +16,6 @@ export const checkers: readonly Checker[] = [
     cases: () => [...expiryCases, ...trimCases, ...retentionCases, ...groupCases],
   },
   { name: 'deletions', focus: 'retention', cases: () => [...deletionCases, ...journalStartCases] },
+  { name: 'readers and gaps', focus: 'losses', cases: () => [...gapCases, ...readerSeeds] },
   { name: 'small disks', focus: 'retention', cases: () => smallDiskCases },
 ];

@@ -4,7 +4,7 @@ import { toTransactResponse } from '../../../src/client/write/transact-response.
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts';
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
-import { startContinuation, startSelect } from '../../../src/host/journal/journal-queries.ts';
+import { startRead } from '../../../src/host/journal/journal-queries.ts';
 import { executeQuery } from '../../../src/machines/runtime/query.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { Client } from '../../../src/sdk/client/client.ts';
@@ -21,9 +21,7 @@ export function connectToFixture(server: JournalFixture): Client {
   });
   const context = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
-    'journal.select': fields => startSelect(server.sources, fields)(),
-    'journal.selectStreams': fields => startSelect(server.sources, fields)(),
-    'journal.continueStream': fields => startContinuation(server.sources, fields)(),
+    'journal.read': fields => startRead(server.sources, fields)(),
     'journal.consumerProgress': fields => monitor.startList(fields)(),
     'journal.missed': fields =>
       executeQuery(server.state.states, 'journal.missed', fields, context),
@@ -32,8 +30,6 @@ export function connectToFixture(server: JournalFixture): Client {
     const run = queries[name];
     if (run === undefined) throw new ClusterError('refused', `unknown query ${name}`);
     const answer = await run(fields as never);
-    // The codec of this query lacks the field.
-    if (name === 'journal.select') Reflect.deleteProperty(answer as object, 'isTruncated');
     return { answer, view: { server: 'n0' } } as never;
   };
   const cluster: Partial<ClusterClient> = {

@@ -21,22 +21,17 @@ function createJournal() {
 }
 
 export const wholeReadCases: readonly Case[] = [
-  ...(
-    [
-      ['a restore', { history: '1' }, 'restored'],
-      ['the deletion of its stream', { seqs: [] }, 'forgotten'],
-    ] as const
-  ).map(([what, change, code]) => ({
-    title: `a scan fails after ${what} between two pages`,
+  {
+    title: 'a scan fails after a restore between two pages',
     async run() {
       const { journal, session } = createJournal();
       const scan = async () => {
         for await (const _ of scanEntries(session, { stream: 'a', pageSize: 2 }))
-          Object.assign(journal, change);
+          journal.history = '1';
       };
-      await assert.rejects(scan, { code });
+      await assert.rejects(scan, { code: 'restored' });
     },
-  })),
+  },
   {
     title: "an application's position is refused only if a restore has taken back its entry",
     async run() {

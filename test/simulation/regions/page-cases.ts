@@ -17,7 +17,7 @@ import {
   until,
 } from './distant-client.ts';
 
-const all = { from: 1, limit: 100 };
+const all = { from: 1, limit: 100, allowTruncated: true };
 
 const readAll = ({ client, cluster }: Regions) => readCheckedPage(client, all, cluster.env);
 
@@ -148,7 +148,9 @@ export const pageCases: readonly Case[] = [
         assert.equal((await read({})).entries[0]?.seq, firstSeq);
         assert.equal((await read({ from: 40, isDescending: true })).entries.at(-1)?.seq, firstSeq);
         assert.equal((await read({ from: 21, stream: 's' })).isTruncated, isTruncated);
-        assert.equal((await read({ from: 21 })).server, 'n1');
+        assert.equal((await read({ from: 21 })).isTruncated, isTruncated);
+        await regions.home.log.append(createEntries(20));
+        assert.equal((await read({ from: 41 })).server, 'n1');
       },
     ),
   ),

@@ -85,7 +85,9 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
       request={
         start === undefined
           ? undefined
-          : routeRequest('GET /v1/entries/tail', { query: { from: start, stream, prefix } })
+          : routeRequest('GET /v1/entries/tail', {
+              query: { from: start, stream, prefix, allowTruncated: true },
+            })
       }
       renderEvent={renderEntry}
       actions={
@@ -116,7 +118,9 @@ const columns: Column<Entry>[] = [
 function EntryList({ filter }: { readonly filter: EntryFilter }) {
   const pages = usePages<{ readonly from: number; readonly history: string | undefined }>();
   const page = useResource(
-    routeRequest('GET /v1/entries', { query: { ...filter, ...pages.start, limit: pageSize } }),
+    routeRequest('GET /v1/entries', {
+      query: { ...filter, ...pages.start, limit: pageSize, allowTruncated: true },
+    }),
   );
   const { next, history } = page.data ?? {};
   const { stream, prefix } = filter;

@@ -1,5 +1,12 @@
 import type { ClientSession } from '../transport/transport.ts';
-import { type LogEntry, type PageRequest, readPage, type TailPosition } from './journal-entries.ts';
+import {
+  type LogEntry,
+  type LogPage,
+  type PageRequest,
+  readPage,
+  type TailPosition,
+  toStart,
+} from './journal-entries.ts';
 
 /** A tail reads pages while it is this far behind. A page costs much less than its events. */
 const pageEntries = 2000;
@@ -23,7 +30,9 @@ export async function* readBacklog<Data>(
   const options = { ...selection, history, limit: pageEntries, timeoutMs: pageTimeoutMs };
   const startRead = (from: number) => ({
     from,
-    page: readPage<Data>(session, { ...options, from }).catch(() => undefined),
+    page: readPage<Data>(session, { ...options, ...toStart({ ...position, from }) }).catch(
+      () => undefined,
+    ),
   });
   let ahead: ReturnType<typeof startRead> | undefined;
   let isPredictable = false;
@@ -35,7 +44,12 @@ export async function* readBacklog<Data>(
     const page = await read.page;
     if (page === undefined || page.history !== history || page.last < last) return;
     yield page.entries;
-    position.from = page.next ?? page.last + 1;
+    position.from = page.next ?? findEnd(position, page) + 1;
+    if (page.next === undefined) return;
     isPredictable = page.next === expectedNext;
   }
 }
+
+/** Returns the position of a tail that has read the last page. */
+const findEnd = ({ from, continuesStream }: TailPosition, page: LogPage<unknown>): number =>
+  continuesStream ? (page.entries.at(-1)?.seq ?? from - 1) : page.last;

@@ -9,6 +9,7 @@ import {
   streamNameRule,
   wildcardWarning,
 } from '../../../common/journal-filter.ts';
+import { findAfterConflict } from '../../../common/journal-position.ts';
 import { isTrace, traceMaxBytes } from '../../../common/trace.ts';
 import {
   all,
@@ -63,15 +64,7 @@ export const streamFilterFields: FieldChecks<StreamSelection> = {
 export const hasOneStreamFilter = exclusive(['stream', 'prefix'], { isOptional: true });
 
 /** Checks the options that go with the `after` of a read. */
-export const checkContinuation: Check = (value, path) => {
-  const { after, stream, from, order, allowTruncated } = value as Readonly<Record<string, unknown>>;
-  if (after === undefined) return;
-  const refuse = (problem: string): never => {
-    throw new InvalidArgumentError(`${path}.after ${problem}`);
-  };
-  if (stream === undefined) refuse('needs "stream"');
-  if (from !== undefined) refuse('cannot be combined with "from"');
-  if (order === 'descend') refuse('needs ascending order');
-  if (allowTruncated)
-    refuse('cannot be combined with "allowTruncated", because it never skips an entry');
+export const checkAfter: Check = (value, path) => {
+  const conflict = findAfterConflict(value as object);
+  if (conflict !== undefined) throw new InvalidArgumentError(`${path}.after ${conflict}`);
 };

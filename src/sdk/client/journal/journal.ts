@@ -39,8 +39,8 @@ import { AppendQueue } from './appends/append-queue.ts';
 import { hasBacklog, readBacklog } from './journal-backlog.ts';
 import {
   appendTargetFields,
+  checkAfter,
   checkConsumerName,
-  checkContinuation,
   checkHistory,
   checkStreamPrefix,
   checkTime,
@@ -64,7 +64,7 @@ import { type TrimOptions, type TrimResult, trimEntries } from './journal-trim.t
 
 export type TailOptions = StreamOptions &
   EntrySelection & {
-    /** The sequence number to start at. Without it and `since`, the tail has only new entries. */
+    /** The sequence number to start at. Without it, `after` and `since`, the tail has only new entries. */
     readonly from?: number;
   };
 
@@ -90,13 +90,15 @@ type StreamPage = {
 const selectionFields = {
   from: exactOptional(integer(1)),
   ...streamFilterFields,
+  after: exactOptional(integer(0)),
   since: checkTime,
   history: checkHistory,
+  asOf: optional(integer(0)),
+  allowTruncated: optional(boolean),
   ...callFields,
 };
 const pageFields = {
   ...selectionFields,
-  after: exactOptional(integer(0)),
   until: checkTime,
   consistency: optional(oneOf(['lease', 'quorum'])),
 };
@@ -113,23 +115,18 @@ const checkRead = all(
     limit: pageSize,
     order: optional(oneOf(['ascend', 'descend'])),
   }),
-  checkContinuation,
+  checkAfter,
   hasOneStreamFilter,
 );
 const checkScan = all(
   object<LogScanOptions>(
-    { ...pageFields, pageSize, allowTruncated: optional(boolean) },
+    { ...pageFields, pageSize },
     { limit: 'use "pageSize", or leave the loop', order: 'use "read" for the newest entries' },
   ),
-  checkContinuation,
+  checkAfter,
   hasOneStreamFilter,
 );
-const checkTail = all(
-  object<TailOptions>(selectionFields, {
-    after: 'use "from", with the sequence number of the first entry',
-  }),
-  hasOneStreamFilter,
-);
+const checkTail = all(object<TailOptions>(selectionFields), checkAfter, hasOneStreamFilter);
 const checkStreamList = object<StreamListOptions>({
   prefix: checkStreamPrefix,
   start: optional(text),
@@ -170,8 +167,8 @@ export class Journal {
   }
 
   /**
-   * Reads one page, by default of 100 entries; `scan` reads all. Rejects with `forgotten` if retention
-   * has dropped entry `from`.
+   * Reads one page, by default of 100 entries; `scan` reads all. Rejects with `forgotten` if an entry
+   * from `from` on may have been removed.
    * @example const { entries } = await client.log.read({ stream: 'orders/17', order: 'descend', limit: 1 });
    */
   async read<Data = JsonObject>(options: LogReadOptions = {}): Promise<LogPage<Data>> {
@@ -181,7 +178,7 @@ export class Journal {
 
   /**
    * Yields the selected entries up to the end that the journal has when the loop begins. It throws
-   * `forgotten` if a stream has lost its first entries, or with `after`, may have lost a later one.
+   * `forgotten` if it may lack one, or without a position, if a stream has lost its first entries.
    * `timeoutMs` applies to each page.
    * @example for await (const { data } of client.log.scan({ stream: 'orders/17' })) console.log(data);
    */
@@ -192,18 +189,18 @@ export class Journal {
 
   /**
    * Streams entries as they commit, each once and in order, also across failovers. The loop throws
-   * `forgotten` if retention has dropped an entry that it has not received, and `restored` if a
+   * `forgotten` if an entry was removed before the tail had received it, and `restored` if a
    * restore has taken back one that it has passed.
    * @example for await (const { seq, data } of client.log.tail({ prefix: 'orders/' })) console.log(seq, data);
    */
   tail<Data = JsonObject>(options: TailOptions = {}): Tail<Data> {
     checkTail(options, 'log.tail: options');
-    const { stream, prefix, since } = options;
+    const { stream, prefix, since, allowTruncated } = options;
     let position: TailPosition | undefined;
     const subscription = subscribe(this.#session, options, async call => {
       const { last, ...start } = await this.#findTailStart(copyOptions(options), call);
       position = start;
-      const filter = { stream, prefix, since: formatTime(since) };
+      const filter = { stream, prefix, since: formatTime(since), allowTruncated };
       const backlog = readBacklog<Data>(
         this.#session,
         { ...filter, signal: call.signal },
@@ -278,17 +275,19 @@ export class Journal {
     call: StreamCall,
   ): Promise<TailPosition & { last: number }> {
     // Unless the server must find or check the position, a range after the end gives just the bounds.
+    const { after, since } = options;
+    const start = after === undefined ? options.from : after + 1;
     const isSearch =
-      options.from === undefined ? options.since !== undefined : options.history !== undefined;
+      start === undefined ? since !== undefined : (after ?? options.history) !== undefined;
     const range = isSearch ? {} : { from: Number.MAX_SAFE_INTEGER, history: undefined };
-    const { entries, last, history } = await readPage(this.#session, {
-      ...options,
-      ...call,
-      ...range,
-      limit: 1,
-    });
-    const { from = entries[0]?.seq ?? last + 1 } = options;
-    if (from <= last + 1) return { from, history, last };
+    const page = await readPage(this.#session, { ...options, ...call, ...range, limit: 1 });
+    const { entries, last, history } = page;
+    const from = start ?? entries[0]?.seq ?? last + 1;
+    // A tail that starts at a time accepts the earlier removals. Others need no such number.
+    const asOf =
+      isSearch && (start === undefined || options.asOf !== undefined) ? page.asOf : options.asOf;
+    if (from <= last + 1)
+      return { from, history, asOf, continuesStream: after !== undefined, last };
     throw new ClusterError(
       'future',
       `cannot tail from entry ${from}: the next entry will be ${last + 1}`,

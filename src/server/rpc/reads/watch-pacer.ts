@@ -1,3 +1,4 @@
+import type { RemovalReport } from '../../../common/journal-position.ts';
 import { BufferGate } from '../../../common/memory/buffer-gate.ts';
 import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../../common/memory/outbox.ts';
@@ -16,7 +17,11 @@ type PacerOptions<Change> = {
   readonly buffers: CallBuffers;
   readonly after: number | undefined;
   /** Creates the watch that reads the changes after a cursor. */
-  createSource(watcher: SourceWatcher<Change>, after: number | undefined): Source;
+  createSource(
+    watcher: SourceWatcher<Change>,
+    after: number | undefined,
+    asOf: number | undefined,
+  ): Source;
   /** For a source that reads asynchronously: whether its next page may be large. */
   readonly isFarBehind: ((cursor: number) => boolean) | undefined;
   /** Returns undefined if the caller may no longer receive changes. */
@@ -43,6 +48,8 @@ export class WatchPacer<Change> {
   #source: Source;
   /** The cursor of the last message. */
   #cursor: number | undefined;
+  /** The `asOf` of the last message with a report. */
+  #asOf: number | undefined;
   #hasPartialPage = false;
   #isStarting = true;
   #isStopped = false;
@@ -109,7 +116,7 @@ export class WatchPacer<Change> {
       get waitingBytes() {
         return pacer.#mayRead() ? 0 : Number.POSITIVE_INFINITY;
       },
-      send: (changes, through) => this.#send(changes, through),
+      send: (changes, through, report) => this.#send(changes, through, report),
       end: refusal => {
         this.stop();
         this.#options.end(refusal);
@@ -120,7 +127,7 @@ export class WatchPacer<Change> {
         else this.#dropPage();
       },
     };
-    const source = this.#options.createSource(watcher, this.#cursor);
+    const source = this.#options.createSource(watcher, this.#cursor, this.#asOf);
     return source;
   }
 
@@ -132,11 +139,13 @@ export class WatchPacer<Change> {
     return false;
   }
 
-  #send(changes: readonly Change[], through: number): void {
+  #send(changes: readonly Change[], through: number, report?: RemovalReport): void {
     const encodedChanges = this.#options.encode(changes);
     if (encodedChanges === undefined) return;
     const entryTraces = this.#options.listTraces?.(changes) ?? [];
+    const { asOf = 0, removed = [] } = report ?? {};
     const bytes =
+      removed.reduce((sum, { key }) => sum + key.length, 0) +
       encodedChanges.reduce((sum, { length }) => sum + length, messageOverheadBytes) +
       entryTraces.reduce((sum, { trace }) => sum + trace.length, 0);
     if (through !== this.#cursor) this.#endTurn();
@@ -146,7 +155,9 @@ export class WatchPacer<Change> {
     }
     if (changes.length > 0) this.#gate.release();
     this.#cursor = through;
-    this.#writer.write({ changes: encodedChanges, through, entryTraces }, bytes, this.advance);
+    this.#asOf = report?.asOf;
+    const reply = { changes: encodedChanges, through, entryTraces, asOf, removed: [...removed] };
+    this.#writer.write(reply, bytes, this.advance);
   }
 
   #dropPage(): void {

@@ -1,6 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import type { JournalFilter } from '../../../common/journal-filter.ts';
+import type { TailReader } from '../../../common/journal-position.ts';
 import { system } from '../../../common/platform/system.ts';
 import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
 import { rejectIfDiverged } from '../../../host/core/rejection.ts';
@@ -105,9 +106,17 @@ function streamChanges<Name extends WatchName>(
     stream: call,
     buffers: new CallBuffers(call, 'Watch'),
     after: call.request.after,
-    createSource: (watcher, after) => {
+    createSource: (watcher, after, asOf = call.request.reader?.asOf) => {
       const { continueLater } = watcher;
-      return createWatch(context, watcher, { name, filter, after, onFailure, continueLater });
+      const reader = { ...call.request.reader, asOf };
+      return createWatch(context, watcher, {
+        name,
+        filter,
+        after,
+        reader,
+        onFailure,
+        continueLater,
+      });
     },
     isFarBehind: isJournalFeed(name) ? isFarBehind : undefined,
     listTraces: isJournalFeed(name) ? writeEntryTraces : undefined,
@@ -158,6 +167,7 @@ function createWatch<Name extends WatchName>(
     readonly name: Name;
     readonly filter: WatchFilter<Name>;
     readonly after: number | undefined;
+    readonly reader: TailReader;
     readonly onFailure: (error: unknown) => void;
     readonly continueLater: () => void;
   },

@@ -1,0 +1,33 @@
+/* The positions of the journal's readers. "Losses" in docs/internals/journal.md explains them. */
+
+/** Tells the server which removals of entries concern a tail. */
+export type TailReader = {
+  /** The tail accepts the removals up to this one, or has been checked against them. */
+  readonly asOf?: number | undefined;
+  /** The tail also ends if the first stream of its name that began after this entry is deleted. */
+  readonly beganAfter?: number | undefined;
+  readonly allowTruncated?: boolean | undefined;
+  /** For a stream that tails share: reports removals by name instead of ending. */
+  readonly isShared?: boolean | undefined;
+};
+
+/** Entries up to `last` may be gone from the streams under a key, which is like that of a floor. */
+export type RemovedScope = { readonly key: string; readonly last: number };
+
+/** The server has checked a tail against the removals up to `asOf`. Only a shared one has `removed`. */
+export type RemovalReport = { readonly asOf: number; readonly removed: readonly RemovedScope[] };
+
+/** Returns the reason why the other options of a read do not go with its `after`, if there is one. */
+export function findAfterConflict(
+  options: {
+    readonly [Name in 'after' | 'stream' | 'from' | 'order' | 'allowTruncated']?: unknown;
+  },
+): string | undefined {
+  if (options.after === undefined) return undefined;
+  if (options.stream === undefined) return 'needs "stream"';
+  if (options.from !== undefined) return 'cannot be combined with "from"';
+  if (options.order === 'descend') return 'needs ascending order';
+  return options.allowTruncated
+    ? 'cannot be combined with "allowTruncated", because it never skips an entry'
+    : undefined;
+}

@@ -1,0 +1,91 @@
+import test, { type ExecutionContext } from 'ava';
+import type { Client } from '../../../src/sdk/client/client.ts';
+import { runCli } from '../../fixtures/cli-runner.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+import { openClient, transports } from '../../sdk/client/conformance.ts';
+
+type Log = Client['log'];
+
+async function start(t: ExecutionContext) {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const clients = transports.map(transport => openClient(cluster, transport));
+  t.teardown(() => Promise.all(clients.map(client => client.close())));
+  const { log } = clients[0] as Client;
+  const say = async (stream: string, text: string) =>
+    (await log.append([{ text }], { stream })).last;
+  return { cluster, logs: clients.map(client => client.log), log, say };
+}
+
+/** Returns a list that gets the text of each entry, and the code of an error. */
+function follow(log: Log, options: Parameters<Log['tail']>[0]): string[] {
+  const seen: string[] = [];
+  const read = async (): Promise<void> => {
+    for await (const { data } of log.tail<{ text: string }>(options)) seen.push(data.text);
+  };
+  read().catch(error => seen.push(error.code));
+  return seen;
+}
+
+async function settle(tails: readonly string[][], text: string): Promise<string[]> {
+  const isDone = (seen: string[]) => seen.some(item => item === text || item.length > 1);
+  await until(`"${text}" or an error`, () => tails.every(isDone));
+  return [...new Set(tails.map(seen => seen.join(' ')))];
+}
+
+test.serial('a tail that resumes after a trim fails in every interface', async t => {
+  const { cluster, logs, log, say } = await start(t);
+  const stream = 'chat';
+  for (const text of 'abcd') await say(stream, text);
+  const resume = (...starts: object[]) =>
+    settle(
+      logs.flatMap(each => starts.map(start => follow(each, start))),
+      'd',
+    );
+  const starts = [
+    { stream, after: 1 },
+    { stream, from: 2 },
+    { prefix: 'ch', from: 2 },
+    { from: 2 },
+  ];
+  t.deepEqual(await resume(...starts), ['b c d']);
+  await log.trim({ stream, before: 4 });
+  t.deepEqual(await resume(...starts), ['forgotten']);
+  t.deepEqual(await resume({ from: 2, allowTruncated: true }, { since: new Date(0) }), ['d']);
+  for (const query of ['from=1', 'after=0']) {
+    const url = `${cluster.url}/v1/entries/tail?stream=chat&${query}`;
+    const response = await fetch(url, { headers: { 'Last-Event-ID': '1' } });
+    t.like(await response.json(), { status: 410, code: 'forgotten' });
+  }
+  const print = (...flags: string[]) =>
+    runCli(['log', '--url', cluster.url, '--stream', stream, '--limit', '1', ...flags]);
+  t.regex((await print('--from', '2')).stderr, /removed its entries before 4/);
+  t.regex((await print('--after', '1', '--follow')).stderr, /removed its entries before 4/);
+  for (const flags of [['--from', '2', '--allow-truncated'], ['--after', '3', '--follow'], []])
+    t.like(await print(...flags), { code: 0, stdout: '4\t{"text":"d"}\n' });
+});
+
+test.serial(
+  'a deletion ends only the tails with after of its stream, also shared ones',
+  async t => {
+    const { logs, log, say } = await start(t);
+    await say('old', 'x');
+    await log.trim({ before: 2 });
+    const others = Array.from({ length: 70 }, (_, at) => `chat/1${at}`);
+    for (const stream of ['chat/1', ...others]) await say(stream, 'a');
+    const open = (start: object) => logs.map(each => follow(each, start));
+    const dedicated = open({ stream: 'chat/1', after: 0 });
+    await settle(dedicated, 'a');
+    const spared = others.flatMap(stream => open({ stream, after: 0 }));
+    await settle(spared, 'a');
+    const ended = [...dedicated, ...open({ stream: 'chat/1', after: 0 })];
+    spared.push(...open({ stream: 'chat/1', from: 1 }));
+    t.deepEqual(await settle([...ended, ...spared], 'a'), ['a']);
+    await log.trim({ stream: 'chat/1' });
+    t.deepEqual(await settle(ended, 'b'), ['a forgotten']);
+    const renewed = open({ stream: 'chat/1', after: 0 });
+    for (const stream of ['chat/1', ...others]) await say(stream, 'b');
+    t.deepEqual(await settle(spared, 'b'), ['a b']);
+    t.deepEqual(await settle(renewed, 'b'), ['b']);
+  },
+);

@@ -1,0 +1,67 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const lossMutant = (name: string, ...edit: Parameters<typeof inFile>): Mutant =>
+  withFocus('losses')(`losses: ${name}`, inFile(...edit));
+
+export const lossMutants: readonly Mutant[] = [
+  lossMutant(
+    'a deleted stream leaves no mark',
+    'machines/journal/streams.ts',
+    'removalCount > 0 ? removed : []',
+    'removed.slice(0, 0)',
+  ),
+  lossMutant(
+    'a merged mark forgets the latest entry',
+    'machines/journal/deletion-marks.ts',
+    'last: Math.max(',
+    'last: Math.min(',
+  ),
+  lossMutant(
+    'a mark keeps an erased name',
+    'machines/journal/deletion-marks.ts',
+    '{ ...mark, key }',
+    'mark',
+  ),
+  lossMutant(
+    'asOf covers later removals',
+    'machines/journal/losses.ts',
+    'removal > (asOf ?? 0)',
+    'asOf === undefined',
+  ),
+  lossMutant(
+    'a prefix passes a deleted stream within it',
+    'machines/journal/losses.ts',
+    '?? []).filter(isNew)',
+    '?? []).slice(0, 0)',
+  ),
+  lossMutant(
+    'a prefix passes the floor of a stream within it',
+    'machines/journal/losses.ts',
+    'yield { key, last: before - 1 };\n}\n\n/** Like',
+    'continue;\n}\n\n/** Like',
+  ),
+  lossMutant(
+    'a tail with after outlives its stream',
+    'machines/journal/losses.ts',
+    'if (deletion !== undefined)',
+    'if (false)',
+  ),
+  lossMutant(
+    'a shared stream reports no removal',
+    'host/journal/journal-watch.ts',
+    'isReported ? listNewRemovals(journal, reader) : []',
+    'listNewRemovals(journal, reader).slice(0, 0)',
+  ),
+  lossMutant(
+    'a shared tail with after ignores a deletion',
+    'client/watch/watch-feed.ts',
+    'reader?.beganAfter !== undefined || ',
+    '',
+  ),
+  lossMutant(
+    'a scan without a filter passes a lost start',
+    'host/journal/journal-page.ts',
+    'filter.stream === undefined ? entries',
+    'filter.prefix !== undefined ? entries',
+  ),
+];
