@@ -156,8 +156,8 @@ export const streamMutants: readonly Mutant[] = [
     'streams: a tail continues in another history',
     inFile(
       'host/journal/journal-queries.ts',
-      'history === currentHistory(getJournalState(state))',
-      'state',
+      'history !== currentHistory(journal)',
+      'false',
     ),
   ),
   mutant(

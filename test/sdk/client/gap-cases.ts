@@ -15,7 +15,10 @@ function append(server: JournalFixture, ...streams: string[]): void {
   for (const stream of streams) {
     const batchId = `batch ${getJournalState(server.state).lastSeq}`;
     const batch = { batchId, count: 1, data: Buffer.from('[{}]'), stream, after: undefined };
-    assert.equal(server.run({ op: 'journal.appendToStream', history: undefined, ...batch }), undefined);
+    assert.equal(
+      server.run({ op: 'journal.appendToStream', history: undefined, ...batch }),
+      undefined,
+    );
   }
 }
 

@@ -90,7 +90,12 @@ class Run {
     const random = this.#random;
     const { lastSeq, streams: records } = this.#model.journal;
     const stream = random.pick(streams);
-    const filter = random.pick<StreamFilter>([{}, { prefix: random.pick(prefixes) }, { stream }, { stream }]);
+    const filter = random.pick<StreamFilter>([
+      {},
+      { prefix: random.pick(prefixes) },
+      { stream },
+      { stream },
+    ]);
     const record = records.find(({ name }) => name === stream);
     const after = filter.stream && random.chance(0.6) ? record?.last : undefined;
     const from = after === undefined ? Math.max(1, lastSeq + 1 - random.below(10)) : after + 1;

@@ -25,7 +25,7 @@ import { CallBuffers } from '../call-buffers.ts';
 import { denyStream, endStreamWith } from '../end-stream.ts';
 import { createRefusal, hostRejectionToRefusal, notLeaderRefusal } from '../rejections.ts';
 import { reportFailure } from '../request-failure.ts';
-import { WatchPacer } from './watch-pacer.ts';
+import { type SourceWatcher, WatchPacer } from './watch-pacer.ts';
 
 type Call = ServerWritableStream<WatchRequest, WatchReply>;
 
@@ -107,16 +107,8 @@ function streamChanges<Name extends WatchName>(
     buffers: new CallBuffers(call, 'Watch'),
     after: call.request.after,
     createSource: (watcher, after, asOf = call.request.reader?.asOf) => {
-      const { continueLater } = watcher;
       const reader = { ...call.request.reader, asOf };
-      return createWatch(context, watcher, {
-        name,
-        filter,
-        after,
-        reader,
-        onFailure,
-        continueLater,
-      });
+      return createWatch(context, watcher, { name, filter, after, reader, onFailure });
     },
     isFarBehind: isJournalFeed(name) ? isFarBehind : undefined,
     listTraces: isJournalFeed(name) ? writeEntryTraces : undefined,
@@ -162,17 +154,17 @@ function streamChanges<Name extends WatchName>(
 
 function createWatch<Name extends WatchName>(
   { applyLoop: { state }, queries, log, archive, timers }: ServerContext,
-  watcher: Watcher<WatchChange<Name> | Uint8Array>,
+  watcher: SourceWatcher<WatchChange<Name> | Uint8Array>,
   watch: {
     readonly name: Name;
     readonly filter: WatchFilter<Name>;
     readonly after: number | undefined;
     readonly reader: TailReader;
     readonly onFailure: (error: unknown) => void;
-    readonly continueLater: () => void;
   },
 ): Pick<MachineWatch<Name, unknown>, 'ping' | 'advance'> {
-  const { name, continueLater } = watch;
+  const { name } = watch;
+  const { continueLater } = watcher;
   const encode = (change: WatchChange<Name>): Uint8Array => encodeChange(name, change);
   return isJournalFeed(name)
     ? new JournalWatch(
