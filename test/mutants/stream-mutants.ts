@@ -154,11 +154,7 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'streams: a tail continues in another history',
-    inFile(
-      'host/journal/journal-queries.ts',
-      'history !== currentHistory(journal)',
-      'false',
-    ),
+    inFile('host/journal/journal-queries.ts', 'history !== currentHistory(journal)', 'false'),
   ),
   mutant(
     'streams: a forgotten stream reads as complete',
