@@ -13,6 +13,7 @@ import {
 } from './recorded-target.ts';
 import { listRecordedReleases } from './release-files.ts';
 import { releases } from './release-table.ts';
+import { undoSkip } from './skipped-numbers.ts';
 
 type Verification = { ranges: { first_index: number; last_index: number }[] };
 
@@ -27,7 +28,8 @@ async function checkRestore(t: ExecutionContext, source: TestCluster, point: Rec
   const config = join(restored.folder, 'n0.json');
   await runOnTarget(source, ['restore', '--index', `${point.index}`, '--config', config]);
   await start(restored);
-  const actual = await readPatterns(restored);
+  const lastKept = (await restored.entries()).at(-1)?.seq ?? 0;
+  const actual = undoSkip(await readPatterns(restored), lastKept);
   t.deepEqual(findMismatches(point.exchanges, actual, `at ${point.index} `), []);
   await restored.kill('n0', 'client');
 }

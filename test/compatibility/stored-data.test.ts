@@ -7,6 +7,7 @@ import { findMismatches } from './patterns.ts';
 import { listRecordedReleases, type ReleaseFiles } from './release-files.ts';
 import { previousRelease } from './release-table.ts';
 import { type Exchange, listMetrics } from './scenario.ts';
+import { undoSkip } from './skipped-numbers.ts';
 import {
   createCluster,
   probeRelease,
@@ -92,8 +93,10 @@ const liftedDefault =
   /\.keep\.(dead: expected 10000|(cancelled|expired): expected 1000), got null$/;
 
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
-  await startFrom(cluster, release, source);
-  const exchanges = await probeRelease(cluster, release);
+  const output = await startFrom(cluster, release, source);
+  const [, lastKept] = /last journal number is (\d+)/.exec(output) ?? [];
+  const probed = await probeRelease(cluster, release);
+  const exchanges = source === 'backup' ? undoSkip(probed, Number(lastKept)) : probed;
   const isMoved = source === 'backup' && release.featureLevel < featureLevels.restoreJump;
   const actual = isMoved ? undoRestoreJump(exchanges) : exchanges;
   const patterns = release.readJsonLines<Exchange>(`${source}-responses.jsonl`);

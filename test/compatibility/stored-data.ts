@@ -19,9 +19,10 @@ export type Source = (typeof sources)[number];
 
 export const dataDirectory = (cluster: TestCluster): string => join(cluster.folder, 'data', 'n0');
 
-export async function runCommand(cluster: TestCluster, ...words: string[]): Promise<void> {
+export async function runCommand(cluster: TestCluster, ...words: string[]): Promise<string> {
   const config = join(cluster.folder, 'n0.json');
-  await promisify(execFile)(process.execPath, [programPath, ...words, '--config', config]);
+  const args = [programPath, ...words, '--config', config];
+  return (await promisify(execFile)(process.execPath, args)).stdout;
 }
 
 /** Prepares a one-server cluster of the kind on which the release's data is recorded. */
@@ -37,14 +38,16 @@ export async function createCluster(
   return cluster;
 }
 
-/** Starts a one-server cluster and its gateway from the data that a release wrote. */
+/** Starts a server and its gateway from a release's data, and returns the output of a restore. */
 export async function startFrom(
   cluster: TestCluster,
   release: ReleaseFiles,
   source: Source,
   nodeFlags: readonly string[] = [],
-): Promise<void> {
-  if (source === 'backup') await runCommand(cluster, 'restore', release.path('cluster.backup'));
+): Promise<string> {
+  let output = '';
+  if (source === 'backup')
+    output = await runCommand(cluster, 'restore', release.path('cluster.backup'));
   else release.unpackDataDirectory(dataDirectory(cluster));
   if (release.hasExtensions) cluster.security.adminToken = release.readTokens()['admin'] ?? '';
   cluster.startServer('n0', nodeFlags);
@@ -52,6 +55,7 @@ export async function startFrom(
   await cluster.leader().catch(cause => {
     throw new Error(`the server did not start:\n${cluster.output('n0')}`, { cause });
   });
+  return output;
 }
 
 /** Reads all of a release's data, and writes on top of it. */

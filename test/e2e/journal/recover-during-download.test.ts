@@ -45,6 +45,6 @@ test('recover ends the archive at the state of a follower that stopped during a 
   t.deepEqual(await readOrders(cluster), createOrders(150));
   await takeSnapshots(cluster);
   t.deepEqual(await readOrders(cluster), createOrders(150));
-  t.is(listArchive(directory).at(-1)?.lastSeq, 150);
+  t.is(listArchive(directory).at(-1)?.lastSeq, (await cluster.entries()).at(-1)?.seq);
   t.regex(stdout, new RegExp(`\\b101 to ${lastSeq}\\b`));
 });
