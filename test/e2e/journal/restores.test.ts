@@ -165,10 +165,8 @@ test.serial('skipped numbers count nowhere, and survive files, backups and trims
     highest = next;
   }
 
-  await cluster.planMembers(['n0', 'n1']);
-  cluster.startServer('n1');
-  const { host, port } = cluster.addressOf('n1');
-  await scene.run('member', 'add', 'n1', `${host}:${port}`);
+  await cluster.resize(['n0', 'n1']);
+  cluster.writeConfigFiles('client');
   const [own, downloaded] = await cluster.entriesPerServer();
   t.deepEqual(downloaded, own);
   await scene.run('consumer', 'remove', 'c');
