@@ -1,39 +1,40 @@
 import { randomBytes, randomInt, randomUUID } from 'node:crypto';
-import { readdirSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type * as ClientSdk from '../../src/sdk/client.ts';
-import { parseRange } from '../../src/storage/archive/archive-file.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { installLibrary } from '../fixtures/install-library.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
-import { startPostmaster, startServers, startStandby } from './stores.ts';
+import type { RestartableSystem } from './comparison/row.ts';
+import { loadSdk, startPostmaster, startServers, startStandby } from './stores.ts';
 
 /* The two event stores of `npm run bench -- events`. */
 
 /** A loaded event. Its number is a string in PostgreSQL. */
 export type StoredEvent = { readonly seq: number | string };
 
-/** PostgreSQL has no such choice: its primary never confirms that it still is one. */
-export type Consistency = 'lease' | undefined;
-
-export type EventStore = {
+export type EventStore = RestartableSystem & {
   readonly name: string;
   cpuUs(): number;
   /** Appends one event to each stream, which has `version` events so far. */
   fill(streams: readonly string[], version: number): Promise<unknown>;
   /** Prepares the filled store for the reads. */
   settle(): Promise<unknown>;
-  load(stream: string, consistency: Consistency): Promise<readonly StoredEvent[]>;
-  loadNewest(stream: string, consistency: Consistency): Promise<readonly StoredEvent[]>;
+  /** Shrinks the page cache, if the store has one, to a tenth of its filled size. */
+  shrinkCache?(): Promise<void>;
+  load(stream: string): Promise<readonly StoredEvent[]>;
+  loadNewest(stream: string): Promise<readonly StoredEvent[]>;
   /** Fails if the stream has changed since it was loaded. */
   append(stream: string, loaded: readonly StoredEvent[]): Promise<unknown>;
-  /** Counts the first events of a category in a stored total, 100 per transaction. */
-  project(category: string, count: number): Promise<void>;
+  /** Counts the first events of a category in a stored total, `batchSize` per transaction. */
+  project(category: string, count: number, batchSize: number): Promise<void>;
 };
 
-export type EventPlace = 'archive' | 'log';
+const cacheSetting = 'pageCacheMaxBytes';
+
+const hasPageCache = (folder: string): boolean =>
+  readFileSync(resolve(folder, 'docs/reference/configuration.md'), 'utf8').includes(cacheSetting);
 
 /** An event has about 190 bytes. */
 export const createEvent = (): object => ({
@@ -52,38 +53,38 @@ export async function startJournal(
   scope: TeardownScope,
   name: string,
   folder: string,
-  place: EventPlace,
 ): Promise<EventStore> {
-  const sdkUrl = pathToFileURL(resolve(folder, 'dist/src/sdk/client.js')).href;
-  const { createClient }: typeof ClientSdk = await import(sdkUrl);
-  const { url, endpoints, cpuUs, dataRoot } = await startServers(
+  const { createClient } = await loadSdk<typeof ClientSdk>(folder, 'client.js');
+  const { endpoints, cpuUs, takeSnapshot, restart } = await startServers(
     scope,
     resolve(folder, 'dist/main.js'),
   );
   const client = createClient({ endpoints, timeoutMs: 60_000 });
   scope.teardown(() => client.close());
   const { log } = client;
+  let filledBytes = 0;
+  let shrunk: Promise<void> | undefined;
   return {
     name,
     cpuUs,
+    restart,
     fill: streams => Promise.all(streams.map(stream => log.append([createEvent()], { stream }))),
     async settle() {
-      const request = { method: 'POST', body: '{}', headers: { 'x-deadline-ms': '60000' } };
-      if (place === 'archive') await (await fetch(`${url}/v1/snapshots`, request)).text();
-      const names = readdirSync(dataRoot, { recursive: true, encoding: 'utf8' });
-      const archivedSeq = Math.max(...names.map(path => parseRange(path).lastSeq));
-      const { last } = await log.read({ limit: 1 });
-      // On slow cores, applying the events takes long enough to cause a snapshot.
-      console.log(`${name}: ${archivedSeq} of ${last} events are in the archive`);
+      await takeSnapshot();
+      const page = await fetch(`${endpoints[0]}/v1/entries?limit=1000`);
+      const { entries, last } = (await page.json()) as { entries: object[]; last: number };
+      filledBytes = (last * JSON.stringify(entries).length) / entries.length;
     },
-    load: async (stream, consistency) =>
-      (await log.read({ stream, limit: 1000, ...(consistency && { consistency }) })).entries,
-    loadNewest: async (stream, consistency) =>
-      (await log.read({ stream, order: 'descend', limit: 1, ...(consistency && { consistency }) }))
-        .entries,
+    async shrinkCache() {
+      if (hasPageCache(folder))
+        shrunk ??= restart({ [cacheSetting]: Math.floor(filledBytes / 10) });
+      await shrunk;
+    },
+    load: async stream => (await log.read({ stream, limit: 1000 })).entries,
+    loadNewest: async stream => (await log.read({ stream, order: 'descend', limit: 1 })).entries,
     append: (stream, loaded) =>
       log.append([createEvent()], { stream, after: Number(loaded.at(-1)?.seq ?? 0) }),
-    async project(category, count) {
+    async project(category, count, limit) {
       const [key, consumer] = [randomUUID(), createClient({ endpoints })];
       let leftCount = count;
       await consumer.log.consume(
@@ -93,7 +94,7 @@ export async function startJournal(
           leftCount -= entries.length;
           if (leftCount <= 0) await consumer.close();
         },
-        { prefix: `${category}/` },
+        { prefix: `${category}/`, limit },
       );
     },
   };
@@ -124,7 +125,7 @@ const statements = {
   load: 'select * from events where stream = $1 order by version',
   newest: 'select * from events where stream = $1 order by version desc limit 1',
   append: 'insert into events (stream, version, data) values ($1, $2, $3)',
-  page: "select * from events where split_part(stream, '/', 1) = $1 and seq > $2 order by seq limit 100",
+  page: "select * from events where split_part(stream, '/', 1) = $1 and seq > $2 order by seq limit $3",
   total:
     'insert into totals values ($1, $2, $3) on conflict (key) do update set total = totals.total + $2, position = $3',
 };
@@ -153,11 +154,11 @@ export async function startPostgres(scope: TeardownScope): Promise<EventStore> {
     load: stream => run('load', stream),
     loadNewest: stream => run('newest', stream),
     append: (stream, loaded) => run('append', stream, loaded.length, createEvent()),
-    async project(category, count) {
+    async project(category, count, limit) {
       const key = randomUUID();
       let position: StoredEvent['seq'] = 0;
       for (let leftCount = count; leftCount > 0; ) {
-        const rows = await run('page', category, position);
+        const rows = await run('page', category, position, limit);
         position = (rows.at(-1) as StoredEvent).seq;
         leftCount -= rows.length;
         await run('total', key, rows.length, position);

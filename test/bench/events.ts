@@ -1,16 +1,15 @@
 import assert from 'node:assert/strict';
 import { randomInt, randomUUID } from 'node:crypto';
 import { measure } from './bullmq-rows.ts';
-import { type Group, type Row, repeat } from './comparison/row.ts';
+import { type Group, type Row, repeat, type Sample, toColdRow } from './comparison/row.ts';
 import { parseArguments, readBefore, runGroups, selectRows } from './comparison/run-groups.ts';
 import {
-  type Consistency,
-  type EventPlace,
   type EventStore,
   loadPostgresDriver,
   startJournal,
   startPostgres,
 } from './events-systems.ts';
+import { median } from './measure.ts';
 import { findProgram } from './stores.ts';
 
 /**
@@ -20,103 +19,138 @@ import { findProgram } from './stores.ts';
 export async function benchEvents(...args: string[]): Promise<void> {
   const { values } = parseArguments(args, { before: 'string' });
   const before = readBefore(values);
-  const selection = selectRows(values, [
-    createGroup('archive', before),
-    createGroup('log', before),
-  ]);
+  const group: Group<EventStore> = {
+    start: async scope => [
+      await fill(await startJournal(scope, 'Gossip-Raft', '.')),
+      await fill(await startPostgres(scope)),
+      ...(before === undefined ? [] : [await fill(await startJournal(scope, 'before', before))]),
+    ],
+    rows,
+  };
+  const selection = selectRows(values, [group]);
   findProgram('postgres', 'postgresql');
   loadPostgresDriver();
   await runGroups('events', selection);
 }
 
-/** More events would cause a snapshot, which moves them to the archive. */
 const [streamCount, streamLength] = [1000, 100];
 const streamsPerFill = 250;
 const commandsPerStream = 10;
+const manyCallers = 32;
+/** The time that a turn plans for one load of every stream. */
+const passMs = 500;
 
 /** One stream in a hundred is a refund. */
-const toName = (index: number): string => `${index % 100 === 0 ? 'refunds' : 'orders'}/${index}`;
-const pickName = (): string => toName(randomInt(streamCount));
+const names = Array.from(
+  { length: streamCount },
+  (_, index) => `${index % 100 === 0 ? 'refunds' : 'orders'}/${index}`,
+);
+const pickName = (): string => names[randomInt(streamCount)] as string;
+
+/** The number of events in each of a store's streams. */
+const lengths = new WeakMap<EventStore, number>();
+
+async function appendToAll(store: EventStore): Promise<void> {
+  const version = lengths.get(store) ?? 0;
+  for (let first = 0; first < streamCount; first += streamsPerFill)
+    await store.fill(names.slice(first, first + streamsPerFill), version);
+  lengths.set(store, version + 1);
+}
 
 /** Spreads each stream over the whole store. */
 async function fill(store: EventStore): Promise<EventStore> {
-  const names = Array.from({ length: streamCount }, (_, index) => toName(index));
-  for (let version = 0; version < streamLength; version += 1) {
-    for (let first = 0; first < streamCount; first += streamsPerFill)
-      await store.fill(names.slice(first, first + streamsPerFill), version);
-  }
+  for (let version = 0; version < streamLength; version += 1) await appendToAll(store);
   await store.settle();
   return store;
 }
 
-const load = async (store: EventStore, consistency: Consistency): Promise<void> =>
-  assert.equal((await store.load(pickName(), consistency)).length, streamLength);
+const load = async (store: EventStore, name = pickName()): Promise<void> =>
+  assert.equal((await store.load(name)).length, lengths.get(store));
 
-const loadNewest = async (store: EventStore, consistency: Consistency): Promise<void> =>
-  assert.equal((await store.loadNewest(pickName(), consistency)).length, 1);
+const loadNewest = async (store: EventStore): Promise<void> =>
+  assert.equal((await store.loadNewest(pickName())).length, 1);
 
-async function runCommands(store: EventStore, consistency: Consistency): Promise<void> {
+async function runCommands(store: EventStore): Promise<void> {
   const stream = `carts/${randomUUID()}`;
   for (let count = 0; count < commandsPerStream; count += 1) {
-    const loaded = await store.load(stream, consistency);
+    const loaded = await store.load(stream);
     assert.equal(loaded.length, count);
     await store.append(stream, loaded);
   }
 }
 
-function createGroup(place: EventPlace, before: string | undefined): Group<EventStore> {
-  /** Repeats a call that handles `size` items. */
-  const createRow = (
-    name: string,
-    { callers = 1, size = 1, warmUpMs = 1500 },
-    call: (store: EventStore) => Promise<void>,
-  ): Row<EventStore> => ({
-    name: `${name}, ${place}`,
-    unit: 'per second',
-    schedule: { warmUpMs, turnsPerRun: 3, turnMs: 600 },
-    prepare: store => durationMs =>
-      measure(store, async () => size * (await repeat(durationMs, callers, () => call(store)))),
-  });
-  const createConsumerRow = (name: string, category: string, size: number): Row<EventStore> =>
-    createRow(name, { size }, store => store.project(category, size));
-  /** Adds a row with lease reads, which the build in `before` may not have. */
-  const createReadRows = (
-    name: string,
-    options: Parameters<typeof createRow>[1],
-    call: (store: EventStore, consistency: Consistency) => Promise<void>,
-  ): Row<EventStore>[] => [
-    createRow(`${name}, quorum`, options, store => call(store, undefined)),
-    ...(before === undefined
-      ? [createRow(`${name}, lease`, { ...options, warmUpMs: 500 }, store => call(store, 'lease'))]
-      : []),
-  ];
-  const many = { callers: 32, warmUpMs: 4000 };
-  const size = commandsPerStream;
-  return {
-    start: async scope => [
-      await fill(await startJournal(scope, 'Gossip-Raft', '.', place)),
-      await fill(await startPostgres(scope)),
-      ...(before === undefined
-        ? []
-        : [await fill(await startJournal(scope, 'before', before, place))]),
-    ],
-    // A concurrent row warms up the code for the next. The rows that add events come last.
-    rows: [
-      ...createReadRows('Load a stream of 100 events, 32 callers', many, load),
-      ...createReadRows('The newest event of a stream, 32 callers', many, loadNewest),
-      ...createReadRows('Load a stream of 100 events, one caller', {}, load),
-      createConsumerRow('A consumer catches up on most events', 'orders', 20_000),
-      createConsumerRow('A consumer catches up on 1% of the events', 'refunds', streamCount),
-      ...(place === 'archive'
-        ? []
-        : [
-            ...createReadRows(
-              'Load and append to new streams, 32 callers',
-              { ...many, size },
-              runCommands,
-            ),
-            ...createReadRows('Load and append to new streams, one caller', { size }, runCommands),
-          ]),
-    ],
-  };
+/** Appends to every stream, and then measures one load of each. */
+async function loadChanged(store: EventStore): Promise<Sample> {
+  await appendToAll(store);
+  const left = [...names];
+  const loadNext = (): Promise<void> => load(store, left.splice(randomInt(left.length), 1)[0]);
+  return measure(store, () => repeat(Number.POSITIVE_INFINITY, manyCallers, loadNext, streamCount));
 }
+
+/** Repeats a call that handles `size` items. */
+const createRow = (
+  name: string,
+  { callers = 1, size = 1, warmUpMs = 1200 },
+  call: (store: EventStore) => Promise<void>,
+): Row<EventStore> => ({
+  name,
+  unit: 'per second',
+  schedule: { warmUpMs, turnsPerRun: 3, turnMs: 500 },
+  prepare: store => durationMs =>
+    measure(store, async () => size * (await repeat(durationMs, callers, () => call(store)))),
+});
+
+const createConsumerRow = (name: string, category: string, size: number, batchSize: number) =>
+  createRow(`A consumer ${name}`, { size }, store => store.project(category, size, batchSize));
+
+const many = { callers: manyCallers, warmUpMs: 4000 };
+
+const loadRow = createRow('Load a stream, 32 callers', many, load);
+const newestRow = createRow('The newest event of a stream, 32 callers', many, loadNewest);
+const loneLoadRow = createRow('Load a stream, one caller', {}, load);
+const consumerRow = createConsumerRow('with batches of 1,000', 'orders', 50_000, 1000);
+const commandRow = createRow(
+  'Load and append to new streams, 32 callers',
+  { ...many, size: commandsPerStream },
+  runCommands,
+);
+
+/** Every store makes the same number of passes, so that their streams stay equally long. */
+const changedRow: Row<EventStore> = {
+  name: 'Load a stream that has just changed, 32 callers',
+  unit: 'per second',
+  schedule: { warmUpMs: 4 * passMs, turnsPerRun: 5, turnMs: passMs },
+  prepare: store => async durationMs => {
+    const samples: Sample[] = [];
+    while (samples.length < durationMs / passMs) samples.push(await loadChanged(store));
+    return {
+      value: median(samples.map(({ value }) => value)),
+      cpuUs: median(samples.map(({ cpuUs = Number.NaN }) => cpuUs)),
+    };
+  },
+};
+
+const missRow: Row<EventStore> = {
+  ...loadRow,
+  name: 'Load a stream from a journal of ten times the cache, 32 callers',
+  async prepare(store, scope) {
+    await store.shrinkCache?.();
+    return loadRow.prepare(store, scope);
+  },
+};
+
+/** A concurrent row warms up the code for the next. The cache stays small after the last two. */
+const rows: readonly Row<EventStore>[] = [
+  ...[consumerRow, commandRow, changedRow, loneLoadRow, newestRow, loadRow].map(toColdRow),
+  loadRow,
+  newestRow,
+  loneLoadRow,
+  createConsumerRow('with batches of 100', 'orders', 20_000, 100),
+  consumerRow,
+  createConsumerRow('of 1% of the events', 'refunds', streamCount, 100),
+  commandRow,
+  createRow('Load and append to new streams, one caller', { size: commandsPerStream }, runCommands),
+  changedRow,
+  toColdRow(missRow),
+  missRow,
+];

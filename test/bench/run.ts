@@ -35,4 +35,5 @@ await runNamed('bench', {
   slow: async args => (await import('./slow/slow.ts')).benchSlow(...args),
   steps: async args => (await import('./steps.ts')).benchSteps(...args),
   trim: () => import('./stream-trim.ts'),
+  wide: async args => (await import('./wide/wide.ts')).benchWide(...args),
 });

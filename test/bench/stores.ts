@@ -1,36 +1,105 @@
+import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { chownSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { connect } from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
+import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
 import { createTempDirectory, readCpuTimeUs } from './queue-targets.ts';
+import { deadlineHeaders } from './target.ts';
 
-/* The servers under the BullMQ, steps, events and client benchmarks. */
+/* The servers under the BullMQ, steps, events, client and wide benchmarks. */
 
-/** Starts three servers. `url` is the gateway in the leader's process. */
-export async function startServers(scope: TeardownScope, program?: string) {
-  const cluster = await TestCluster.create(scope, { timing: 'default' });
-  const ports = await freePorts(cluster.ids.length);
-  for (const [index, id] of cluster.ids.entries()) {
-    cluster.extraFlags.set(id, ['--http', String(ports[index])]);
+type ServerOptions = {
+  /** Requires TLS and tokens, and creates a token with these grants. */
+  readonly grants?: readonly string[] | undefined;
+  readonly hasEtcdApi?: boolean;
+};
+
+/** Starts three servers. `url` and `etcdEndpoint` belong to the first leader's process. */
+export async function startServers(
+  scope: TeardownScope,
+  program?: string,
+  { grants, hasEtcdApi = false }: ServerOptions = {},
+) {
+  const cluster = await TestCluster.create(scope, {
+    timing: 'default',
+    ...(grants && { security: 'require' }),
+  });
+  const { ids } = cluster;
+  const ports = await freePorts(2 * ids.length);
+  const etcdPorts = ports.splice(ids.length);
+  for (const [index, id] of ids.entries()) {
+    const etcdFlags = hasEtcdApi ? ['--etcd', String(etcdPorts[index])] : [];
+    cluster.extraFlags.set(id, ['--http', String(ports[index]), ...etcdFlags]);
     cluster.startServer(id, [], program);
   }
   cluster.startGateway(program);
-  const url = `http://127.0.0.1:${ports[cluster.ids.indexOf(await cluster.leader())]}`;
+  const leaderIndex = ids.indexOf(await cluster.leader());
+  const access = grants && (await createAccess(cluster, grants));
   await cluster.kill('client');
-  const openGrpc = (): ReturnType<typeof connect> => {
-    const client = connect({ config: join(cluster.folder, 'client.json') });
-    scope.teardown(() => client.close());
-    return client;
+  const config = join(cluster.folder, 'client.json');
+  const endpoints = ports.map(port => `${access ? 'https' : 'http'}://127.0.0.1:${port}`);
+  const takeSnapshot = async (): Promise<void> => {
+    const request = { method: 'POST', body: '{}', headers: deadlineHeaders };
+    const response = await fetch(`${endpoints[0]}/v1/snapshots`, request);
+    assert.ok(response.ok, await response.text());
   };
-  const cpuUs = (): number => readCpuTimeUs(cluster.ids.map(id => cluster.process(id)));
-  const endpoints = ports.map(port => `http://127.0.0.1:${port}`);
-  return { url, endpoints, openGrpc, cpuUs, dataRoot: join(cluster.folder, 'data') };
+  return {
+    url: endpoints[leaderIndex] as string,
+    etcdEndpoint: `127.0.0.1:${etcdPorts[leaderIndex]}`,
+    endpoints,
+    config,
+    access,
+    dataRoot: join(cluster.folder, 'data'),
+    cpuUs: (): number => readCpuTimeUs(ids.map(id => cluster.process(id))),
+    openGrpc(): ReturnType<typeof connect> {
+      const client = connect({ config });
+      scope.teardown(() => client.close());
+      return client;
+    },
+    takeSnapshot,
+    /** Replaces the processes, and adds `limits` to their configuration. */
+    async restart(limits: Readonly<Record<string, number>> = {}): Promise<void> {
+      // Replaying a log would warm up the new processes.
+      await takeSnapshot();
+      await cluster.kill(...ids);
+      for (const id of ids) {
+        const file = join(cluster.folder, `${id}.json`);
+        const settings = JSON.parse(readFileSync(file, 'utf8'));
+        Object.assign(settings.limits, limits);
+        writeFileSync(file, JSON.stringify(settings));
+        cluster.startServer(id, [], program);
+      }
+      for (const endpoint of endpoints)
+        await until(`${endpoint} to be ready`, () => isReady(endpoint));
+    },
+  };
 }
+
+const isReady = (endpoint: string): Promise<boolean> =>
+  fetch(`${endpoint}/readyz`).then(
+    ({ ok }) => ok,
+    () => false,
+  );
+
+async function createAccess(cluster: TestCluster, grants: readonly string[]) {
+  const gateway = new SecuredGateway(cluster);
+  await gateway.waitUntilReady();
+  const { name: user, token } = await gateway.addUserWithGrants(...grants);
+  const { ca, caFile } = cluster.security;
+  return { user, token, ca, caFile };
+}
+
+/** Imports a module of `src/sdk` from the built checkout in `folder`. */
+export const loadSdk = <Module>(folder: string, path: string): Promise<Module> =>
+  import(pathToFileURL(resolve(folder, 'dist/src/sdk', path)).href);
 
 /**
  * Creates a database in a temporary directory and starts its server. Returns a function that reads

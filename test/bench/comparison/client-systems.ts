@@ -1,19 +1,18 @@
 import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type * as ClientSdk from '../../../src/sdk/client.ts';
 import type * as JobsSdk from '../../../src/sdk/jobs/index.ts';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { readCpuTimeUs } from '../queue-targets.ts';
-import { startServers } from '../stores.ts';
+import { loadSdk, startServers } from '../stores.ts';
 import { requestTimeoutMs } from '../target.ts';
 import { connectEtcd3, startEtcd } from './etcd-systems.ts';
+import type { RestartableSystem } from './row.ts';
 
 /* Three servers, each with the client that its users have. */
 
-export type ClientSystem = { readonly name: string; cpuUs(): number };
+export type ClientSystem = RestartableSystem & { readonly name: string; cpuUs(): number };
 
 export type EventSystem = ClientSystem & {
-  readonly hasStreams: boolean;
   /** Appends atomically, and returns the last sequence number. */
   append(events: readonly object[], stream?: string): Promise<number>;
   /** Reads and parses the events from `first` to `last`. Returns how many arrived. */
@@ -33,10 +32,9 @@ export async function startClient(
   name: string,
   folder: string,
 ): Promise<EventSystem & KeySystem> {
-  const load = (path: string) => import(pathToFileURL(resolve(folder, 'dist/src/sdk', path)).href);
-  const { createClient }: typeof ClientSdk = await load('client.js');
-  const { Queue }: typeof JobsSdk = await load('jobs/index.js');
-  const { endpoints, cpuUs } = await startServers(scope, resolve(folder, 'dist/main.js'));
+  const { createClient } = await loadSdk<typeof ClientSdk>(folder, 'client.js');
+  const { Queue } = await loadSdk<typeof JobsSdk>(folder, 'jobs/index.js');
+  const { endpoints, cpuUs, restart } = await startServers(scope, resolve(folder, 'dist/main.js'));
   const client = createClient({ endpoints, timeoutMs: requestTimeoutMs });
   scope.teardown(() => client.close());
   const queue = new Queue(client, 'bench');
@@ -45,7 +43,7 @@ export async function startClient(
   return {
     name,
     cpuUs,
-    hasStreams: 'consume' in log,
+    restart,
     append: async (events, stream) =>
       (await log.append(events, stream === undefined ? {} : { stream })).last,
     async replay(from, last) {

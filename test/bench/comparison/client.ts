@@ -16,7 +16,7 @@ import {
 } from './client-systems.ts';
 import { hasCloudDelays, rerunWithCloudDelays } from './delays.ts';
 import { loadJetStream, startJetStream } from './jetstream.ts';
-import { type Group, loadClients, type Row, repeat } from './row.ts';
+import { type Group, loadClients, type Row, repeat, toColdRow } from './row.ts';
 import { parseArguments, readBefore, runGroups, selectRows } from './run-groups.ts';
 
 /**
@@ -57,18 +57,17 @@ const pickName = (): string => keyName(randomInt(nameCount));
 
 type Call = () => Promise<unknown>;
 
-/** Repeats a call that handles `size` items. `open` returns false if the system lacks the call. */
+/** Repeats a call that handles `size` items. */
 const createRow = <System extends ClientSystem>(
   name: string,
   { callers = loadClients, size = 1, warmUpCalls = 10_000, turnsPerRun = 3 },
-  open: (system: System) => Promise<Call> | Call | false,
+  open: (system: System) => Promise<Call> | Call,
 ): Row<System> => ({
   name,
   unit: 'per second',
   schedule: { ...schedule, warmUpCalls, turnsPerRun },
   async prepare(system) {
     const call = await open(system);
-    if (call === false) return undefined;
     return (durationMs, callsMax) =>
       measure(system, async () => size * (await repeat(durationMs, callers, call, callsMax)));
   },
@@ -91,14 +90,35 @@ const lone = { callers: 1, warmUpCalls: 2000 };
 /** These rounds span a whole snapshot interval. Three could all fall into one compaction. */
 const batches = { callers: batchCallers, size: batchSize, warmUpCalls: 100, turnsPerRun: 14 };
 
+const appendsRow = createRow<EventSystem>(
+  'Single appends, 64 callers',
+  newServers,
+  system => () => system.append([event]),
+);
+const loneAppendRow = createRow<EventSystem>(
+  'Single appends, one caller',
+  lone,
+  system => () => system.append([event]),
+);
+const oldEntryRow = createRow<EventSystem>('One old entry', lone, async system => {
+  const first = await requireHistory(system);
+  return async () => assert.ok(await system.read(first + randomInt(historySize)));
+});
+const addRow = createRow<EventSystem>(
+  'queue.add, 64 callers',
+  {},
+  system => () => system.addJob(event),
+);
+
 const eventRows: readonly Row<EventSystem>[] = [
-  createRow('Single appends, 64 callers', newServers, system => () => system.append([event])),
+  ...[loneAppendRow, oldEntryRow, addRow, appendsRow].map(toColdRow),
+  appendsRow,
   createRow(
     'Single appends to streams, 64 callers',
     {},
-    system => system.hasStreams && (() => system.append([event], pickName())),
+    system => () => system.append([event], pickName()),
   ),
-  createRow('Single appends, one caller', lone, system => () => system.append([event])),
+  loneAppendRow,
   createRow('Batches of 1,000, in entries', batches, async system => {
     // The batches of this row and the next then make the history old.
     await requireHistory(system);
@@ -107,18 +127,15 @@ const eventRows: readonly Row<EventSystem>[] = [
   createRow(
     'Batches of 1,000 to streams, in entries',
     batches,
-    system => system.hasStreams && (() => system.append(events, pickName())),
+    system => () => system.append(events, pickName()),
   ),
   createRow('Replay', { callers: 1, size: historySize, warmUpCalls: 2 }, async system => {
     const first = await requireHistory(system);
     return async () =>
       assert.equal(await system.replay(first, first + historySize - 1), historySize);
   }),
-  createRow('One old entry', lone, async system => {
-    const first = await requireHistory(system);
-    return async () => assert.ok(await system.read(first + randomInt(historySize)));
-  }),
-  createRow('queue.add, 64 callers', {}, system => () => system.addJob(event)),
+  oldEntryRow,
+  addRow,
 ];
 
 const keyRows: readonly Row<KeySystem>[] = [

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { Etcd3 } from 'etcd3';
+import { Etcd3, type IOptions } from 'etcd3';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
 import { EtcdServers } from '../../fixtures/etcd-servers.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
@@ -26,13 +26,17 @@ export type EtcdSystem = {
 };
 
 /** Returns an `etcd3` client of one endpoint. */
-export function connectEtcd3(scope: TeardownScope, endpoint: string): Etcd3 {
+export function connectEtcd3(
+  scope: TeardownScope,
+  endpoint: string,
+  options: Partial<IOptions> = {},
+): Etcd3 {
   // Clients would otherwise share one connection.
   const grpcOptions = {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.max_receive_message_length': -1,
   };
-  const client = new Etcd3({ hosts: `http://${endpoint}`, grpcOptions });
+  const client = new Etcd3({ hosts: `http://${endpoint}`, grpcOptions, ...options });
   scope.teardown(() => client.close());
   return client;
 }

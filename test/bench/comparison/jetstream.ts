@@ -61,7 +61,6 @@ export async function startJetStream(scope: TeardownScope): Promise<EventSystem>
   return {
     name: 'NATS',
     cpuUs: () => readCpuTimeUs(servers),
-    hasStreams: true,
     append: async (events, stream = 'all') =>
       events.length === 1
         ? (await client.publish(`events.${stream}`, JSON.stringify(events[0]))).seq

@@ -85,6 +85,21 @@ export const withWarmUp = <System>(row: Row<System>, warmUpMs: number): Row<Syst
   schedule: { ...row.schedule, warmUpMs },
 });
 
+/** A system without `restart` compiles no code while it runs, and so stays as it is. */
+export type RestartableSystem = { restart?(): Promise<void> };
+
+/** Measures the first second of a row on servers that have just started. */
+export const toColdRow = <System extends RestartableSystem>(row: Row<System>): Row<System> => ({
+  ...row,
+  name: `${row.name}, cold`,
+  schedule: { ...onceSchedule, turnMs: 1000 },
+  async prepare(system, scope) {
+    const turn = await row.prepare(system, scope);
+    await system.restart?.();
+    return turn;
+  },
+});
+
 export const loadClients = 64;
 
 /** Returns the duration of `run` in milliseconds. */
