@@ -3,7 +3,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const mutant = withFocus('gateway');
 const clientMutant = withFocus('clients');
 
-/** Mutants of the merging and ordering of appends. */
+/** Mutants of the merging and ordering of appends and of added jobs. */
 export const appendMutants: readonly Mutant[] = [
   clientMutant(
     'appends: a group is stored without its predecessor',
@@ -67,6 +67,26 @@ export const appendMutants: readonly Mutant[] = [
   ),
   mutant(
     'appends: a gateway repeats a group with an unknown outcome',
-    inFile('requests/append-merger.ts', "error.outcome === 'rejected'", 'true'),
+    inFile('common/scheduling/send-merged.ts', "outcome !== 'rejected'", 'false'),
+  ),
+  mutant(
+    'adds: every call of a group gets the rejection of one',
+    inFile('common/scheduling/send-merged.ts', 'commonCodes.has(code)', 'true'),
+  ),
+  mutant(
+    'adds: a call overtakes a group that is then rejected',
+    inFile('sdk/session/call-merger.ts', 'this.#group !== undefined', 'false'),
+  ),
+  mutant(
+    'adds: a repeated call gets a new time limit',
+    inFile(
+      'sdk/session/call-merger.ts',
+      'startedAtMs + this.#timeoutMs',
+      'system.now() + this.#timeoutMs',
+    ),
+  ),
+  mutant(
+    'adds: a group has no size limit',
+    inFile('sdk/session/call-merger.ts', ' || totalBytes > groupMaxBytes', ''),
   ),
 ];

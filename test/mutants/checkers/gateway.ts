@@ -92,6 +92,10 @@ export const checkers: readonly Checker[] = [
     ...(await import('../../requests/append-merger-cases.ts')).appendMergerCases,
     ...(await import('../../sdk/client/append-cases.ts')).appendCases,
   ]),
+  fromCases(
+    'adds',
+    async () => (await import('../../sdk/jobs/merged-add-cases.ts')).mergedAddCases,
+  ),
   fromCases('client transactions', async () => {
     const { Client } = await import('../../../src/sdk/client/client.ts');
     const { AppendCluster } = await import('../../sdk/client/append-cluster.ts');

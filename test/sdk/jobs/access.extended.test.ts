@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import test from 'ava';
+import { createClient } from '../../../src/sdk/client.ts';
 import { connect, Queue, QueueEvents, Worker } from '../../../src/sdk/jobs/index.ts';
 import { CertificateAuthority } from '../../../src/security/issuing/certificate-authority.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
@@ -83,3 +84,50 @@ test('Queue.add() explains a missing or malformed token, an untrusted CA or a pl
     t.false(error.message.includes(token.slice(0, 24)));
   }
 });
+
+test.serial(
+  'with a prefix token, concurrent adds and appends share writes and keep their outcomes',
+  async t => {
+    const { url, security } = gateway.cluster;
+    const { token } = await gateway.addUserWithGrants(
+      'queues:submit:shop',
+      'queues:read:shop',
+      'journal:write:shop/',
+    );
+    const client = createClient({ endpoints: [url], token, ca: security.ca });
+    t.teardown(() => client.close());
+    const queue = new Queue(client, 'shop-mail');
+    const { id: foreignId } = await gateway.admin<{ id: string }>('POST /v1/jobs', { payload: 0 });
+    const numbers = Array.from({ length: 30 }, (_, number) => number);
+    const countWrites = async (): Promise<number> => {
+      const metrics = await (await gateway.cluster.fetch('/metrics')).text();
+      return Number(/^gossip_raft_commands_sent_total\S* (\d+)/m.exec(metrics)?.[1]);
+    };
+    const added: string[] = [];
+    const sendAll = (deniedNumber: number) => {
+      const adds = numbers.map(async number => {
+        const after = number === deniedNumber ? [foreignId] : undefined;
+        added[number] = (await queue.add('mail', number, after && { after })).id;
+      });
+      const appends = numbers.map(async number => {
+        const stream = `${number === deniedNumber ? 'other' : 'shop'}/${number % 3}`;
+        await client.log.append([{ number }], { stream });
+      });
+      return Promise.all([...adds, ...appends].map(call => call.catch(({ code }) => code)));
+    };
+
+    const before = await countWrites();
+    t.deepEqual((await sendAll(-1)).filter(Boolean), []);
+    t.is((await countWrites()) - before, 2);
+    const outcomes = await sendAll(7);
+    t.deepEqual(
+      outcomes,
+      [...numbers, ...numbers].map(number => (number === 7 ? 'permissionDenied' : undefined)),
+    );
+    const ids = added.toSpliced(7, 1).map(Number);
+    t.deepEqual(
+      ids,
+      ids.toSorted((a, b) => a - b),
+    );
+  },
+);

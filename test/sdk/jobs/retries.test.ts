@@ -51,7 +51,8 @@ test('renewals, claims and long polls do not wait behind 128 requests of a backe
       : respond(response, { ...addResponse, max_attempts: 1, jobs: [] });
   await withMockGateways([gateway], async ({ endpoints }) => {
     const backend = new HttpBackend(endpoints);
-    const adds = range(130).map(() => backend.add([{ payload: 1 }]));
+    // Single jobs would share one request.
+    const adds = range(130).map(() => backend.add([{ payload: 1 }, { payload: 2 }]));
     await until('128 requests', () => held.length >= 128);
     await backend.settle([]);
     await backend.checkHeld([]);
@@ -122,7 +123,7 @@ test('over gRPC, a bulk action is rejected only if it fails before it has change
     [0, 'noLeader'],
     [1000, 'outcomeUnknown'],
   ] as const) {
-    const pages = [{ count, next: { line: 1, place: 0 } }];
+    const pages = [{ op: 'jobs.steerEarlier', count, next: { line: 1, place: 0 } }];
     const execute = async () =>
       pages.shift() ?? Promise.reject(new ClusterError('noLeader', 'none'));
     const admin = createGrpcAdmin({ execute } as never);
