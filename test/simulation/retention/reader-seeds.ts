@@ -10,6 +10,8 @@ import { type Reader, ReaderModel } from './reader-model.ts';
 const streams = ['chat/a', 'chat/ab', 'chat/b', 'logs/1', 'logs/2', 'other'] as const;
 const prefixes = ['chat/', 'chat/a', 'logs/'] as const;
 const stepCount = 120;
+/** Long enough for a tail to leave a silent server and catch up on another. */
+const settleMs = 15_000;
 /** A client gives this many watches a stream of their own. */
 const dedicatedMax = 64;
 
@@ -43,8 +45,9 @@ class Run {
     }
     setLagging(this.#regions, false);
     await until('all servers', () => cluster.servers.every(({ process }) => process));
-    const isSettled = () => [...this.#tails].every(tail => this.#isSettled(tail));
-    await until('each tail to catch up or end', () => this.#failures.length > 0 || isSettled());
+    await wait(settleMs);
+    for (const tail of this.#tails)
+      if (!this.#isSettled(tail)) assert.fail(`${tail.label} has neither caught up nor ended`);
     this.#stopping.abort();
     await Promise.all(this.#reads);
     if (this.#failures.length > 0) throw this.#failures[0];
