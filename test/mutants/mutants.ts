@@ -49,6 +49,7 @@ import { restoreMutants } from './restore-mutants.ts';
 import { retentionMutants } from './retention-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
+import { seamMutants } from './seam-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
 import { slownessMutants } from './slowness-mutants.ts';
 import { statefulSetMutants } from './stateful-set-mutants.ts';
@@ -102,6 +103,7 @@ export const mutants: readonly Mutant[] = [
   ...limitMutants,
   ...lossMutants,
   ...bufferMutants,
+  ...seamMutants,
   ...admissionMutants,
   ...customMutants,
   ...effectMutants,

@@ -12,7 +12,7 @@ import { countMissingBytes } from '../../transport/grpc/internals.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 import { closedError } from './no-leader-error.ts';
 
-export type Query = Omit<QueryRequest, keyof NamedCluster>;
+type Query = Omit<QueryRequest, keyof NamedCluster>;
 type Call = ClientDuplexStream<QueriesRequest, QueriesReply>;
 type PendingQuery = {
   readonly query: Query;

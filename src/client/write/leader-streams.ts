@@ -1,4 +1,3 @@
-import type { ClientDuplexStream, ClientReadableStream } from '@grpc/grpc-js';
 import { system } from '../../common/platform/system.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
@@ -6,6 +5,7 @@ import type { PutEntriesReply__Output as PutReply } from '../../transport/genera
 import type { PutEntriesRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import type { AckCall, PutCall } from '../../transport/local/local-server.ts';
 import { chunkMaxBytes } from '../../transport/wire/chunks.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 
@@ -35,17 +35,13 @@ const messageOverheadBytes = 64;
 /** The open streams to the leader: commands go out, acknowledgements come in. */
 export class LeaderStreams {
   readonly server: string;
-  readonly #putStream: ClientDuplexStream<PutEntriesRequest, PutReply>;
-  readonly #ackStream: ClientReadableStream<AckReply>;
+  readonly #putStream: PutCall;
+  readonly #ackStream: AckCall;
   readonly #writer: CountedWriter<PutEntriesRequest>;
   #unsentMessages: Iterator<PutEntriesRequest> | undefined;
   #listener: LeaderListener | undefined;
 
-  private constructor(
-    server: string,
-    ackStream: ClientReadableStream<AckReply>,
-    putStream: ClientDuplexStream<PutEntriesRequest, PutReply>,
-  ) {
+  private constructor(server: string, ackStream: AckCall, putStream: PutCall) {
     this.server = server;
     this.#ackStream = ackStream;
     this.#putStream = putStream;
@@ -128,7 +124,7 @@ export class LeaderStreams {
 
 /** Waits for the first reply: empty if the leader accepted the subscription, or else a refusal. */
 function awaitFirstReply(
-  ackStream: ClientReadableStream<AckReply>,
+  ackStream: AckCall,
   timeoutMs: number,
   closed: AbortSignal,
 ): Promise<Refused | undefined> {

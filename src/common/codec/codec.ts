@@ -17,6 +17,8 @@ export type Codec<Value> = {
   write(writer: ByteWriter, value: Value): void;
   /** Throws MalformedBytes. */
   read(reader: ByteReader): Value;
+  /** For `createCopier`. Only needed if `read` does not return exactly the fields of `layout`. */
+  copy?(value: Value): Value;
   /** Like `read`, but yields between `pausable` parts. Absent if the value has none. */
   readonly readInSteps?: ((reader: ByteReader) => Steps<Value>) | undefined;
 };

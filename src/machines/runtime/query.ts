@@ -1,6 +1,7 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { type Codec, decode, encode, type FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
+import { type Copier, createCopier } from '../../common/codec/copy.ts';
 import { type MaybeSteps, runToEnd } from '../../common/steps.ts';
 import type { States } from '../contract/draft.ts';
 import type {
@@ -47,6 +48,8 @@ function getRule(name: string): RegisteredQuery {
 export const queryNames: readonly string[] = [...queriesByName.keys()];
 export const queryCodec = (name: string): Codec<unknown> => getRule(name).inputCodec;
 
+export const queryResultCodec = (name: string): Codec<unknown> => getRule(name).outputCodec;
+
 export const encodeQuery = <Name extends QueryName>(name: Name, query: QueryFields<Name>): Buffer =>
   encode(getRule(name).inputCodec, query);
 
@@ -66,6 +69,21 @@ export const decodeQueryResult = <Name extends QueryName>(
   name: Name,
   bytes: Uint8Array,
 ): QueryResult<Name> => decode(getRule(name).outputCodec, bytes) as QueryResult<Name>;
+
+const resultCopiers = new Map<string, Copier>();
+
+/** Returns what a client would decode from the result's encoding. It shares no object with the state. */
+export function copyQueryResult<Name extends QueryName>(
+  name: Name,
+  result: QueryResult<Name>,
+): QueryResult<Name> {
+  let copy = resultCopiers.get(name);
+  if (copy === undefined) {
+    copy = createCopier(getRule(name).outputCodec);
+    resultCopiers.set(name, copy);
+  }
+  return copy(result) as QueryResult<Name>;
+}
 
 export const queryPermission = <Name extends QueryName>(
   states: States,

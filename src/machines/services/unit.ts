@@ -1,5 +1,7 @@
 import {
   type Codec,
+  decode,
+  encode,
   requireEncodable,
   type ValueOf,
   type ValuesOf,
@@ -72,6 +74,7 @@ export const publishedPortCodec: Codec<PublishedPort> = {
     const value = storedPortCodec.read(reader);
     return value.port > portMax ? { ...value, port: value.port - portMax, protocol: 'udp' } : value;
   },
+  copy: value => decode(publishedPortCodec, encode(publishedPortCodec, value)),
 };
 
 /** One or more services that are always scheduled together on one node, like a Kubernetes pod. */

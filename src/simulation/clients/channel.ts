@@ -7,9 +7,9 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { system, type Timer } from '../../common/platform/system.ts';
-import type { LocalClientCall } from '../../transport/local/local-call.ts';
 import type { SimulatedProcess } from '../cluster/process.ts';
 import { type Route, SimulatedConnection } from './connection.ts';
+import type { ClientEnd } from './grpc-call.ts';
 import { findMethod, startRpc } from './rpc-server.ts';
 
 type GrpcCall = ReturnType<ChannelInterface['createCall']>;
@@ -63,7 +63,7 @@ class SimulatedCall implements Partial<GrpcCall> {
   #metadata = new Metadata();
   /** Undefined once the client has its status. */
   #listener: InterceptingListener | undefined;
-  #serverEnd: LocalClientCall | undefined;
+  #serverEnd: ClientEnd | undefined;
   #deadlineTimer: Timer | undefined;
 
   constructor(route: Route, connection: SimulatedConnection, target: CallTarget) {

@@ -1,18 +1,22 @@
 import { ClusterClient } from '../../client/cluster-client.ts';
 import type { ChannelFactory } from '../../client/connection/tunnel.ts';
 import { mebibyte, type NodeId } from '../../common/types.ts';
+import type { LocalServer } from '../../transport/local/local-server.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { clientIds } from '../core/network.ts';
 import { Random } from '../core/random.ts';
 import { SimulatedChannel } from './channel.ts';
 import type { Hop } from './connection.ts';
+import { openLocalLink } from './rpc-server.ts';
 
 export type Placement = {
   /** Returns the factor for the network's delay between the client and a server. Defaults to 1. */
   readonly getDelayFactor?: (server: NodeId) => number;
-  /** The server in whose process the client believes to run. Its calls still use the network. */
+  /** The server in whose process the client believes to run. */
   readonly localId?: NodeId | undefined;
+  /** Whether its writes and queries reach that server through the seam. Defaults to false. */
+  readonly usesSeam?: boolean;
 };
 
 export type ShippedClient = { readonly cluster: ClusterClient; close(): void };
@@ -22,7 +26,7 @@ export function connectShippedClient(
   client: NodeId,
   servers: readonly Hop[],
   env: Environment,
-  { getDelayFactor, localId }: Placement = {},
+  { getDelayFactor, localId, usesSeam }: Placement = {},
 ): ShippedClient {
   const random = new Random(env.options.seed, 122, clientIds.indexOf(client));
   const channels: SimulatedChannel[] = [];
@@ -36,6 +40,12 @@ export function connectShippedClient(
     channels.push(channel);
     return channel as unknown as ReturnType<ChannelFactory>;
   };
+  const connect: LocalServer['connect'] = caller => {
+    const process = servers.find(({ id }) => id === localId)?.process;
+    return usesSeam && process && !process.hasExited
+      ? openLocalLink(process, env, caller)
+      : undefined;
+  };
   const cluster = new ClusterClient(
     {
       clusterName: 'simulated',
@@ -44,7 +54,7 @@ export function connectShippedClient(
       stallMs: env.options.timings.electionTimeoutMs,
       connectsAtOnce: false,
     },
-    { createChannel, localServer: localId && { id: localId, call: () => undefined } },
+    { createChannel, localServer: localId && { id: localId, connect } },
   );
   return {
     cluster,
@@ -61,5 +71,6 @@ export function chooseNeighbour(servers: readonly SimulatedServer[], random: Ran
   return {
     getDelayFactor: server => (server === id ? 0.05 : 1),
     localId: random.chance(0.7) ? id : undefined,
+    usesSeam: random.chance(0.7),
   };
 }

@@ -3,25 +3,23 @@ import { assert } from '../../common/assert.ts';
 import { type AccessContext, AccessControl } from '../../server/access/access-control.ts';
 import type { ServerContext } from '../../server/core/server-context.ts';
 import { createClientHandlers } from '../../server/rpc/client-service.ts';
+import { createLocalServer } from '../../server/rpc/local-server.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
-import {
-  type LocalClientCall,
-  type LocalServerCall,
-  startLocalCall,
-} from '../../transport/local/local-call.ts';
+import type { LocalCaller, LocalLink } from '../../transport/local/local-server.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedProcess } from '../cluster/process.ts';
+import { type ClientEnd, type ServerEnd, startCall } from './grpc-call.ts';
 
 type Method = MethodDefinition<unknown, unknown>;
-type Handler = (call: LocalServerCall, callback: sendUnaryData<unknown>) => void;
+type Handler = (call: ServerEnd, callback: sendUnaryData<unknown>) => void;
 
 const methods = new Map(
   Object.entries(ClientToServer.service as Record<string, Method>).map(
     ([name, method]) => [method.path, { ...method, name }] as const,
   ),
 );
-const handlersByProcess = new WeakMap<SimulatedProcess, Record<string, Handler>>();
-const keepBytes = (bytes: unknown): Buffer => bytes as Buffer;
+type Served = { readonly context: ServerContext; readonly handlers: Record<string, Handler> };
+const servedByProcess = new WeakMap<SimulatedProcess, Served>();
 
 export type RpcRequest = {
   readonly path: string;
@@ -44,31 +42,49 @@ export function startRpc(
   env: Environment,
   { path, metadata, deadline }: RpcRequest,
   message?: Buffer,
-): LocalClientCall {
+): ClientEnd {
   const method = findMethod(path);
-  const handlers = handlersByProcess.get(process) ?? createHandlers(process, env);
-  handlersByProcess.set(process, handlers);
-  const handle = (call: LocalServerCall): void =>
+  const { handlers } = serve(process, env);
+  const handle = (call: ServerEnd): void =>
     handlers[method.name]?.(Object.assign(call, { getDeadline: () => deadline }), (error, reply) =>
       error ? call.emit('error', error) : call.end(reply),
     );
-  const encoded = { ...method, requestSerialize: keepBytes, responseDeserialize: keepBytes };
-  return startLocalCall(encoded, handle, metadata, message);
+  return startCall(method, handle, metadata, message);
+}
+
+/** The shipped seam to a process. Its calls wait while the process is paused, and end when it exits. */
+export function openLocalLink(
+  process: SimulatedProcess,
+  env: Environment,
+  caller: LocalCaller,
+): LocalLink {
+  const { context } = serve(process, env);
+  const link = createLocalServer(context, run => process.runIfAlive(run)).connect(caller);
+  assert(link !== undefined, 'the server has no seam');
+  process.onExit(() => link.close());
+  env.coverage.increment('client linked to the server in its process');
+  return link;
+}
+
+function serve(process: SimulatedProcess, env: Environment): Served {
+  const served = servedByProcess.get(process) ?? createHandlers(process, env);
+  servedByProcess.set(process, served);
+  return served;
 }
 
 /** The context lacks security, files and diagnostics, which writes, reads and watches do not use. */
-function createHandlers({ host, replica, archive }: SimulatedProcess, env: Environment) {
+function createHandlers({ host, replica, archive }: SimulatedProcess, env: Environment): Served {
   const nodeId = replica.identity.id;
   const credentials = { current: { mode: 'off' } };
   const context = {
     ...host,
     nodeId,
     archive,
+    credentials,
     access: new AccessControl({ ...host, credentials } as unknown as AccessContext),
     cluster: () => host.host.view().cluster,
     callers: new Set(),
     onRequestError: (error: unknown) => env.fail(`${nodeId} failed a request: ${error}`),
-  };
-  const handlers = createClientHandlers(context as unknown as ServerContext);
-  return handlers as unknown as Record<string, Handler>;
+  } as unknown as ServerContext;
+  return { context, handlers: createClientHandlers(context) as unknown as Served['handlers'] };
 }

@@ -1,6 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { ServerConnection } from '../../../src/client/connection/server-connection.ts';
 import type { QueriesRequest__Output as QueriesRequest } from '../../../src/transport/generated/gossipraft/QueriesRequest.ts';
+import { queryDefaults } from '../../fixtures/commands.ts';
 import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { TcpProxy } from '../../fixtures/tcp-proxy.ts';
 import { until } from '../../fixtures/until.ts';
@@ -30,9 +31,9 @@ async function connect(t: ExecutionContext) {
     connection.close();
     return proxy.close();
   });
-  await connection.query({ name: '1' }, foreverMs);
+  await connection.query({ ...queryDefaults, name: '1' }, foreverMs);
   const query = (name: number | 'dropped', maxMs = foreverMs) =>
-    connection.query({ name: String(name) }, attemptMs, maxMs);
+    connection.query({ ...queryDefaults, name: String(name) }, attemptMs, maxMs);
   return { proxy, query };
 }
 
@@ -41,7 +42,7 @@ test('a reply that is arriving outlasts the attempt, and so do those behind it',
   const sizes = [3 * bytesPerSecond, 10];
   const replies = await Promise.all(sizes.map(size => query(size)));
   t.deepEqual(
-    replies.map(({ answer }) => answer?.fields.length),
+    replies.map(({ answer }) => answer && 'fields' in answer && answer.fields.length),
     sizes,
   );
 });

@@ -5,6 +5,7 @@ import { spareCapacityCases } from '../../gateway/spare-capacity-cases.ts';
 import { tableCases } from '../../host/core/table-cases.ts';
 import { fullDiskCases } from '../../server/full-disk-cases.ts';
 import { proposeWriteCases } from '../../server/rpc/propose-writes-cases.ts';
+import { seamCases } from '../../server/rpc/seam-cases.ts';
 import { diskSpaceCases } from '../../storage/fs/disk-space-cases.ts';
 import type { Checker } from '../checker.ts';
 
@@ -18,4 +19,5 @@ export const checkers: readonly Checker[] = Object.entries({
   'full tables': tableCases,
   'spare capacity': spareCapacityCases,
   'full disks': fullDiskCases,
+  'calls within a process': seamCases,
 }).map(([name, cases]) => ({ name, focus: 'limits', cases: () => cases }));

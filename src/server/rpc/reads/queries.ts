@@ -32,8 +32,12 @@ const tightMessageMaxBytes = 64 * 1024;
  * Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. A
  * gateway's stream keeps room for cheap ones when the queue of expensive ones is full.
  */
-const inFlightQueriesMax = 2 * readLimits.waitingMax;
-const inlineQueriesMax = 64;
+export const inFlightQueriesMax = 2 * readLimits.waitingMax;
+export const tooManyQueriesRefusal = createRefusal(
+  'REFUSAL_OVERLOADED',
+  `this client already has the maximum of ${inFlightQueriesMax} queries in flight`,
+);
+export const inlineQueriesMax = 64;
 const replyOverheadBytes = 64;
 
 /**
@@ -81,8 +85,7 @@ function handleQuery(
     const refusal = createRefusal('REFUSAL_INVALID', 'the request contains no query');
     responses.add(id, deadlineMs, () => ({ refused: refusal }));
   } else if (responses.inFlight >= inFlightQueriesMax) {
-    const text = `this client already has the maximum of ${inFlightQueriesMax} queries in flight`;
-    responses.add(id, deadlineMs, () => ({ refused: createRefusal('REFUSAL_OVERLOADED', text) }));
+    responses.add(id, deadlineMs, () => ({ refused: tooManyQueriesRefusal }));
   } else {
     responses.inFlight += 1;
     const caller = sender.forward(query.token);
@@ -91,9 +94,9 @@ function handleQuery(
         deadlineMs,
         execute: timeoutMs => executeQuery(context, query, timeoutMs, caller),
         openHolder: () => responses.buffers.open('result', caller, query.name),
-        onReply: ({ encode }, holder) => {
+        onReply: (reply, holder) => {
           responses.inFlight -= 1;
-          responses.add(id, deadlineMs, encode, holder);
+          responses.add(id, deadlineMs, () => reply.encode(), holder);
         },
       },
       Math.max(0, deadlineMs - system.now()),

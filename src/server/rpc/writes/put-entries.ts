@@ -8,7 +8,7 @@ import type { TransactCommand } from '../../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest__Output as PutRequest } from '../../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../../transport/generated/gossipraft/Refused.ts';
-import { LocalServerCall } from '../../../transport/local/local-call.ts';
+import { ServerEnd } from '../../../transport/local/message-pipe.ts';
 import { ChunkAssembler, NoRoomForChunk } from '../../../transport/wire/chunks.ts';
 import { isChunked, readCommands } from '../../../transport/wire/commands.ts';
 import { getMalformedReason } from '../../../transport/wire/validate.ts';
@@ -50,8 +50,7 @@ export function putEntries(
     call.sendMetadata(new Metadata());
     const sender = new RpcCaller(call);
     // The ports of this process have already counted the requests that they pass on.
-    const buffers =
-      call instanceof LocalServerCall ? undefined : new CallBuffers(call, 'PutEntries');
+    const buffers = call instanceof ServerEnd ? undefined : new CallBuffers(call, 'PutEntries');
     const assembler = new ChunkAssembler(buffers?.open('upload'));
     let chunkTimer: Timer | undefined;
     let isClosed = false;

@@ -2,30 +2,26 @@ import { Duplex } from 'node:stream';
 import { Metadata, type MethodDefinition, type StatusObject, status } from '@grpc/grpc-js';
 
 /*
- * A streaming call to a server in the same process. Its two ends behave like the streams of
- * grpc-js, as far as our clients and handlers use them. Messages are still encoded, so that
- * handlers see the same defaults as over the network and the two ends share no memory.
+ * A call that has arrived at a simulated server. The handler's end behaves like a stream of grpc-js,
+ * as far as our handlers use it. The client's end takes and gives encoded messages.
  */
 
 type Method = MethodDefinition<unknown, unknown>;
 type Status = Omit<StatusObject, 'metadata'> & { readonly metadata?: Metadata };
 
 /** Starts a call. `request` is the only request of a server-streaming method. */
-export function startLocalCall(
+export function startCall(
   method: Method,
-  handle: (call: LocalServerCall) => void,
+  handle: (call: ServerEnd) => void,
   metadata: Metadata,
-  request?: unknown,
-): LocalClientCall {
-  const client = new LocalClientCall(method, metadata);
+  request?: Buffer,
+): ClientEnd {
+  const client = new ClientEnd(method, metadata);
   const { server } = client;
-  if (request !== undefined) server.request = copyRequest(method, request);
+  if (request !== undefined) server.request = method.requestDeserialize(request);
   process.nextTick(() => server.cancelled || handle(server));
   return client;
 }
-
-const copyRequest = (method: Method, request: unknown): unknown =>
-  method.requestDeserialize(method.requestSerialize(request));
 
 abstract class CallEnd extends Duplex {
   #resumeSender: (() => void) | undefined;
@@ -54,15 +50,15 @@ abstract class CallEnd extends Duplex {
   protected abstract get isClosed(): boolean;
 }
 
-export class LocalClientCall extends CallEnd {
-  readonly server: LocalServerCall;
+export class ClientEnd extends CallEnd {
+  readonly server: ServerEnd;
   readonly #method: Method;
   #hasStatus = false;
 
   constructor(method: Method, metadata: Metadata) {
     super();
     this.#method = method;
-    this.server = new LocalServerCall(method, metadata, this);
+    this.server = new ServerEnd(method, metadata, this);
   }
 
   protected get isClosed(): boolean {
@@ -88,8 +84,8 @@ export class LocalClientCall extends CallEnd {
     });
   }
 
-  override _write(request: unknown, _encoding: string, done: () => void): void {
-    this.server.receive(copyRequest(this.#method, request), done);
+  override _write(request: Buffer, _encoding: string, done: () => void): void {
+    this.server.receive(this.#method.requestDeserialize(request), done);
   }
 
   override _final(done: () => void): void {
@@ -98,16 +94,16 @@ export class LocalClientCall extends CallEnd {
   }
 }
 
-export class LocalServerCall extends CallEnd {
+export class ServerEnd extends CallEnd {
   readonly metadata: Metadata;
   request: unknown;
   /** True once the call has ended for any reason, as in grpc-js. */
   cancelled = false;
   readonly #method: Method;
-  readonly #client: LocalClientCall;
+  readonly #client: ClientEnd;
   #status: Status = { code: status.OK, details: 'OK' };
 
-  constructor(method: Method, metadata: Metadata, client: LocalClientCall) {
+  constructor(method: Method, metadata: Metadata, client: ClientEnd) {
     super();
     this.#method = method;
     this.metadata = metadata;
@@ -124,7 +120,6 @@ export class LocalServerCall extends CallEnd {
     return this.cancelled;
   }
 
-  /** Status output shows callers as `host:port`. Port 0 stands for a call without a socket. */
   getPeer(): string {
     return '127.0.0.1:0';
   }
@@ -133,8 +128,7 @@ export class LocalServerCall extends CallEnd {
   sendMetadata(): void {}
 
   override _write(reply: unknown, _encoding: string, done: () => void): void {
-    const { responseSerialize, responseDeserialize } = this.#method;
-    this.#client.receive(responseDeserialize(responseSerialize(reply)), done);
+    this.#client.receive(this.#method.responseSerialize(reply), done);
   }
 
   override _final(done: () => void): void {
