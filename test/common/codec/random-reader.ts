@@ -1,8 +1,11 @@
 import { ByteReader, MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import type { Codec } from '../../../src/common/codec/codec.ts';
+import { recordBytes } from '../../../src/machines/contract/idempotency-table.ts';
 
 /** Boundary values for lengths, codes and integers. */
-const counts = [0, 0, 1, 1, 1, 2, 2, 3, 4, 5, 8, 127, 128, 1000, 2 ** 32, Number.MAX_SAFE_INTEGER];
+const bounds = [0, 0, 1, 1, 1, 2, 2, 3, 4, 5, 8, 127, 128, 1000, 2 ** 32, Number.MAX_SAFE_INTEGER];
+/** Only a whole number of records makes a valid idempotency page. */
+const counts = [...bounds, recordBytes];
 const floats = [0, 1.5, -3, 1e300];
 const texts = ['a', 'text/plain', 'ü€😀', 'a longer one: '.repeat(8), ''];
 const attemptsMax = 50_000;
