@@ -91,7 +91,10 @@ export class CostLimiter {
     if (rows <= cheapMaxRows) return;
     this.#runningRows -= rows;
     if (this.#limits.isPerIteration) this.#finishedRows += rows;
-    if (this.hasWaiters) this.#scheduleTurn();
+    // Only a turn forgets finished requests. Without an early one, steady traffic would keep waiting.
+    const isTurnDue =
+      this.#finishedRows > 0 && 4 * this.#finishedRows >= this.#limits.getBudgetRows();
+    if (this.hasWaiters || isTurnDue) this.#scheduleTurn();
   }
 
   /** Ends every wait with false. */

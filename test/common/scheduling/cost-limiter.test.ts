@@ -61,6 +61,17 @@ test('medium reads share a turn up to its budget', async t => {
   );
 });
 
+test('steady reads that use half of each turn never wait', async t => {
+  const { scheduler, runTurns } = createScheduler();
+  for (let turn = 0; turn < 10; turn += 1) {
+    for (let read = 0; read < 5; read += 1) {
+      t.true(scheduler.tryStart(rowsPerTurn / 10));
+      scheduler.finish(rowsPerTurn / 10);
+    }
+    await runTurns(1);
+  }
+});
+
 test('callers take turns, and a smaller read passes the large ones of its own caller', async t => {
   const { world, send, runTurns } = createScheduler();
   send(100, 'a', 100_000);

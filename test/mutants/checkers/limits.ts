@@ -14,10 +14,10 @@ export const checkers: readonly Checker[] = Object.entries({
   'connection limits': connectionCases,
   'buffer budget': bufferBudgetCases,
   'expensive writes': proposeWriteCases,
+  'calls within a process': seamCases,
   'write lanes': writeLaneCases,
   'disk space': diskSpaceCases,
   'full tables': tableCases,
   'spare capacity': spareCapacityCases,
   'full disks': fullDiskCases,
-  'calls within a process': seamCases,
 }).map(([name, cases]) => ({ name, focus: 'limits', cases: () => cases }));

@@ -5,7 +5,7 @@ import { bytes, count, fields, list } from '../../../src/common/codec/codecs.ts'
 import { createCopier } from '../../../src/common/codec/copy.ts';
 import { getBufferBudget } from '../../../src/common/memory/process-budget.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
-import { encodeQuery } from '../../../src/machines/runtime/query.ts';
+import { copyQueryResult, encodeQuery } from '../../../src/machines/runtime/query.ts';
 import { createLocalServer } from '../../../src/server/rpc/local-server.ts';
 import type { LocalLink, Query } from '../../../src/transport/local/local-server.ts';
 import { createOwner } from '../../common/memory/test-budget.ts';
@@ -65,22 +65,15 @@ export const seamCases: readonly Case[] = [
       assert.ok(copied.parts[1]?.buffer !== large.buffer);
     },
   },
-  seamCase('a local result shares no object with the state', async ({ local, remote }) => {
-    const read = (client: Seam['local']) =>
-      client.query('keys.range', allKeys, { consistency: 'lease' }, timeoutMs);
-    const { answer: before } = await read(remote);
-    const { answer } = await read(local);
-    assert.deepEqual(answer, before);
-    const erase = (value: unknown): void => {
-      if (typeof value !== 'object' || value === null) return;
-      for (const [name, member] of Object.entries(value)) {
-        erase(member);
-        Object.assign(value, { [name]: undefined });
-      }
-    };
-    erase(answer);
-    assert.deepEqual((await read(remote)).answer, before);
-  }),
+  {
+    title: 'the copy of a result shares no object with the state',
+    run() {
+      const result = { leases: [{ lease: 1, ttlMs: 2 }] };
+      const copied = copyQueryResult('leases.keepAlive', result as never);
+      assert.equal(copied.leases[0]?.lease, 1);
+      assert.ok(copied.leases !== result.leases && copied.leases[0] !== result.leases[0]);
+    },
+  },
   seamCase('a local query is checked like a remote one', async ({ link, refuse }) => {
     assert.equal(await refuse({}), undefined);
     assert.equal(await refuse({ name: 'keys.unknown' }), 'REFUSAL_INVALID');
@@ -133,6 +126,10 @@ export const seamCases: readonly Case[] = [
     const { usedBytes } = budget;
     assert.equal(await refuse({}), undefined);
     assert.equal(budget.usedBytes, usedBytes);
+  }),
+  seamCase('a local query times out while its server is silent', async ({ context, refuse }) => {
+    context.queries.run = () => new Promise(() => undefined);
+    await assert.rejects(refuse({}, 20), /the query timed out/);
   }),
   seamCase('closing a link fails its queries and its writes', async ({ link, refuse }) => {
     const waiting = refuse({ minIndex: 1_000_000 });

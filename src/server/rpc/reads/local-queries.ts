@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { Metadata } from '@grpc/grpc-js';
 import type { BufferHolder } from '../../../common/memory/buffer-holder.ts';
 import { system, type Timer } from '../../../common/platform/system.ts';
+import { getTimeLeftMs } from '../../../common/platform/time-limit.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import type { LocalReply, Query } from '../../../transport/local/local-server.ts';
 import { type Enter, localPeer } from '../../../transport/local/message-pipe.ts';
@@ -19,7 +20,7 @@ type PendingQuery = {
   readonly query: Query;
   readonly cluster: ClusterRequest;
   readonly deadlineMs: number;
-  readonly timer: Timer;
+  timer: Timer | undefined;
   resolve(reply: LocalReply): void;
   reject(error: Error): void;
   isSettled: boolean;
@@ -39,11 +40,14 @@ export class LocalQueries {
   readonly #enter: Enter;
   readonly #sender: RpcCaller;
   readonly #buffers: CallBuffers;
-  readonly #unsettled = new Set<PendingQuery>();
+  /** The queries of this iteration of the event loop. Most end within it, and so need no timer. */
+  #recent: PendingQuery[] = [];
+  readonly #timed = new Set<PendingQuery>();
   readonly #unstarted: PendingQuery[] = [];
   #runningCount = 0;
   #batchCount = 0;
   #isScheduled = false;
+  #isIterationScheduled = false;
 
   constructor(context: ServerContext, metadata: Metadata, enter: Enter) {
     this.#context = context;
@@ -59,17 +63,26 @@ export class LocalQueries {
 
   run(query: Query, cluster: ClusterRequest, timeoutMs: number): Promise<LocalReply> {
     return new Promise((resolve, reject) => {
-      const timer = system.setTimeout(() => this.#fail(pending, 'the query timed out'), timeoutMs);
       const deadlineMs = system.now() + timeoutMs;
-      const pending = { query, cluster, deadlineMs, timer, resolve, reject, isSettled: false };
-      this.#unsettled.add(pending);
+      const pending = {
+        query,
+        cluster,
+        deadlineMs,
+        timer: undefined,
+        resolve,
+        reject,
+        isSettled: false,
+      };
+      this.#recent.push(pending);
+      this.#scheduleIteration();
       this.#unstarted.push(pending);
       this.#scheduleBatch();
     });
   }
 
   close(): void {
-    for (const pending of this.#unsettled) this.#fail(pending, 'the channel was closed');
+    for (const pending of [...this.#timed, ...this.#recent])
+      this.#fail(pending, 'the channel was closed');
     this.#buffers.releaseAll();
   }
 
@@ -77,16 +90,29 @@ export class LocalQueries {
   #scheduleBatch(): void {
     if (this.#isScheduled || this.#unstarted.length === 0) return;
     if (this.#batchCount >= batchesPerIterationMax) return;
-    if (this.#batchCount === 0) system.setImmediate(this.#beginIteration);
+    this.#scheduleIteration();
     this.#batchCount += 1;
     this.#isScheduled = true;
     system.nextTick(() => this.#enter(this.#startBatch));
   }
 
-  readonly #beginIteration = (): void => {
-    this.#batchCount = 0;
-    this.#scheduleBatch();
-  };
+  #scheduleIteration(): void {
+    if (this.#isIterationScheduled) return;
+    this.#isIterationScheduled = true;
+    system.setImmediate(() => {
+      this.#isIterationScheduled = false;
+      for (const pending of this.#recent) if (!pending.isSettled) this.#startTimer(pending);
+      this.#recent = [];
+      this.#batchCount = 0;
+      this.#scheduleBatch();
+    });
+  }
+
+  #startTimer(pending: PendingQuery): void {
+    const expire = (): void => this.#fail(pending, 'the query timed out');
+    pending.timer = system.setTimeout(expire, getTimeLeftMs(pending.deadlineMs));
+    this.#timed.add(pending);
+  }
 
   readonly #startBatch = (): void => {
     const batch = this.#unstarted.splice(0, inlineQueriesMax);
@@ -136,8 +162,12 @@ export class LocalQueries {
   }
 
   #settle(pending: PendingQuery): boolean {
+    if (pending.isSettled) return false;
     pending.isSettled = true;
-    system.clearTimeout(pending.timer);
-    return this.#unsettled.delete(pending);
+    if (pending.timer !== undefined) {
+      system.clearTimeout(pending.timer);
+      this.#timed.delete(pending);
+    }
+    return true;
   }
 }
