@@ -182,13 +182,13 @@ groups:
           summary: A journal consumer of {{ $labels.job }} has work and does not move
           description: Run "gossip-raft consumer list" for its position, process and last error.
 
-      - alert: GossipRaftConsumerMissedEntries
-        expr: max by (job) (gossip_raft_condition{code="consumerMissedEntries"}) == 1
+      - alert: GossipRaftConsumerOvertaken
+        expr: max by (job) (gossip_raft_condition{code="consumerOvertaken"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Retention has removed entries that a consumer of {{ $labels.job }} had not processed
-          description: Run "gossip-raft consumer list" for their range.
+          summary: Retention or a trim has removed entries that a consumer of {{ $labels.job }} had not processed
+          description: Run "gossip-raft consumer list" for its name and position.
 
       - alert: GossipRaftRetentionSizeLimit
         expr: max by (job) (gossip_raft_condition{code="retentionSizeLimit"}) == 1
@@ -353,14 +353,6 @@ groups:
         annotations:
           summary: A server cannot delete trimmed or expired journal entries from its files{{ with $labels.server }} ({{ . }}){{ end }}
           description: Free disk space for a snapshot, let running backups finish, and check that the cluster has a leader. The server keeps retrying.
-      - alert: GossipRaftConsumerOvertaken
-        expr: max by (job, server) (gossip_raft_condition{code="consumerOvertaken"}) == 1
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: Retention or a trim has dropped journal entries that a consumer had not reached{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Accept the loss with "gossip-raft consumer move NAME oldest", or remove the consumer. Keep entries for longer than a consumer can be stopped.
       - alert: GossipRaftQuotaLow
         expr: max by (job, server) (gossip_raft_condition{code="quotaLow"}) == 1
         for: 5m

@@ -6,6 +6,7 @@ import {
   prerequisiteRemovedText,
   scheduleTakenText,
 } from './jobs/job-problems.ts';
+import { consumerProblemTexts } from './journal/consumer-problems.ts';
 
 type ProblemText = readonly [
   code: RequestProblemCode,
@@ -96,16 +97,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'Add the flow again. Its upload must finish within five minutes.',
   ],
   flowTooLarge: ['tooLarge', 'the flow has over 100,000 jobs', 'Split it into smaller flows.'],
-  consumerFilter: [
-    'consumerConflict',
-    'a consumer of this name exists with another stream or prefix',
-    'Choose another name, or remove it with "gossip-raft consumer remove NAME".',
-  ],
-  consumerRestored: [
-    'consumerConflict',
-    'the cluster was restored or replaced, and no longer has the entries that were read',
-    "Nothing was changed. Read again from the consumer's stored position.",
-  ],
+  ...consumerProblemTexts,
   scheduleTaken: scheduleTakenText,
   tooManySchedules: [
     'tooManySchedules',
@@ -247,6 +239,11 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     'consumerNotFound',
     `there is no consumer "${name}"`,
     'List the consumers with "gossip-raft consumer list" or GET /v1/consumers.',
+  ],
+  consumerBehind: name => [
+    'consumerBehind',
+    `the consumer "${name}" has not processed all of these entries`,
+    'Nothing was deleted. Let it catch up, or remove it. To delete the entries anyway, pass "force" (--force).',
   ],
   consumerMoved: next => [
     'consumerConflict',

@@ -5,3 +5,5 @@ export const awaitedConsumersMax = 256;
 export const consumerWaitMaxMs = 30_000;
 /** Counting reads the entries, so a lag above this is only an upper bound. */
 export const exactLagMax = 100;
+/** A trim stops waiting for consumers this long before its deadline, so that its caller learns why. */
+export const trimReserveMs = 500;

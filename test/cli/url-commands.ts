@@ -98,7 +98,6 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     fails('retention remove logs/', /has no rule/),
     row('consumer list', /^there are no consumers/),
     fails('consumer move c end', /there is no consumer "c"/),
-    fails('consumer accept-loss c', /there is no consumer "c"/),
     fails('consumer remove c', /there is no consumer "c"/),
     row('snapshot --erase', /^n0 took a snapshot and erased deleted data in \d+ ms$/m),
   ],

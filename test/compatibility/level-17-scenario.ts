@@ -68,7 +68,8 @@ async function missEntries(cluster: TestCluster, http: RecordingClient, name: Ro
     const page = await poller.send<Page>(`GET /v1/entries?prefix=${prefix}brief/`);
     return page.entries.length === 0;
   });
-  await http.send(`DELETE /v1/consumers/missed?name=${name}-excused`);
+  // Only 0.9.0 and 0.10.0 have this route.
+  await http.attempt(`DELETE /v1/consumers/missed?name=${name}-excused`);
   await readLosses(http, name);
 }
 

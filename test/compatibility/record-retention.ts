@@ -100,7 +100,7 @@ export async function checkRecordedLog(cluster: TestCluster): Promise<void> {
     if (kind !== 'noop') commands += JSON.stringify(decodeCommand(payload));
   const operations = [
     ...'trimStreams setRule expire redate markQuiet endGroup failConsumer'.split(' '),
-    ...'appendTraced setSizedRule trimGroup acceptLoss'.split(' '),
+    ...'appendTraced setSizedRule trimGroup'.split(' '),
   ];
   const names = [...operations.map(name => `journal.${name}`), 'keys.number'];
   const missing = names.filter(name => !commands.includes(`"${name}"`));

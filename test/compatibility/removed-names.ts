@@ -7,10 +7,10 @@ export type Removal = {
    */
   readonly names: readonly string[];
   /**
-   * Set for a deliberate break of types that the manual shows. Each name is then the end of a path
-   * in the types of this entry point, such as `backoff.type`.
+   * Set for a deliberate break of names that the manual shows. With an entry point, each name is the
+   * end of a path in its types, such as `backoff.type`.
    */
-  readonly breaks?: { readonly entryPoint: string; readonly upgradeStep: string };
+  readonly breaks?: { readonly entryPoint?: string; readonly upgradeStep: string };
 };
 
 /**
@@ -145,6 +145,16 @@ export const removals: readonly Removal[] = [
       'children.type',
     ],
   },
+  {
+    reason: 'A consumer no longer passes a loss, so there is no report to end.',
+    breaks: { upgradeStep: 'Read `overtaken`, and accept a gap with `allowTruncated`.' },
+    names: ['DELETE /v1/consumers/missed', 'consumer accept-loss'],
+  },
+  ...['client', 'jobs', 'bullmq'].map(name => ({
+    reason: 'It became a part of `overtaken`.',
+    breaks: { entryPoint: `gossip-raft/${name}`, upgradeStep: 'Read `overtaken`.' },
+    names: ['consumers.missed'],
+  })),
   {
     reason: 'Jobs that ended without success have no default limit.',
     breaks: {

@@ -92,6 +92,19 @@ const renamedInstance =
 const liftedDefault =
   /\.keep\.(dead: expected 10000|(cancelled|expired): expected 1000), got null$/;
 
+/** A loss can no longer be accepted by a request, so that consumer stays overtaken. */
+const unacceptedLoss =
+  /^DELETE \/v1\/consumers\/missed\?|^GET \S+=new-excused \S+overtaken: expected false, got true$/;
+
+/** A consumer with `missed` entries is now overtaken. */
+function joinLossStates(exchanges: readonly Exchange[]): Exchange[] {
+  const join = (_: string, value: unknown): unknown => {
+    const { missed, ...rest } = Object(value);
+    return 'overtaken' in rest && missed !== undefined ? { ...rest, overtaken: true } : value;
+  };
+  return JSON.parse(JSON.stringify(exchanges), join) as Exchange[];
+}
+
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   const output = await startFrom(cluster, release, source);
   const [, lastKept] = /last journal number is (\d+)/.exec(output) ?? [];
@@ -99,12 +112,15 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
   const exchanges = source === 'backup' ? undoSkip(probed, Number(lastKept)) : probed;
   const isMoved = source === 'backup' && release.featureLevel < featureLevels.restoreJump;
   const actual = isMoved ? undoRestoreJump(exchanges) : exchanges;
-  const patterns = release.readJsonLines<Exchange>(`${source}-responses.jsonl`);
+  const patterns = joinLossStates(release.readJsonLines<Exchange>(`${source}-responses.jsonl`));
   const mismatches = patterns.flatMap((pattern, index) =>
     findMismatches(pattern, actual[index], `${pattern.request} `),
   );
   return mismatches.filter(
-    text => !liftedDefault.test(text) && !(isMoved && renamedInstance.test(text)),
+    text =>
+      !liftedDefault.test(text) &&
+      !unacceptedLoss.test(text) &&
+      !(isMoved && renamedInstance.test(text)),
   );
 }
 

@@ -15,10 +15,12 @@ import { extractPackageTypes, extractTypes } from './type-graph.ts';
 
 const previous = new ReleaseFiles(previousRelease);
 const current = { types: extractPackageTypes(), surface: await listSurface() };
-const removed = removals.flatMap(({ names, breaks }) => (breaks ? [] : names));
-const broken = removals.flatMap(({ names, breaks }) =>
-  breaks ? names.map(name => [breaks.entryPoint, name] as const) : [],
-);
+const removed = removals.flatMap(({ names, breaks }) => (breaks?.entryPoint ? [] : names));
+const undocumented = removals.flatMap(({ names, breaks }) => (breaks ? [] : names));
+const broken = removals.flatMap(({ names, breaks }) => {
+  const entryPoint = breaks?.entryPoint;
+  return entryPoint ? names.map(name => [entryPoint, name] as const) : [];
+});
 const listBreaks = (names: string[], now = current): string[] =>
   findNameBreaks(previous, now, names).filter(line => !broken.some(one => isBreakOf(line, ...one)));
 
@@ -58,7 +60,7 @@ testUnless(missingRelease(previousRelease))(
     ).replaceAll(/^## Deprecated names\n.*?(?=^#)/gms, '');
     t.true(containsName(manual, 'createClient'));
     t.deepEqual(
-      removed.filter(name => containsName(manual, name)),
+      undocumented.filter(name => containsName(manual, name)),
       [],
     );
   },

@@ -70,7 +70,7 @@ test.serial('trim and retention keep the entries that they do not name', async t
     { message: 'done' },
   );
   await log.append([{}], { stream: 'logs/web' });
-  await refuses('trim --prefix logs/', /the consumer "index"/);
+  t.regex(await run('trim --prefix logs/ --dry-run --json'), /"consumers":\s*\[\s*"index"/);
 });
 
 test.serial(

@@ -104,9 +104,9 @@ const scenarios: Readonly<
     { 'condition{code="consumerStuck",server="",severity="warning"}': constant(1) },
     { ConsumerStuck: [{}] },
   ],
-  'entries that a consumer has missed': [
-    { 'condition{code="consumerMissedEntries",server="",severity="warning"}': constant(1) },
-    { ConsumerMissedEntries: [{}] },
+  'an overtaken consumer': [
+    { 'condition{code="consumerOvertaken",server="",severity="warning"}': constant(1) },
+    { ConsumerOvertaken: [{}] },
   ],
   'a size limit that overrides a rule': [
     { 'condition{code="retentionSizeLimit",server="",severity="warning"}': constant(1) },

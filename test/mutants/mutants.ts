@@ -8,6 +8,7 @@ import { backupMutants } from './backup-mutants.ts';
 import { bufferMutants } from './buffer-mutants.ts';
 import { bullmqMutants } from './bullmq-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
+import { consumerMutants } from './consumer-mutants.ts';
 import { coreMutants } from './core-mutants.ts';
 import { credentialMutants } from './credential-mutants.ts';
 import { customMutants } from './custom-mutants.ts';
@@ -131,5 +132,6 @@ export const mutants: readonly Mutant[] = [
   ...optimizationMutants,
   ...storageMutants,
   ...streamMutants,
+  ...consumerMutants,
   ...transportMutants,
 ];

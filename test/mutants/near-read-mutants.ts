@@ -4,6 +4,7 @@ const nearMutant = withFocus('regions');
 
 const pages = 'client/read/read-journal.ts';
 const consumer = 'sdk/client/consumers/consumer.ts';
+const consumerPages = 'sdk/client/consumers/consumer-pages.ts';
 const withoutIndex = inFile(
   pages,
   '{ appliedIndex: minIndex, consistency }',
@@ -47,7 +48,7 @@ export const nearReadMutants: readonly Mutant[] = [
   ),
   nearMutant(
     'near consumers: a page need not reflect the last commit',
-    inFile(consumer, 'readAfter(this.#commitIndex)', 'readAfter(0)'),
+    inFile(consumerPages, 'readAfter(commitIndex)', 'readAfter(0)'),
   ),
   nearMutant(
     'near consumers: a page may lag although the handler has worked since its commit',
@@ -63,7 +64,7 @@ export const nearReadMutants: readonly Mutant[] = [
   ),
   nearMutant(
     'near consumers: a page that ends before the position moves it back',
-    inFile(consumer, 'page.last >= (range.from ?? 0)', 'true'),
+    inFile(consumerPages, 'page.last >= (request.from ?? 0)', 'true'),
   ),
   nearMutant(
     'near consumers: a follower reports that the consumer has moved',

@@ -69,30 +69,6 @@ export const streamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'rebuild: a consumer without a filter reports no loss',
-    inFile('sdk/client/consumers/rebuild-check.ts', 'entryCount < checkedSeq', 'false'),
-  ),
-  mutant(
-    'rebuild: only the first batch is checked',
-    inFile('sdk/client/consumers/rebuild-check.ts', 'findPageEnd(batch) > rebuild.lastSeq', 'true'),
-  ),
-  mutant(
-    'rebuild: a stream needs no confirmation that it continues',
-    inFile(
-      'sdk/client/consumers/rebuild-check.ts',
-      "'forgotten') return false",
-      "'forgotten') return true",
-    ),
-  ),
-  mutant(
-    'rebuild: the batches that were read ahead hide a loss',
-    inFile(
-      'sdk/client/consumers/read-ahead.ts',
-      '{ ...page, entries',
-      '{ ...page, truncated: false, entries',
-    ),
-  ),
-  mutant(
     "consumers: the application's position is accepted after a restore has taken it back",
     inFile('sdk/client/consumers/application-position.ts', 'from: next, history,', 'from: next,'),
   ),

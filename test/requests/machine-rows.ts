@@ -313,6 +313,7 @@ export const operationRows: OperationRows = {
     ...constant,
     ...consumes,
   }),
+  'journal.spareConsumers': load('streams', {}, constant),
   'journal.markQuiet': load('streams', { ranges: [] }),
   'journal.redate': load(
     'streams',

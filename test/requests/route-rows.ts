@@ -61,7 +61,6 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
   'GET /v1/streams': coveredBy('query journal.streams'),
   'POST /v1/consumers/wait': constant,
   'GET /v1/consumers': constant,
-  'DELETE /v1/consumers/missed': constant,
   'POST /v1/entries/trim': coveredBy('query journal.planTrim'),
   ...each('GET /v1/retention, PUT /v1/retention, DELETE /v1/retention', constant),
 

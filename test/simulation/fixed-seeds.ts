@@ -40,6 +40,8 @@ export const requiredCoverage = [
   'consumer stopped within a batch',
   'read model restored',
   'consumer overtaken',
+  'rebuild completed',
+  'rebuild overtaken',
   'leader frozen after pauses of followers',
   'fault: blockDial',
   'fault: closePort',

@@ -12,6 +12,7 @@ export const trimSchema = z
     before: positiveInteger.optional(),
     olderThanMs: positiveInteger.optional(),
     dryRun: z.boolean().optional(),
+    force: z.boolean().optional(),
   })
   .superRefine(checkStreamFilter);
 export type TrimRequest = z.output<typeof trimSchema>;

@@ -154,16 +154,6 @@ export const journalGroup = {
       inputs: { name: 'Only this consumer.' },
       responses: ({ consumerList }) => ({ 200: consumerList }),
     },
-    'DELETE /v1/consumers/missed': {
-      id: 'acceptConsumerLoss',
-      summary: "End the report that retention has removed a consumer's unprocessed entries",
-      ...ruleChange,
-      permission: 'locks:write',
-      query: consumersQuery.required(),
-      inputs: { name: 'The consumer.' },
-      responses: () => ({ 200: z.object({ leader }) }),
-      errors: ['consumerNotFound'],
-    },
     'POST /v1/entries/trim': {
       id: 'trimEntries',
       summary: 'Delete streams or the oldest entries on every server',
@@ -172,7 +162,11 @@ export const journalGroup = {
       body: jsonBody(trimSchema, '{"before":1}'),
       isWrite: true,
       retryHint: 'A trim is safe to retry.',
+      description:
+        "If a consumer has not processed one of the entries, the trim waits for it until the request's deadline.",
+      errors: ['consumerBehind'],
       inputs: {
+        force: 'Do not wait for consumers. One that loses an entry is overtaken.',
         dryRun: 'Report what would be trimmed, and change nothing.',
         before: 'Trim the entries before this sequence number.',
         olderThanMs: 'Instead of `before`: trim the entries of at least this age.',

@@ -83,11 +83,7 @@ export const consumerList = z.object({
       error: text.optional().describe('The last error at this position.'),
       stuck: flag.describe('Whether it has had work for a minute without moving.'),
       holder: text.optional().describe('The active process, if there is one.'),
-      overtaken: flag.describe('Whether entry `next` has been dropped.'),
-      missed: z
-        .object({ first: integer, last: integer })
-        .optional()
-        .describe('The range in which retention has removed entries that it had not processed.'),
+      overtaken: flag.describe('Whether an entry that it has not processed was removed.'),
     }),
   ),
 });

@@ -97,9 +97,8 @@ function addTrimCommands(program: Command): void {
         .argParser(parseAgeMs)
         .conflicts('before'),
     )
-    .addOption(
-      yesOption('it deletes entries of other names, or ones that a rule keeps or a consumer needs'),
-    )
+    .option('--force', 'do not wait for the consumers that have yet to process the entries')
+    .addOption(yesOption('it deletes entries of other names, or ones that a rule keeps'))
     .addOption(configOption())
     .action(async options => (await import('./trim.ts')).trimJournal(options));
   const retention = program.command('retention').description('keep streams for a limited time');
@@ -145,14 +144,6 @@ function addAdminCommands(program: Command): void {
     .description('list the consumers with their positions and lag')
     .addOption(configOption())
     .action(async options => (await import('./consumers.ts')).listConsumers(options));
-  consumer
-    .command('accept-loss')
-    .description('end the report that retention has removed unprocessed entries of a consumer')
-    .argument('<name>', 'the consumer')
-    .addOption(configOption())
-    .action(async (name: string, options) =>
-      (await import('./consumers.ts')).acceptLoss(name, options),
-    );
   consumer
     .command('move')
     .description('set the next entry of a consumer, to skip entries or process them again')

@@ -36,13 +36,7 @@ function toRow(consumer: ConsumerStatus): string[] {
   ];
 }
 
-function describeState(consumer: ConsumerStatus): string {
-  const { missed } = consumer;
-  const loss = missed ? `, missed entries from ${missed.first} to ${missed.last}` : '';
-  return describeActivity(consumer) + loss;
-}
-
-function describeActivity({ holder, overtaken, stuck }: ConsumerStatus): string {
+function describeState({ holder, overtaken, stuck }: ConsumerStatus): string {
   if (overtaken) return 'overtaken';
   if (holder === undefined) return 'stopped';
   return `${stuck ? 'stuck' : 'active'} on ${decodeHolder({ holder, token: 0 }).holder}`;
@@ -72,13 +66,6 @@ export function moveConsumer(
   });
 }
 
-/** `gossip-raft consumer accept-loss NAME`. */
-export const acceptLoss = (name: string, options: ClientOptions): Promise<void> =>
-  withJournal(options, async api => {
-    await api.call('DELETE /v1/consumers/missed', { query: { name }, expects: 'leader' });
-    printResult(options, { name }, `${name} is no longer reported for missed entries`);
-  });
-
 /** `gossip-raft consumer remove NAME`. */
 export const removeConsumer = (name: string, options: ClientOptions): Promise<void> =>
   withJournal(options, async api => {
@@ -86,7 +73,7 @@ export const removeConsumer = (name: string, options: ClientOptions): Promise<vo
     printResult(options, { name, removed: true }, `removed ${name}`);
   });
 
-export const readConsumers = async (
+const readConsumers = async (
   api: Api,
   name: string | undefined,
 ): Promise<readonly ConsumerStatus[]> =>

@@ -19,11 +19,9 @@ export async function findEntries(api: Api, request: TrimRequest): Promise<TrimB
 /** Describes each loss of a trim that its options do not name. */
 export async function listTrimLosses(api: Api, request: TrimRequest): Promise<string[]> {
   const { prefix } = request;
-  const consumers = (await findEntries(api, request))?.consumers ?? [];
   return [
     prefix && (await describeOtherNames(api, prefix, '; for one stream, pass --stream')),
     await describeKeptEntries(api, request),
-    ...consumers.map(name => `the consumer "${name}" has not processed all of these entries`),
   ].filter(loss => loss !== undefined);
 }
 

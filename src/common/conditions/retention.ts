@@ -10,25 +10,6 @@ export const retentionConditions = {
       'Free disk space for a snapshot, let running backups finish, and check that the cluster has ' +
       'a leader. The server keeps retrying.',
   },
-  consumerOvertaken: {
-    check: 'disk',
-    severity: 'warning',
-    summary: 'Retention or a trim has dropped journal entries that a consumer had not reached',
-    remedy:
-      'Accept the loss with "gossip-raft consumer move NAME oldest", or remove the consumer. ' +
-      'Keep entries for longer than a consumer can be stopped.',
-  },
-  consumerMissedEntries: {
-    check: 'disk',
-    severity: 'warning',
-    summary: 'A retention rule or limit has removed entries that a consumer had not processed',
-    remedy:
-      'Find their range with "gossip-raft consumer list". Make up for them, for example from a ' +
-      'backup, and then run "gossip-raft consumer accept-loss NAME".',
-    // A rolling upgrade waits for GREEN, and must not depend on an application.
-    isAdvisory: true,
-    alert: 'GossipRaftConsumerMissedEntries',
-  },
   retentionSizeLimit: {
     check: 'disk',
     severity: 'warning',

@@ -22,7 +22,6 @@ const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
     'cordoned',
     'overdue',
     'degraded',
-    'missed entries',
   ],
   bad: ['dead', 'lost', 'delete', 'stopped', 'crashing', 'unplaced', 'overtaken', 'stuck'],
   accent: ['claimed', 'busy', 'starting', 'running', 'moving', 'deleting', 'updating'],

@@ -2,16 +2,13 @@ import { journalGroup } from '../../api/routes/journal.ts';
 import { listRetention } from '../../requests/journal-retention.ts';
 import { runTrim } from '../../requests/journal-trim.ts';
 import { type Route, route } from '../http/route.ts';
-import { runOperation } from '../http/transact.ts';
+import { runOperation, transact } from '../http/transact.ts';
 
-/** The routes that delete journal entries, at once or by a rule, and accept what consumers lose. */
+/** The routes that delete journal entries, at once or by a rule. */
 export const trimRoutes: readonly Route[] = [
   route(journalGroup, 'POST /v1/entries/trim', async (ctx, context, { body, ...options }) => {
-    ctx.body = await runTrim(
-      context.client,
-      body,
-      options.deadlineMs,
-      async operation => (await runOperation(ctx, context, operation, options)).answer,
+    ctx.body = await runTrim(context.client, body, options.deadlineMs, (transaction, deadlineMs) =>
+      transact(ctx, context, transaction, { ...options, deadlineMs }),
     );
   }),
   route(journalGroup, 'GET /v1/retention', async (ctx, { client }, { deadlineMs }) => {
@@ -31,13 +28,4 @@ export const trimRoutes: readonly Route[] = [
     const { answer, leader } = await runOperation(ctx, context, removal, options);
     ctx.body = { existed: answer.existed, leader };
   }),
-  route(
-    journalGroup,
-    'DELETE /v1/consumers/missed',
-    async (ctx, context, { query, ...options }) => {
-      const acceptance = { op: 'journal.acceptLoss', ...query } as const;
-      const { leader } = await runOperation(ctx, context, acceptance, options);
-      ctx.body = { leader };
-    },
-  ),
 ];

@@ -3,6 +3,7 @@ import type { QueryFields, QueryResult } from '../../machines/runtime/registry.t
 import type { HostContext } from '../core/host-context.ts';
 import { getJournalState, type JournalSources } from '../journal/journal-reader.ts';
 import { maySelectAny } from '../journal/journal-selection.ts';
+import { isOvertakenHere } from './overtaken-consumers.ts';
 
 type Request = QueryFields<'journal.awaitConsumers'>;
 type Result = QueryResult<'journal.awaitConsumers'>;
@@ -55,6 +56,9 @@ function checkConsumer(
   const isSame = stored?.next === next && stored.stream === stream && stored.prefix === prefix;
   const changed = !isSame || (history !== undefined && history !== currentHistory(journal));
   if (changed || from > lastSeq) return { from, ready: false, changed };
-  const ready = maySelectAny(sources, { stream, prefix, firstSeq: from, lastSeq });
+  // An entry can be appended and removed between two checks.
+  const ready =
+    maySelectAny(sources, { stream, prefix, firstSeq: from, lastSeq }) ||
+    isOvertakenHere(sources, { name, stream, prefix, next: from });
   return { from: ready ? from : lastSeq + 1, ready, changed };
 }

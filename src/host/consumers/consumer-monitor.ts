@@ -1,14 +1,14 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { isOvertaken } from '../../machines/journal/consumers.ts';
 import type { Consumer } from '../../machines/journal/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
-import { firstKeptFor, listConsumers } from '../journal/journal-queries.ts';
+import { listConsumers } from '../journal/journal-queries.ts';
 import {
   getJournalState,
   type JournalSources,
   UnreadableJournalError,
 } from '../journal/journal-reader.ts';
 import { type Backlog, countFurther, createBacklog, estimateLag, findFirst } from './backlog.ts';
+import { isOvertakenHere } from './overtaken-consumers.ts';
 
 const stuckAfterMs = 60_000;
 const checkIntervalMs = 10_000;
@@ -45,6 +45,9 @@ export class ConsumerMonitor {
     const sources = this.#options.getSources();
     const { consumers: records, consumerErrors } = getJournalState(sources.state);
     const listed = listConsumers(sources.state, query.name);
+    const overtaken = new Set(
+      listed.filter(one => isOvertakenHere(sources, one)).map(({ name }) => name),
+    );
     return async () => {
       const consumers = [];
       for (const consumer of listed) {
@@ -54,7 +57,7 @@ export class ConsumerMonitor {
         consumers.push({
           ...consumer,
           lag: estimateLag(sources, record, backlog),
-          overtaken: isOvertaken(record, firstKeptFor(sources, record)),
+          overtaken: overtaken.has(consumer.name),
           stuck: this.#isStuck(record),
           ageMs: wallMs && Math.max(0, Math.round(this.#options.wallNow() - wallMs)),
           error: consumerErrors.get(consumer.name)?.error,
@@ -66,12 +69,21 @@ export class ConsumerMonitor {
 
   /** Reports the result of the earlier checks, and starts another if it is due. */
   listConditions(): ConditionReport[] {
-    const consumers = getJournalState(this.#options.getSources().state).consumers.values();
+    const sources = this.#options.getSources();
+    const consumers = getJournalState(sources.state).consumers.values();
     if (this.#options.now() >= this.#checkAtMs) void this.#check(consumers);
-    const names = consumers.filter(consumer => this.#isStuck(consumer)).map(({ name }) => name);
-    if (names.length === 0) return [];
-    const cause = `these consumers have work, and have not moved for ${stuckAfterMs / 1000} s: ${formatNames(names)}`;
-    return [{ code: 'consumerStuck', cause }];
+    return [
+      ...report(
+        'consumerOvertaken',
+        'entries were removed before these consumers had processed them',
+        consumers.filter(consumer => isOvertakenHere(sources, consumer)),
+      ),
+      ...report(
+        'consumerStuck',
+        `these consumers have work, and have not moved for ${stuckAfterMs / 1000} s`,
+        consumers.filter(consumer => this.#isStuck(consumer)),
+      ),
+    ];
   }
 
   async #check(consumers: readonly Consumer[]): Promise<void> {
@@ -105,7 +117,16 @@ export class ConsumerMonitor {
   }
 }
 
-export function formatNames(names: readonly string[]): string {
-  const moreCount = names.length - namedConsumersMax;
-  return `${names.slice(0, namedConsumersMax).join(', ')}${moreCount > 0 ? ` and ${moreCount} more` : ''}`;
+function report(
+  code: ConditionReport['code'],
+  text: string,
+  consumers: readonly Consumer[],
+): ConditionReport[] {
+  const names = consumers
+    .slice(0, namedConsumersMax)
+    .map(({ name }) => name)
+    .join(', ');
+  const moreCount = consumers.length - namedConsumersMax;
+  const cause = `${text}: ${names}${moreCount > 0 ? ` and ${moreCount} more` : ''}`;
+  return consumers.length === 0 ? [] : [{ code, cause }];
 }

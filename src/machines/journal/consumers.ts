@@ -19,6 +19,8 @@ import { needs, type Permission } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
 import { findHighestGroupFloor } from './groups.ts';
 import { findDivergence } from './histories.ts';
+import { listDeleted } from './losses.ts';
+import { countRemovals } from './removals.ts';
 import { addMissed } from './retention-state.ts';
 import { type Consumer, historyCodec, type JournalState, journalSlot } from './state.ts';
 import { needsStreams, streamFilterFields } from './streams.ts';
@@ -71,6 +73,7 @@ export const openConsumer = operation({
     draft.require(consumers.size < consumersMax, `tooManyConsumers ${consumersMax}`);
     draft.require(!findDivergence(draft.get(journalSlot), undefined, next - 1), 'consumerRestored');
     saveConsumer(draft, { name, stream, prefix, next });
+    recordStart(draft, { name, stream, prefix, next });
     return { next };
   },
 });
@@ -94,6 +97,7 @@ export const moveConsumer = operation({
     draft.require(!findDivergence(draft.get(journalSlot), history, next - 1), 'consumerRestored');
     saveConsumer(draft, { ...consumer, next });
     if (next < consumer.next) recordUnrepeatable(draft, consumer, next);
+    if (next < consumer.next || next === 0) recordStart(draft, { ...consumer, next });
     clearError(draft, name);
     return {};
   },
@@ -130,9 +134,8 @@ export const removeConsumer = operation({
   apply: (draft, { name }) => {
     requireConsumer(draft, name);
     clearError(draft, name);
-    const state = draft.get(journalSlot);
-    const [consumers, missed] = [state.consumers.without(name), state.missed.without(name)];
-    draft.set(journalSlot, { ...state, consumers, missed });
+    const state = withoutStart(draft.get(journalSlot), name);
+    draft.set(journalSlot, { ...state, consumers: state.consumers.without(name) });
     return {};
   },
 });
@@ -147,6 +150,30 @@ function saveConsumer(draft: Draft, consumer: Consumer): void {
   const state = draft.get(journalSlot);
   draft.require(consumer.next <= state.lastSeq + 1, `futurePosition ${state.lastSeq + 1}`);
   draft.set(journalSlot, { ...state, consumers: state.consumers.with(consumer.name, consumer) });
+}
+
+/** At the oldest entry, a consumer accepts the deletions so far. At any other, it needs every later entry. */
+function recordStart(draft: Draft, { name, stream, prefix, next }: Consumer): void {
+  if (draft.level < featureLevels.sparedConsumers) return;
+  const state = withoutStart(draft.get(journalSlot), name);
+  const accepted = next === 0 ? [...listDeleted(state, { stream, prefix, from: 1 })] : [];
+  const consumerStarts = state.consumerStarts.with(name, {
+    name,
+    asOf: next === 0 ? countRemovals(state) : undefined,
+    lastDeleted: Math.max(0, ...accepted.map(({ last }) => last)),
+  });
+  draft.set(journalSlot, { ...state, consumerStarts });
+}
+
+function withoutStart(state: JournalState, name: string): JournalState {
+  const { consumerStarts, missed, quietRanges } = state;
+  const hasAccepted = (consumerStarts.get(name)?.lastDeleted ?? 0) > 0;
+  return {
+    ...state,
+    consumerStarts: consumerStarts.without(name),
+    missed: missed.without(name),
+    quietRanges: hasAccepted ? quietRanges.without(name) : quietRanges,
+  };
 }
 
 /** A consumer that moves back cannot repeat the entries that retention has hidden since. */
@@ -208,7 +235,3 @@ export const awaitConsumersQuery = query({
   // It reads only memory, and must not occupy the budget of expensive reads while it waits.
   cost: unitCost,
 });
-
-/** Whether retention has dropped entries that the consumer has not reached. */
-export const isOvertaken = ({ next }: Pick<Consumer, 'next'>, firstKept: number): boolean =>
-  next !== 0 && next < firstKept;

@@ -23,6 +23,7 @@ export const trimGroup = stepwiseOperation({
     ruleVersion: count(),
     /** Whether the group is a rule with no other within it. */
     isWholePrefix: flag,
+    /** Empty from the level `sparedConsumers` on. */
     unread: list(unreadCodec),
   },
   cost: ({ group: prefix, before }, states) => estimateTrim({ prefix, before }, states),

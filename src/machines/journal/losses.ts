@@ -16,6 +16,8 @@ export type JournalReader = StreamFilter & {
   readonly from: number;
   /** The reader accepts the removals up to this one (`countRemovals`), as it began after them. */
   readonly asOf?: number | undefined;
+  /** Limits `asOf` to deleted streams. A `from` of 0 is then the start of each remaining stream. */
+  readonly needsStarts?: boolean | undefined;
   /**
    * Whether `from - 1` is the reader's last entry of `stream`, or 0 if it has none. The deletion of
    * the stream is then a loss too, even if the reader has all its entries.
@@ -86,8 +88,8 @@ function* listRemoved(
   const { stream, from } = reader;
   if (from > journal.lastSeq) return;
   // A server drops expired entries some time after the removal that allows it.
-  const asOf = from < firstKept ? undefined : reader.asOf;
-  if (asOf === journal.removalCount && asOf > 0) return;
+  const asOf = from > 0 && from < firstKept ? undefined : reader.asOf;
+  if (asOf === journal.removalCount && asOf > 0 && !reader.needsStarts) return;
   const record = stream === undefined ? undefined : journal.streams.get(stream);
   if (record === undefined || from < record.first) yield* listDeleted(journal, { ...reader, asOf });
   if (stream === undefined) {
@@ -102,7 +104,10 @@ function* listRemoved(
 const byHighestMark = new MinimumSearch<DeletionMark>(({ last }) => -last);
 
 /** Yields the scopes of a reader in which a deleted stream may have reached its position. */
-function* listDeleted(journal: JournalState, reader: JournalReader): Generator<RemovedScope> {
+export function* listDeleted(
+  journal: JournalState,
+  reader: JournalReader,
+): Generator<RemovedScope> {
   const { from } = reader;
   // A restore can take the count back.
   const asOf = (reader.asOf ?? 0) > countRemovals(journal) ? undefined : reader.asOf;
@@ -112,7 +117,7 @@ function* listDeleted(journal: JournalState, reader: JournalReader): Generator<R
     if (mark.last >= from && isNew(mark)) yield { key, last: mark.last };
   for (const keys of marks.keysBelow(byHighestMark, toNameRange({ prefix: key }), 1 - from))
     yield* keys.flatMap(inner => marks.get(inner) ?? []).filter(isNew);
-  if (asOf !== undefined && journal.removalCount > 0) return;
+  if (asOf !== undefined && (journal.removalCount > 0 || reader.needsStarts)) return;
   const last = findHighestGroupFloor(getUnmarkedFloors(journal), reader) - 1;
   if (last >= from) yield { key, last };
 }
@@ -150,16 +155,20 @@ function* listExpired(
 }
 
 /** Whether the leader has found none of the reader's entries from its position up to `last`. */
-const isQuiet = ({ quietRanges }: JournalState, reader: JournalReader, last: number): boolean =>
-  quietRanges
-    .values()
-    .some(
-      ({ stream, prefix, from, before }) =>
-        stream === reader.stream &&
-        prefix === reader.prefix &&
-        from <= reader.from &&
-        last < before,
-    );
+const isQuiet = (
+  { quietRanges, consumerStarts }: JournalState,
+  reader: JournalReader,
+  last: number,
+): boolean =>
+  quietRanges.values().some(
+    ({ consumer, stream, prefix, from, before }) =>
+      // The search has not seen the deleted streams that its consumer does without.
+      reader.from > (consumerStarts.get(consumer)?.lastDeleted ?? 0) &&
+      stream === reader.stream &&
+      prefix === reader.prefix &&
+      from <= reader.from &&
+      last < before,
+  );
 
 const startAgain = 'discard the snapshot, and read the stream after entry 0';
 const emptyStreamLoss =

@@ -10,7 +10,7 @@ import { consumerNameCodec, consumerProgressQuery } from './consumers.ts';
 import { missedCodec } from './retention-state.ts';
 import { type JournalState, journalSlot } from './state.ts';
 
-/* A consumer passes over the entries that retention has hidden. The loss is kept until it is accepted. */
+/* Below the level `sparedConsumers`, consumers passed their losses. Only old logs and gateways need this. */
 
 export const acceptLoss = operation({
   code: 42,

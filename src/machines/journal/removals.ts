@@ -1,6 +1,7 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
+import { recordStarts } from './consumer-starts.ts';
 import { addMark, type DeletionMarks } from './deletion-marks.ts';
 import { toFloorKey } from './floors.ts';
 import { findGroupFloor, type GroupFloor, listPrefixes } from './groups.ts';
@@ -25,6 +26,7 @@ export function beginRemoval(draft: Draft): JournalState {
     removalCount: countRemovals(journal) + 1,
     deletionMarks: getDeletionMarks(journal),
     unmarkedFloors: getUnmarkedFloors(journal),
+    ...(journal.removalCount === 0 && { consumerStarts: recordStarts(journal) }),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { Codec, ValueOf, ValuesOf } from '../../common/codec/codec.ts';
-import { count, fields, text } from '../../common/codec/codecs.ts';
+import { count, fields, optional, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
 import { persisted, persistedMap } from '../contract/machine.ts';
@@ -62,6 +62,16 @@ export const quietRangeCodec = fields({
   before: count(),
 });
 export type QuietRange = ValueOf<typeof quietRangeCodec>;
+
+/** The deletions that preceded a consumer's start at the oldest entry. */
+export const consumerStartCodec = fields({
+  name: text({ max: consumerNameMaxLength }),
+  /** The last removal whose deleted streams it does without. Undefined if it needs every entry. */
+  asOf: optional(count()),
+  /** No entry of those streams came after this one. */
+  lastDeleted: count(),
+});
+export type ConsumerStart = ValueOf<typeof consumerStartCodec>;
 
 export type RetentionState = {
   /** The latest trims of streams, numbered from 1. */

@@ -6,7 +6,11 @@ import { initialChecksum } from './checksum.ts';
 import type { GroupFloor } from './groups.ts';
 import type { HistoryStart, SkippedRange } from './histories.ts';
 import { PositionTable } from './position-table.ts';
-import { createRetentionState, type RetentionState } from './retention-state.ts';
+import {
+  type ConsumerStart,
+  createRetentionState,
+  type RetentionState,
+} from './retention-state.ts';
 import { StreamMap } from './stream-map.ts';
 import type { StreamTable } from './streams.ts';
 
@@ -39,6 +43,7 @@ export type JournalState = StreamTable &
     readonly places: PositionTable;
     readonly byBatchId: BatchTable;
     readonly consumers: PersistentMap<Consumer>;
+    readonly consumerStarts: PersistentMap<ConsumerStart>;
     /** The last error of each consumer that has not moved since. */
     readonly consumerErrors: PersistentMap<{ readonly name: string; readonly error: string }>;
     /** The histories that the cluster's start and its restores have begun, oldest first. */
@@ -71,6 +76,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     unmarkedFloors: [],
     ...createRetentionState(),
     consumers: PersistentMap.empty(),
+    consumerStarts: PersistentMap.empty(),
     consumerErrors: PersistentMap.empty(),
   }),
 };

@@ -8,6 +8,7 @@ import { getJournalData } from '../models/journal-model.ts';
 import { streamPrefix } from './appends.ts';
 import { type Application, getOutcome } from './application.ts';
 import { ReadModel } from './read-model.ts';
+import { findCutOff, rebuild } from './rebuilds.ts';
 
 const name = 'sdk';
 /** The stream in which `commit` records each batch. */
@@ -61,6 +62,7 @@ export class ConsumerWorkload {
         )
         .catch(error => this.#recover(application, error));
       stop.detach();
+      if (!stopping.aborted && random.chance(0.3)) await rebuild(application);
       await sleep(random.next() * electionTimeoutMs, signal);
     }
   }
@@ -109,12 +111,13 @@ export class ConsumerWorkload {
     };
   }
 
-  /** Moves a consumer that a trim has overtaken, as an operator would. */
+  /** Moves a consumer that a removal has overtaken, as an operator would. */
   async #recover({ client }: Application, error: unknown): Promise<void> {
     getOutcome(error);
     if (Object(error).code !== 'forgotten') return;
     const from = this.#position;
-    const { firstSeq: next } = getJournalData(this.#env.checker.stateChecker.latest);
+    const next = findCutOff(this.#env);
+    assertInvariant(next > 1, 'the consumer has stopped, although nothing was removed');
     if (next <= from) return;
     this.#env.coverage.increment('consumer overtaken');
     if (this.#model) return this.#model.skipTo(next);

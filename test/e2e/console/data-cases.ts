@@ -173,16 +173,14 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.see('live');
   });
 
-  consoleTest('a consumer that has missed entries also shows whether it runs', async tab => {
+  consoleTest('a consumer that has lost an entry is shown as overtaken', async tab => {
     const { first } = await api<{ first: number }>('POST /put_all?stream=brief/1', [{}]);
     const open = `{"op":"open_consumer","name":"late","prefix":"brief/","next":${first}}`;
     await api('POST /v1/txn', `{"then":[${open}]}`);
     await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
     await tab.follow('Journal', 'Consumers');
-    await tab.row('Consumers', /stopped\s+missed entries/).waitFor();
-    await tab.review('missed-entries');
-    await api('POST /v1/locks/consumers:late/acquire', { holder: 'worker', ttl: 600 });
-    await tab.row('Consumers', /running\s+missed entries/).waitFor();
+    await tab.row('Consumers', /overtaken/).waitFor();
+    await tab.review('overtaken');
   });
 
   consoleTest('streams and consumers are listed, and a stream is browsed by time', async tab => {

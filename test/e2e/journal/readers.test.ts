@@ -106,8 +106,9 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
   const client = openClient(target, 'http');
   t.teardown(() => client.close());
   t.regex((await cli.run('log', '--stream', 'a/')).text, /^no entry matches.*--prefix\n$/);
-  const message = /consumer "late" .*"gossip-raft consumer move late oldest"/;
-  const trim = async () => t.regex((await cli.run('trim', '--before', '7', '--yes')).text, message);
+  const message = /consumer "late" .*allowTruncated/;
+  const trim = async () =>
+    t.regex((await cli.run('trim', '--before', '7', '--force')).text, /"late" .* now overtaken/);
   // A consumer is overtaken in the middle of its backlog, and then again when it starts.
   await t.throwsAsync(
     client.log.consume('late', (_, { commit }) => commit().then(trim), { limit: 1 }),
@@ -127,7 +128,7 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
     client.log.consume('new', () => t.fail(), { from: 2 }),
     { code: 'forgotten' },
   );
-  await client.log.consume('late', (_, { commit }) => commit().then(() => client.close()));
+  await client.log.consume('late', () => undefined, { allowTruncated: true, untilCaughtUp: true });
 
   await target.kill('n0');
   const file = join(target.folder, 'export.jsonl');

@@ -58,39 +58,36 @@ test.serial('the preview of a size does not count the entries of other prefixes'
 });
 
 test.serial(
-  'the list and the metrics show the groups, and a running consumer hears of its loss',
+  'the list and the metrics show the groups, and a running consumer stops at its loss',
   async t => {
     const { cluster, log, print } = await start(t);
     await log.append([{}], { stream: 'orders/1' });
     await print('retention set logs/ 7d --max-size 1M');
     await log.append([{}], { stream: 'logs/a' });
-    const [errors, held] = [[] as unknown[], [] as (() => void)[]];
+    const held: (() => void)[] = [];
     let count = 0;
     const handler = async (entries: readonly unknown[]) => {
       count += entries.length;
       if (held.length === 0) await new Promise<void>(resolve => held.push(resolve));
     };
-    void log.consume('index', handler, {
-      prefix: 'logs/',
-      limit: 1000,
-      onError: error => errors.push(error),
-    });
+    const options = { prefix: 'logs/', limit: 1000 };
+    const stopping = t.throwsAsync(log.consume('index', handler, options), { code: 'forgotten' });
     await until('the first batch', () => held.length > 0);
     for (let batch = 0; batch < 3; batch += 1) await log.append(lines(600), { stream: 'logs/a' });
-    await until('the trim', async () => (await log.consumers())[0]?.missed?.last === 1202);
+    await until(
+      'the trim',
+      async () => (await log.read({ prefix: 'logs/', limit: 1 })).entries[0]?.seq === 1203,
+    );
     held[0]?.();
-    await until('the rest', () => count === 601 && errors.length > 0);
-    t.like(errors, [{ code: 'forgotten' }, undefined]);
+    await stopping;
+    t.is(count, 1);
 
     t.regex(
       await print('trim --before 1803 --dry-run'),
       /trim 601 entries.*rule for "logs\/" keeps/s,
     );
-    t.regex(
-      await print('consumer list'),
-      /index +logs\/ \(prefix\) .* missed entries from 2 to 1202/,
-    );
-    await until('doctor', async () => /had not processed: index/.test(await print('doctor')));
+    t.regex(await print('consumer list'), /index +logs\/ \(prefix\) .* overtaken/);
+    await until('doctor', async () => /had processed them: index/.test(await print('doctor')));
     t.regex(
       await print('retention list'),
       /^logs\/\t7 days\tat most 1 MiB\t600.* KiB since entry 1203 of 2/,
@@ -98,8 +95,9 @@ test.serial(
     const { body } = await cluster.send('GET', '/metrics');
     t.regex(body, /journal_group_bytes{rule="logs\/"} 61\d{4}\n/);
     t.regex(body, /journal_group_oldest_timestamp_seconds{rule=""} 1\d{9}/);
-    t.regex(await print('consumer accept-loss index'), /no longer reported/);
-    t.like(await log.consumers(), [{ missed: undefined, lag: 0 }]);
+    await log.consume('index', handler, { ...options, allowTruncated: true, untilCaughtUp: true });
+    t.is(count, 601);
+    t.like(await log.consumers(), [{ overtaken: false, lag: 0 }]);
   },
 );
 

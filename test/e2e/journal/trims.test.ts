@@ -51,7 +51,14 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
 
   const grpc = openClient(cluster, 'grpc');
   t.teardown(() => grpc.close());
-  t.like(await grpc.log.trim({ stream: 'a/1', before: 8 }), { trimmed: 3 });
+  for (const trimmer of [log, grpc.log])
+    await t.throwsAsync(trimmer.trim({ stream: 'a/1', timeoutMs: 2000 }), {
+      code: 'consumerBehind',
+    });
+  t.like(await grpc.log.trim({ stream: 'a/1', before: 8, force: true }), {
+    trimmed: 3,
+    consumers: ['c'],
+  });
   t.like(await log.trim({ stream: 'b', olderThanMs: 1 }), { trimmed: 2, consumers: [] });
   for (const reader of [log, grpc.log]) {
     t.deepEqual(toSeqs((await reader.read()).entries), [3, 4, 8]);

@@ -24,7 +24,6 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
     body: { consumers: [{ name: 'c', prefix: 'a', next: 2, from: 2 }], waitMs: 0 },
   });
   await api.call('GET /v1/consumers');
-  await api.call('DELETE /v1/consumers/missed', { query: 'name=c' });
   await run('remove_consumer');
   await api.call('GET /v1/entries', { query: 'limit=1' });
   await api.call('GET /v1/entries', { query: 'server=n1' });

@@ -109,8 +109,8 @@ export class JournalFixture {
     }
   }
 
-  raiseLevel(history?: string): void {
-    this.#append({ type: 'raiseLevel', level: supportedFeatureLevel, ...(history && { history }) });
+  raiseLevel(history?: string, level = supportedFeatureLevel): void {
+    this.#append({ type: 'raiseLevel', level, ...(history && { history }) });
   }
 
   /** Applies one transaction, and returns the reason if it aborts. */

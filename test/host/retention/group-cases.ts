@@ -11,7 +11,7 @@ import { planTrim } from '../../../src/host/retention/trim-plan.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { createServer, open, put, read, readSeqs } from '../core/stream-cases.ts';
-import type { JournalFixture } from '../journal/journal-fixture.ts';
+import { JournalFixture } from '../journal/journal-fixture.ts';
 import { createPurger, purge, readDisk } from './purging.ts';
 
 const dayMs = 86_400_000;
@@ -198,9 +198,10 @@ export const groupCases: readonly Case[] = [
     },
   },
   {
-    title: 'only the consumers that lose an entry are recorded, until the loss is accepted',
+    title: 'at level 18, the consumers that lose an entry are recorded until the loss is accepted',
     async run() {
-      const server = await createServer();
+      const server = await JournalFixture.create();
+      server.raiseLevel(undefined, 18);
       const { setRule, append, decide, journal } = createLeader(server);
       setRule('pay/', 2);
       for (const stream of ['pay/1', 'pay/2', 'other']) append(stream, 3);

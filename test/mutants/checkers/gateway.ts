@@ -78,6 +78,10 @@ export const checkers: readonly Checker[] = [
     'whole reads',
     async () => (await import('../../sdk/client/whole-read-cases.ts')).wholeReadCases,
   ),
+  fromCases(
+    'overtaken consumers',
+    async () => (await import('../../sdk/client/overtaking-cases.ts')).overtakingCases,
+  ),
   fromCases('lost entries', async () => (await import('../../sdk/client/loss-cases.ts')).lossCases),
   fromCases('accounts', async () => {
     const { runAccounts } = await import('../../sdk/client/accounts-scenario.ts');

@@ -32,7 +32,7 @@ type Table = {
   next: number;
   history: string | null;
   readonly ids: number[];
-  /** The events that were trimmed when it passed them. A restore can bring them back. */
+  /** The events that were removed when it was rebuilt. A restore can bring them back. */
   readonly passedOver: Set<number>;
 };
 
@@ -258,11 +258,10 @@ class Scenario {
       .map(([, selected]) => selected);
   }
 
-  /** Brings the read model up to date, and returns how often it was told of lost entries. */
-  async #project(): Promise<number> {
+  /** Brings the read model up to date. Returns the code of the error if it cannot. */
+  async #project(allowTruncated = false): Promise<string | undefined> {
     const table = this.#table;
-    const errors: unknown[] = [];
-    const { caughtUp } = await this.#log.consume<Pick<Event, 'id'>>(
+    const consuming = this.#log.consume<Pick<Event, 'id'>>(
       'table',
       (entries, { end, history = null }) => {
         table.ids.push(...entries.map(({ data }) => data.id));
@@ -273,27 +272,30 @@ class Scenario {
         limit: 1 + this.#random.below(12),
         loadPosition: () => table,
         untilCaughtUp: true,
-        onError: error => errors.push(error),
+        allowTruncated,
+        onError: () => undefined,
       },
     );
-    assert.ok(caughtUp);
-    const kept = toIds(this.#listSelected().flatMap(listKept));
-    for (const id of this.#model.ids) if (!kept.includes(id)) table.passedOver.add(id);
-    return errors.filter(error => error instanceof ClusterError && toLoss(error)).length;
+    return await consuming.then(() => undefined, toLoss);
   }
 
   async #rebuild(): Promise<void> {
     this.#table = createTable();
-    const lossCount = await this.#project();
-    const streams = this.#listSelected();
-    assert.equal(lossCount, streams.every(isWhole) ? 0 : 1, 'the reports of a rebuild');
-    assert.deepEqual(sort(this.#table.ids), sort(toIds(streams.flatMap(listKept))));
-    this.outcomes.add(lossCount === 0 ? 'rebuild: exact' : 'rebuild: forgotten');
+    this.#server.run({ op: 'journal.removeConsumer', name: 'table' });
+    const [loss, streams] = [await this.#project(), this.#listSelected()];
+    const hasLostUnnamed =
+      Object.keys(this.#filter).length === 0 && getJournalState(this.#server.state).firstSeq > 1;
+    assert.equal(loss, streams.every(isWhole) && !hasLostUnnamed ? undefined : 'forgotten');
+    if (loss !== undefined) await this.#project(true);
+    const kept = toIds(streams.flatMap(listKept));
+    assert.deepEqual(sort(this.#table.ids), sort(kept));
+    for (const id of this.#model.ids) if (!kept.includes(id)) this.#table.passedOver.add(id);
+    this.outcomes.add(`rebuild: ${loss ?? 'exact'}`);
   }
 
-  /** A running consumer passes over trimmed entries, but must not mix two clusters or histories. */
+  /** A consumer must neither pass an event, nor mix two clusters or histories. */
   async #catchUp(): Promise<void> {
-    const loss = await this.#project().then(() => undefined, toLoss);
+    const loss = await this.#project();
     this.outcomes.add(`catch up: ${loss ?? 'exact'}`);
     if (loss !== undefined) return await this.#rebuild();
     const { ids, passedOver } = this.#table;
@@ -303,9 +305,9 @@ class Scenario {
       [],
       'events of another history',
     );
-    const kept = toIds(this.#listSelected().flatMap(listKept));
+    const all = toIds(this.#listSelected().flatMap(({ events }) => events));
     assert.deepEqual(
-      kept.filter(id => !ids.includes(id) && !passedOver.has(id)),
+      all.filter(id => !ids.includes(id) && !passedOver.has(id)),
       [],
       'skipped events',
     );

@@ -5,7 +5,7 @@ import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts';
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { startRead } from '../../../src/host/journal/journal-queries.ts';
-import { executeQuery } from '../../../src/machines/runtime/query.ts';
+import { planTrim } from '../../../src/host/retention/trim-plan.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { Client } from '../../../src/sdk/client/client.ts';
 import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
@@ -19,12 +19,11 @@ export function connectToFixture(server: JournalFixture): Client {
     now: () => 0,
     wallNow: () => 0,
   });
-  const context = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
+  const dates = { require: () => Promise.reject(new Error('the fixture has no dates')) };
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
     'journal.read': fields => startRead(server.sources, fields)(),
+    'journal.planTrim': fields => planTrim(server.sources, dates, fields),
     'journal.consumerProgress': fields => monitor.startList(fields)(),
-    'journal.missed': fields =>
-      executeQuery(server.state.states, 'journal.missed', fields, context),
   };
   const query: QuerySender['query'] = async (name, fields) => {
     const run = queries[name];

@@ -114,23 +114,25 @@ export const positionCases: readonly ConformanceCase[] = [
     },
   },
   {
-    title: 'a rebuild reports once that its stream has lost its start, and continues',
+    title: 'a rebuild fails if its stream has lost its start',
     async run({ client, name: stream }) {
       const { first } = await appendNumbers(client, stream, 50);
       await client.log.trim({ stream, before: first + 30 });
       const { database, errors, run } = createModel(client, stream);
-      assert.deepEqual(await run(), { caughtUp: true });
-      assert.deepEqual([database.rowCount, errors.length], [20, 1]);
-      assert.match(errors[0] ?? '', /has lost its first entries/);
+      await assert.rejects(run(), { code: 'forgotten', message: /first entries.*allowTruncated/ });
+      assert.deepEqual([database.rowCount, errors], [0, []]);
     },
   },
   {
-    title: 'a consumer whose client closes has not caught up',
+    title: 'a rebuild rejects if its client closes',
     async run({ client, open, name: stream }) {
       await appendNumbers(client, stream, 50);
       const closing = open();
       const { run } = createModel(closing, stream);
-      assert.deepEqual(await run(() => void closing.close()), { caughtUp: false });
+      await assert.rejects(
+        run(() => void closing.close()),
+        /closed/,
+      );
     },
   },
   {

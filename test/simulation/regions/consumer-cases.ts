@@ -121,12 +121,16 @@ export const consumerCases: readonly Case[] = [
       async regions => {
         const { home, sdk } = regions;
         await home.log.append(createEntries(6), { stream });
-        const seqs = consume(sdk, { limit: 2 }, async ([entry], { commit }) => {
-          if (entry?.seq !== 1) return;
-          if (time === 'after') await commit({});
-          delayLinks(regions, 400);
-          await home.log.trim({ stream, before: 5 });
-        });
+        const seqs = consume(
+          sdk,
+          { limit: 2, allowTruncated: true },
+          async ([entry], { commit }) => {
+            if (entry?.seq !== 1) return;
+            if (time === 'after') await commit({});
+            delayLinks(regions, 400);
+            await home.log.trim({ stream, before: 5, force: true });
+          },
+        );
         await until('the last entry', () => seqs.includes(6));
         assert.deepEqual(seqs, [1, 2, 5, 6]);
       },
@@ -138,13 +142,13 @@ export const consumerCases: readonly Case[] = [
     async regions => {
       const { home, sdk } = regions;
       await home.log.append([{}], { stream });
-      const seqs = consume(sdk, {}, async ([entry], { commit }) => {
+      const seqs = consume(sdk, { allowTruncated: true }, async ([entry], { commit }) => {
         if (entry?.seq !== 1) return;
         await commit({});
         await home.log.append([{}], { stream });
         await wait(100);
         delayLinks(regions, 400);
-        await home.log.trim({ stream });
+        await home.log.trim({ stream, force: true });
         await home.log.append([{}], { stream });
       });
       await until('the last entry', () => seqs.includes(3));

@@ -12,14 +12,7 @@ import { Count, Name, StateBadge } from '../../ui/values.tsx';
 
 type Consumer = ResponseBody<'GET /v1/consumers'>['consumers'][number];
 
-const ConsumerStates = ({ consumer }: { readonly consumer: Consumer }) => (
-  <>
-    <StateBadge state={describeActivity(consumer)} />{' '}
-    {consumer.missed !== undefined && <StateBadge state="missed entries" />}
-  </>
-);
-
-function describeActivity({ holder, overtaken, stuck, error }: Consumer): string {
+function describeState({ holder, overtaken, stuck, error }: Consumer): string {
   if (overtaken) return 'overtaken';
   if (holder === undefined) return 'stopped';
   if (stuck) return 'stuck';
@@ -40,7 +33,7 @@ const consumerColumns: Column<Consumer>[] = [
     isOptional: true,
     cell: consumer => <Name text={describeStreamFilter(consumer)} />,
   },
-  { title: 'State', cell: consumer => <ConsumerStates consumer={consumer} /> },
+  { title: 'State', cell: consumer => <StateBadge state={describeState(consumer)} /> },
   { title: 'Next entry', kind: 'number', isOptional: true, cell: ({ next }) => next || 'oldest' },
   {
     title: 'Lag',

@@ -73,6 +73,7 @@ const ephemeralOperations: ReadonlySet<string> = new Set<Operation['op']>([
   'etcd.publish',
   'etcd.revoke',
   'journal.endGroup',
+  'journal.spareConsumers',
   'keys.acquire',
   'keys.renew',
   'keys.release',

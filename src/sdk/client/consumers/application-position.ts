@@ -49,18 +49,21 @@ export class ApplicationPosition implements PositionStore {
   /** Moves the cluster's position to the application's, so that the lag and the alerts are true. */
   async resume({ next: storedNext }: ConsumerStatus, lock: HeldLock): Promise<Position> {
     const consumer = this.#consumer;
-    const { next, history } = await this.#load(lock.signal).catch(async (error: unknown) => {
-      await consumer.storeError(error, storedNext);
-      const isRestored = error instanceof ClusterError && error.code === 'restored';
-      if (isRestored || error instanceof InvalidArgumentError) consumer.fail(error);
-      throw error;
-    });
+    // A new record accepts the streams that were deleted before it, but the application is older.
+    const isStrict = storedNext === 0 && this.#options.allowTruncated !== true;
+    const { next, history } = await this.#load(lock.signal, isStrict).catch(
+      async (error: unknown) => {
+        await consumer.storeError(error, storedNext);
+        const isRestored = error instanceof ClusterError && error.code === 'restored';
+        if (isRestored || error instanceof InvalidArgumentError) consumer.fail(error);
+        throw error;
+      },
+    );
     if (next < storedNext)
       consumer.report(
         new Error(`the application's position went back from ${storedNext} to ${next}`),
       );
     if (next !== storedNext) await consumer.move({ from: storedNext, end: next, history }, lock);
-    if (next < storedNext) await consumer.reportLosses(lock.signal);
     return { next, from: next, history };
   }
 
@@ -97,10 +100,10 @@ export class ApplicationPosition implements PositionStore {
     while (!signal.aborted && (await isUnchanged()));
   }
 
-  /** Asks the application, and rejects with `restored` or `forgotten` if it cannot continue there. */
-  async #load(signal: AbortSignal): Promise<LoadedPosition> {
+  /** Asks the application, and rejects with `restored`, or if `isStrict` with `forgotten`, if it cannot continue there. */
+  async #load(signal: AbortSignal, isStrict = false): Promise<LoadedPosition> {
     const position = await this.#ask(signal);
-    if (position.next > 0) await this.#verify(position, signal);
+    if (position.next > 0) await this.#verify(position, signal, isStrict);
     return position;
   }
 
@@ -121,7 +124,11 @@ export class ApplicationPosition implements PositionStore {
     }
   }
 
-  async #verify({ next, history }: LoadedPosition, signal: AbortSignal): Promise<void> {
+  async #verify(
+    { next, history }: LoadedPosition,
+    signal: AbortSignal,
+    isStrict: boolean,
+  ): Promise<void> {
     const { stream, prefix, timeoutMs } = this.#options;
     const range = { stream, prefix, from: next, history, limit: 1, timeoutMs, signal };
     const subject = `the consumer "${this.#name}" cannot continue at the application's position ${next}`;
@@ -130,6 +137,8 @@ export class ApplicationPosition implements PositionStore {
       if (!(error instanceof ClusterError) || !['restored', 'forgotten'].includes(error.code))
         throw error;
       const { code, message, lastShared, oldest } = error;
+      // The first page finds out whether the loss concerns this consumer.
+      if (code === 'forgotten' && !isStrict) return { last: next };
       throw new ClusterError(code, `${subject}: ${message}; ${remedy}`, { lastShared, oldest });
     });
     if (next <= last + 1) return;

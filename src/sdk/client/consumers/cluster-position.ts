@@ -1,4 +1,3 @@
-import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { onAbort } from '../../../common/platform/abort.ts';
 import type { LogPage } from '../journal/journal-entries.ts';
 import type { HeldLock } from '../leases/locks.ts';
@@ -19,8 +18,7 @@ export class ClusterPosition implements PositionStore {
     this.#consumer = consumer;
   }
 
-  resume({ name, next, overtaken }: ConsumerStatus): Promise<Position> {
-    if (overtaken) return Promise.reject(createOvertakenError(name, next));
+  resume({ next }: ConsumerStatus): Promise<Position> {
     return Promise.resolve({ next, from: next });
   }
 
@@ -47,13 +45,4 @@ export class ClusterPosition implements PositionStore {
   waitForChange(_next: number, signal: AbortSignal): Promise<void> {
     return new Promise(resolve => onAbort(signal, () => resolve()));
   }
-}
-
-export function createOvertakenError(name: string, next: number, oldest?: number): ClusterError {
-  const remedy = `to continue without them, run "gossip-raft consumer move ${name} oldest"`;
-  return new ClusterError(
-    'forgotten',
-    `entries from ${next} on were dropped before the consumer "${name}" reached them; ${remedy}`,
-    { oldest },
-  );
 }

@@ -56,7 +56,7 @@ export type ConsumerHandler<Data = JsonObject> = (
 ) => unknown;
 
 export type ConsumeOptions = StreamSelection & {
-  /** Where a new consumer starts. Defaults to the oldest retained entry. */
+  /** Where a new consumer starts. Defaults to the start of its streams. */
   readonly from?: number;
   /**
    * Returns the position from the application's own database, or undefined if it has none. The
@@ -65,7 +65,15 @@ export type ConsumeOptions = StreamSelection & {
   readonly loadPosition?:
     | (() => StoredPosition | null | undefined | PromiseLike<StoredPosition | null | undefined>)
     | undefined;
-  /** Resolves the call once the entries that existed at its start are handled. Defaults to false. */
+  /**
+   * Continues without the entries that a trim or retention has removed. By default, the call rejects
+   * with `forgotten`.
+   */
+  readonly allowTruncated?: boolean | undefined;
+  /**
+   * Resolves the call once the entries that existed at its start are handled. It rejects if the client
+   * closes first. Defaults to false.
+   */
   readonly untilCaughtUp?: boolean | undefined;
   /**
    * The maximum number of entries per batch, up to 10,000. Defaults to 100. A batch ends between
@@ -90,7 +98,7 @@ export type ConsumeOptions = StreamSelection & {
 /** It extends `void`, so that programs which expect a `Promise<void>` still compile. */
 // biome-ignore lint/suspicious/noConfusingVoidType: see above.
 export type ConsumeResult = void & {
-  /** True if `untilCaughtUp` has ended the call, and false if the client has closed before that. */
+  /** True if the call had `untilCaughtUp`. */
   readonly caughtUp: boolean;
 };
 
@@ -100,6 +108,7 @@ export const checkConsumeOptions = all(
       ...streamFilterFields,
       from: exactOptional(integer(1)),
       loadPosition: optional(callback),
+      allowTruncated: optional(boolean),
       untilCaughtUp: optional(boolean),
       limit: optional(integer(1, pageMaxItems)),
       ttlMs: checkTtl,

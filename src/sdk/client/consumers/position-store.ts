@@ -34,8 +34,6 @@ export type PositionActions = {
   move(range: Pick<Batch<unknown>, 'from' | 'end' | 'history'>, lock: HeldLock): Promise<void>;
   /** Shows an error in the cluster's record, which has the position `next`. */
   storeError(error: unknown, next: number): Promise<void>;
-  /** Reports the entries that the cluster has recorded as missed. */
-  reportLosses(signal: AbortSignal): Promise<void>;
   report(error: Error): void;
   /** Ends the call of `consume` with an error. */
   fail(error: unknown): void;

@@ -1,6 +1,9 @@
+import { RequestProblem } from '../../../api/core/problem.ts';
+import { trimReserveMs } from '../../../common/consumer-limits.ts';
+import { startTimeLimit } from '../../../common/platform/time-limit.ts';
 import type { WriteOptions } from '../../session/call-options.ts';
 import { writeFields } from '../arguments/call-options.ts';
-import { all, boolean, exactOptional, integer, object } from '../arguments/checks.ts';
+import { all, boolean, exactOptional, integer, object, optional } from '../arguments/checks.ts';
 import type { ClientSession } from '../transport/transport.ts';
 import { hasOneStreamFilter, type StreamSelection, streamFilterFields } from './journal-checks.ts';
 
@@ -12,6 +15,11 @@ export type TrimOptions = WriteOptions &
     readonly olderThanMs?: number;
     /** Reports what would be trimmed, and changes nothing. */
     readonly dryRun?: boolean;
+    /**
+     * Deletes entries that a consumer has not processed, which stops that consumer. By default, the
+     * trim waits for it within `timeoutMs`, and then fails with `consumerBehind`.
+     */
+    readonly force?: boolean | undefined;
   };
 
 export type TrimResult = {
@@ -19,7 +27,7 @@ export type TrimResult = {
   readonly trimmed: number;
   /** Whether counting stopped early, so that the trim covers more entries than that. */
   readonly more: boolean;
-  /** The consumers that had not processed all of them. */
+  /** With `dryRun` or `force`, the consumers that had not processed all of them. */
   readonly consumers: readonly string[];
 };
 
@@ -29,6 +37,7 @@ const checkTrim = all(
     before: exactOptional(integer(1)),
     olderThanMs: exactOptional(integer(1)),
     dryRun: exactOptional(boolean),
+    force: optional(boolean),
     ...writeFields,
   }),
   hasOneStreamFilter,
@@ -39,13 +48,21 @@ export async function trimEntries(
   options: TrimOptions,
 ): Promise<TrimResult> {
   checkTrim(options, 'log.trim: options');
-  const { stream, prefix, before, olderThanMs, dryRun } = options;
-  const {
-    trimmed,
-    more = false,
-    consumers = [],
-  } = await session.write(options, (transport, attempt) =>
-    transport.trimEntries({ stream, prefix, before, olderThanMs, dryRun }, attempt),
-  );
-  return { trimmed, more, consumers };
+  const { stream, prefix, before, olderThanMs, dryRun, force } = options;
+  const request = { stream, prefix, before, olderThanMs, dryRun, force };
+  const timeLeftMs = startTimeLimit(options.timeoutMs ?? session.timeoutMs);
+  for (;;) {
+    try {
+      const body = await session.write(
+        { ...options, timeoutMs: timeLeftMs() },
+        (transport, attempt) => transport.trimEntries(request, attempt),
+      );
+      const { trimmed, more = false, consumers = [] } = body;
+      return { trimmed, more, consumers };
+    } catch (error) {
+      // A gateway waits only for the time of one attempt, which can be less than that of the call.
+      const isBehind = error instanceof RequestProblem && error.code === 'consumerBehind';
+      if (!isBehind || timeLeftMs() < 3 * trimReserveMs) throw error;
+    }
+  }
 }

@@ -223,8 +223,8 @@ export class Journal {
   /**
    * Passes batches of entries to `handler`, in order and at least once, and keeps the position in the
    * cluster. Of the processes that use one name, one is active. The call runs until the client
-   * closes or `untilCaughtUp` ends it, which `caughtUp` tells apart. It rejects if the signal aborts
-   * or the consumer cannot continue.
+   * closes or `untilCaughtUp` ends it. It rejects if the signal aborts, and with `forgotten` if an
+   * entry was removed before the consumer had processed it.
    * @example
    * await client.log.consume('counter', (entries, { commit }) =>
    *   commit({ success: [{ op: 'increment', key: 'count', by: entries.length }] }));
@@ -244,7 +244,8 @@ export class Journal {
   }
 
   /**
-   * Deletes a stream, the streams with a prefix, or the oldest entries. Needs `cluster:admin`.
+   * Deletes a stream, the streams with a prefix, or the oldest entries. Needs `cluster:admin`. It
+   * waits for the consumers that have yet to process them.
    * @example await client.log.trim({ stream: 'customers/17' });
    */
   async trim(options: TrimOptions): Promise<TrimResult> {

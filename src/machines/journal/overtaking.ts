@@ -1,0 +1,55 @@
+import { featureLevels } from '../../common/feature-levels.ts';
+import { getState } from '../contract/draft.ts';
+import { stepwiseOperation } from '../contract/machine.ts';
+import { getStart } from './consumer-starts.ts';
+import { findLoss } from './losses.ts';
+import { type Consumer, type JournalState, journalSlot } from './state.ts';
+import { adminRules } from './trims.ts';
+
+/** Whether a consumer may lack an entry. `firstKept` is the oldest entry that the server retains. */
+export function isOvertaken(journal: JournalState, consumer: Consumer, firstKept: number): boolean {
+  const { name, stream, prefix } = consumer;
+  const from = skipQuietRange(journal, consumer);
+  const { asOf } = getStart(journal, consumer);
+  // Without a record, its position can lie behind floors for which no quiet range was stored.
+  if (!journal.consumerStarts.has(name) && asOf !== undefined && from >= firstKept) return false;
+  const reader = { stream, prefix, from, asOf, needsStarts: true };
+  return findLoss(journal, reader, firstKept) !== undefined;
+}
+
+/** Returns the consumer's position, or the end of the range in which the leader has found no entry for it. */
+export function skipQuietRange(
+  { quietRanges }: JournalState,
+  { name, stream, prefix, next }: Consumer,
+): number {
+  const range = quietRanges.get(name);
+  const applies =
+    range !== undefined && range.stream === stream && range.prefix === prefix && range.from <= next;
+  return applies && next > 0 ? Math.max(next, range.before) : next;
+}
+
+/**
+ * Aborts if the earlier operations of its transaction have overtaken a consumer. It compares the two
+ * states, so it guards any operation that removes entries.
+ */
+export const spareConsumers = stepwiseOperation({
+  ...adminRules,
+  code: 43,
+  since: featureLevels.sparedConsumers,
+  input: {},
+  output: {},
+  isAudited: false,
+  cost: (_, states) => 1 + getState(states, journalSlot).consumers.size,
+  *apply(draft) {
+    const [earlier, later] = [draft.before(journalSlot), draft.get(journalSlot)];
+    for (const consumer of later.consumers.values()) {
+      const isOvertakenIn = (journal: JournalState): boolean =>
+        isOvertaken(journal, consumer, Math.max(journal.firstSeq, journal.expiredBefore));
+      const isSpared = !isOvertakenIn(later) || isOvertakenIn(earlier);
+      draft.require(isSpared, `consumerBehind ${consumer.name}`);
+      yield;
+    }
+    return {};
+  },
+  text: () => 'NO-OP',
+});

@@ -1,0 +1,86 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const pages = 'sdk/client/consumers/consumer-pages.ts';
+const consumers = 'machines/journal/consumers.ts';
+const overtaking = 'machines/journal/overtaking.ts';
+const search = 'host/consumers/unread-entries.ts';
+const trim = 'requests/journal-trim.ts';
+
+const rows: readonly (readonly [name: string, file: string, from: string, to: string])[] = [
+  [
+    'a rebuild ignores that it is overtaken',
+    pages,
+    'const { next, overtaken } = await this.readStatus(signal);\n    if (overtaken)',
+    'const { next } = await this.readStatus(signal);\n    if (false)',
+  ],
+  ['a consumer reads past its loss', pages, 'asOf: this.#asOf', 'allowTruncated: true'],
+  [
+    'a rebuild accepts the lost starts of streams',
+    overtaking,
+    'needsStarts: true',
+    'needsStarts: false',
+  ],
+  [
+    'a rebuild needs the streams that were deleted before it',
+    consumers,
+    'next === 0 ? countRemovals(state) : undefined',
+    'undefined',
+  ],
+  [
+    'a consumer that moves back accepts the deleted streams',
+    consumers,
+    'next === 0 ? countRemovals(state) : undefined',
+    'countRemovals(state)',
+  ],
+  [
+    "an application's position accepts the deleted streams",
+    'sdk/client/consumers/application-position.ts',
+    ' && !isStrict',
+    '',
+  ],
+  [
+    'a waiting consumer passes a removed entry',
+    'host/consumers/await-consumers.ts',
+    'isOvertakenHere(sources, { name, stream, prefix, next: from })',
+    'false',
+  ],
+  ['a quiet range hides a loss', search, ' && !isOvertakenHere(sources, consumer)', ''],
+  [
+    "a rebuild's quiet range hides a deleted stream from others",
+    consumers,
+    'Math.max(0, ...accepted.map(({ last }) => last))',
+    '0',
+  ],
+  ['a quiet range outlives the start for which it holds', consumers, 'hasAccepted ?', 'false ?'],
+  ['a trim relies on its plan alone', overtaking, 'draft.require(isSpared,', 'draft.require(true,'],
+  [
+    'a trim takes further entries from an overtaken consumer',
+    trim,
+    'force !== true && consumers.length > 0',
+    'false',
+  ],
+  [
+    'a plan omits the consumers behind a floor',
+    search,
+    'mayShorten(journal, shared, trim.before) ?',
+    'false ?',
+  ],
+  [
+    'an old consumer passes the entries that it has missed',
+    'machines/journal/consumer-starts.ts',
+    'hasMissed ?',
+    'false ?',
+  ],
+  ['an old consumer stops at an earlier floor', search, 'isExempt || isConcerned', 'isConcerned'],
+  [
+    'an old consumer passes later losses',
+    'machines/journal/removals.ts',
+    'journal.removalCount === 0 &&',
+    'false &&',
+  ],
+];
+
+/** Mutants of the rules that keep a consumer from passing a removed entry. */
+export const consumerMutants: readonly Mutant[] = rows.map(([name, file, from, to]) =>
+  withFocus('gateway')(`overtaking: ${name}`, inFile(file, from, to)),
+);
