@@ -142,14 +142,14 @@ export const overtakingCases: readonly Case[] = [
     title: 'a waiting consumer wakes for an entry that was removed before it looked',
     async run() {
       const server = await createServer('a/1');
-      server.run(open({ prefix: 'a/', next: 2 }), put('a/2'), trimOf('a/2', 3));
+      server.run(open({ stream: 'a/2', next: 2 }), put('a/2'), trimOf('a/2', 3));
       const ignore = () => () => undefined;
       const requests = { onAdvance: ignore, awaitCommits: ignore };
       const context = { requests, timers: { after: ignore }, clock: { monotonicNow: () => 0 } };
       const position = {
         name: 'c',
-        stream: undefined,
-        prefix: 'a/',
+        stream: 'a/2',
+        prefix: undefined,
         next: 2,
         from: 2,
         history: undefined,
@@ -195,7 +195,7 @@ export const overtakingCases: readonly Case[] = [
     async run() {
       const server = await createOldServer();
       if (at > 0) server.raiseLevel();
-      if (at !== 1) await withClient(server, log => log.trim({ stream: 'b' }));
+      if (at !== 1) await withClient(server, log => log.trim({ stream: 'b', ...atOnce }));
       await server.save();
       await server.restart();
       assert.deepEqual(await consume(server, { prefix: 'a/' }), [5]);
