@@ -2,6 +2,8 @@
 
 export const streamNameMaxBytes = 256;
 export const pageMaxEntries = 10_000;
+/** Servers cache pages without a filter in blocks of this many entries, unless they are grouped. */
+export const cachedBlockEntries = 32;
 export const streamNameRule = `1 to ${streamNameMaxBytes} bytes of text without control characters`;
 
 export const isStreamName = (name: string): boolean =>

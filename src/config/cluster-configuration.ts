@@ -159,6 +159,11 @@ const limitsSchema = z.strictObject(
     /** Bytes of recent log entries that a server caches in memory. Defaults to 8 MiB. */
     tailMaxBytes: positiveInteger('bytes').default(8 * mebibyte),
     /**
+     * Bytes of recently read journal entries that a server caches in memory, capped at a quarter of
+     * its default memory quota. Defaults to 64 MiB.
+     */
+    pageCacheMaxBytes: positiveInteger('bytes').default(64 * mebibyte),
+    /**
      * Maximum number of replication hops from the leader when followers pull from a nearer peer.
      * With 1, every follower that can reach the leader pulls from it. Defaults to 3.
      */

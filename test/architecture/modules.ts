@@ -12,7 +12,7 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   config: {},
   logging: {},
   api: {
-    values: ['machines', 'client/cluster', 'orchestrator/compose', 'orchestrator/spec'],
+    values: ['machines', 'formats', 'client/cluster', 'orchestrator/compose', 'orchestrator/spec'],
     types: ['client', 'config'],
   },
   requests: {

@@ -5,7 +5,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const gatewayMutant = withFocus('gateway');
 
 const host = 'gateway/http/guards/host-check.ts';
-const page = 'client/read/journal-page.ts';
+const page = 'formats/journal-gap.ts';
 const member = 'client/cluster/member-view.ts';
 const claims = 'client/jobs/claims.ts';
 const health = 'client/cluster/health.ts';

@@ -61,7 +61,7 @@ export const lossMutants: readonly Mutant[] = [
   lossMutant(
     'a scan without a filter passes a lost start',
     'host/journal/journal-page.ts',
-    'filter.stream === undefined ? entries',
-    'filter.prefix !== undefined ? entries',
+    'request.stream === undefined ? streams',
+    'request.prefix !== undefined ? streams',
   ),
 ];

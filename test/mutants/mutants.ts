@@ -39,6 +39,7 @@ import { midEntryMutants } from './mid-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
 import { nearReadMutants } from './near-read-mutants.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
+import { pageCacheMutants } from './page-cache-mutants.ts';
 import { promiseMutants } from './promise-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
@@ -133,5 +134,6 @@ export const mutants: readonly Mutant[] = [
   ...storageMutants,
   ...streamMutants,
   ...consumerMutants,
+  ...pageCacheMutants,
   ...transportMutants,
 ];

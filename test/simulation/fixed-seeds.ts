@@ -37,6 +37,7 @@ export const requiredCoverage = [
   'client served within its bound',
   'entry consumed',
   'page served by a follower',
+  'entry applied beside cached pages',
   'consumer stopped within a batch',
   'read model restored',
   'consumer overtaken',

@@ -70,7 +70,7 @@ type CountParameters<Member> = Member extends (...args: infer Args) => unknown
 
 /** The compiler requires the exact count for each method that has parameters. */
 type ParameterCounts<Api> = {
-  readonly [Name in keyof Api as CountParameters<Api[Name]> extends 0
+  readonly [Name in keyof Api & string as CountParameters<Api[Name]> extends 0
     ? never
     : Name]: CountParameters<Api[Name]>;
 };

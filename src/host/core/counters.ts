@@ -5,6 +5,9 @@ export type Counters = {
   boundedReads: number;
   localReads: number;
   refusedReads: number;
+  /** Journal pages that the cache held, and that it could have held. */
+  pageCacheHits: number;
+  pageCacheMisses: number;
   /** Number of log fsyncs. Each one persists a group of entries. */
   logSyncs: number;
   messagesSent: number;
@@ -18,6 +21,8 @@ export const createCounters = (): Counters => ({
   boundedReads: 0,
   localReads: 0,
   refusedReads: 0,
+  pageCacheHits: 0,
+  pageCacheMisses: 0,
   logSyncs: 0,
   messagesSent: 0,
   messagesByKind: {},

@@ -24,6 +24,8 @@ const stateSystemMemoryFraction = 1 / 8;
  * grow to twice its limit, and a small entry takes several times its size on the heap.
  */
 const logCacheFraction = 1 / 32;
+/** Size limit of the cache of journal pages, as a fraction of the memory budget. */
+const pageCacheFraction = 1 / 4;
 
 /** The largest memory quota that this server accepts. */
 export const memoryBudgetBytes = (limits: MemoryLimits, memory = readProcessMemory()): number =>
@@ -32,6 +34,13 @@ export const memoryBudgetBytes = (limits: MemoryLimits, memory = readProcessMemo
 /** The size of the in-memory log tail: `limits.tailMaxBytes`, or less on a small heap. */
 export const tailBudgetBytes = (limits: MemoryLimits, memory = readProcessMemory()): number =>
   Math.min(limits.tailMaxBytes, Math.floor(defaultBudgetBytes(memory) * logCacheFraction));
+
+/** The size of the cache of journal pages: `limits.pageCacheMaxBytes`, or less with little memory. */
+export const pageCacheBudgetBytes = (
+  { pageCacheMaxBytes }: Pick<LoadedConfiguration['limits'], 'pageCacheMaxBytes'>,
+  memory = readProcessMemory(),
+): number =>
+  Math.min(pageCacheMaxBytes, Math.floor(defaultBudgetBytes(memory) * pageCacheFraction));
 
 /** Startup warnings about a configured quota that does not fit this process. */
 export function memoryWarnings(limits: MemoryLimits, memory = readProcessMemory()): string[] {

@@ -2,7 +2,7 @@ import type { JournalLimits } from '../../common/journal-limits.ts';
 import { hourMs } from '../../common/units.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { CodeChannel } from '../../host/custom/isolation/protocol.ts';
-
+import { pageCacheBudgetBytes } from '../core/memory-budget.ts';
 import { runWithin } from '../core/run-within.ts';
 
 const defaultMigrationTimeoutMs = 30_000;
@@ -20,7 +20,7 @@ export const toHostLimits = (
     ageMs: (limits.historyMaxHours ?? 0) * hourMs,
   };
   return {
-    limits: { ...limits, history: historyLimits },
+    limits: { ...limits, history: historyLimits, pageCacheMaxBytes: pageCacheBudgetBytes(limits) },
     codeLimits: {
       callMs: limits.machineTimeoutMs ?? Math.ceil(timing.electionMs / 4),
       migrationMs: limits.migrationTimeoutMs ?? defaultMigrationTimeoutMs,

@@ -13,8 +13,6 @@ import { type CreatedHost, createHost } from '../../host/create-host.ts';
 import { type JournalSources, LogCompactedError } from '../../host/journal/journal-reader.ts';
 import type { QueryReply } from '../../host/queries.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import { defaultJobsMaxBytes } from '../../machines/jobs/state.ts';
-import { defaultHistoryLimits } from '../../machines/kv/state.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import { isOutOfSpace } from '../../storage/fs/file-system.ts';
 import { MemoryStore } from '../../storage/log/memory-store.ts';
@@ -25,8 +23,10 @@ import { countResults } from './count-results.ts';
 import type { SimulatedDisk } from './disk.ts';
 import type { SimulatedDiskSpace } from './disk-space.ts';
 import type { Environment, ProcessLifetime } from './environment.ts';
+import { createHostLimits } from './host-limits.ts';
 import { SimulatedLog } from './log.ts';
 import { openArchive, startArchive } from './open-archive.ts';
+import { PageCacheChecker } from './page-cache-checker.ts';
 import type { PlantedDivergence } from './planted-divergence.ts';
 import type { QueryRequest } from './replies.ts';
 import type { Slowness } from './slowness.ts';
@@ -63,8 +63,6 @@ export type ProcessOwner = {
   halted(reason: string): void;
 };
 
-/** Assumed entry size, used to convert the snapshot interval from entries to bytes. */
-const assumedEntryBytes = 150;
 /** The number of entries between checks of the job table, which are slow. */
 const entriesPerJobCheck = 16;
 /** In one of this many seeds, servers pause in the middle of entries. */
@@ -297,7 +295,8 @@ export class SimulatedProcess implements ProcessLifetime {
 
   #createHost(clock: Clock): CreatedHost {
     const { id, disk, env, owner, commandLevel } = this.#options;
-    const { snapshotInterval, workload } = env.options;
+    const { workload } = env.options;
+    const pageChecker = new PageCacheChecker(id, env);
     return createHost({
       replica: this.replica,
       state: disk.load(commandLevel, env.quota?.getUsage),
@@ -336,10 +335,14 @@ export class SimulatedProcess implements ProcessLifetime {
           this.stall(owner.slowness.applyMs);
           env.applied?.(id, entry, items, this.host.applyLoop.state);
           env.checker.checkApply(id, index, items);
+          pageChecker.checkApplied(this.host);
           countResults(items, env.coverage);
           if (workload.hasJobs && index % entriesPerJobCheck === 0) this.checkJobs();
         },
-        skippedTo: () => owner.planted.onSnapshotInstalled(this.host.applyLoop.state),
+        skippedTo: () => {
+          pageChecker.checkEmpty(this.host);
+          owner.planted.onSnapshotInstalled(this.host.applyLoop.state);
+        },
         onEvent: event => this.#recordEvent(event),
         snapshotSaved: () => env.coverage.increment('snapshot saved'),
         retentionFailed: ({ message }) => {
@@ -359,13 +362,7 @@ export class SimulatedProcess implements ProcessLifetime {
         onMetadataFailure: error =>
           env.fail(`${id} failed to persist its metadata: ${error.message}`),
       },
-      limits: {
-        snapshotIntervalBytes:
-          snapshotInterval === 0 ? Number.POSITIVE_INFINITY : snapshotInterval * assumedEntryBytes,
-        idempotencyMaxBytes: workload.idempotencyMaxBytes,
-        history: { ...defaultHistoryLimits, setsMax: workload.historySetsMax },
-        jobsMaxBytes: defaultJobsMaxBytes,
-      },
+      limits: createHostLimits(env.options),
       retention: owner.journalLimits,
       isDiskFull: () =>
         owner.diskSpace !== undefined && this.replica.ownFact.diskRoom?.roomBytes === 0,

@@ -1,4 +1,4 @@
-import { findGap } from '../../../src/client/read/journal-page.ts';
+import { findGap } from '../../../src/formats/journal-gap.ts';
 
 /** A journal page, reduced to its sequence numbers. */
 type Page = {

@@ -8,7 +8,10 @@ import {
 } from '../../fixtures/fake-servers.ts';
 import { checkPages } from './journal-page-check.ts';
 
-/* A journal page never has gaps or misnumbered entries, even if servers return faulty pages. */
+/*
+ * A journal page never has gaps or misnumbered entries, even if servers return faulty pages. These
+ * servers are of the previous release, whose pages the client checks.
+ */
 
 const lastSeq = 10;
 
@@ -30,7 +33,9 @@ function createFakeServer({
   last = lastSeq,
 }: FakeJournal): FakeServer {
   return serveQueries(request => {
-    const { from, limit } = decodeQuery('journal.read', request.fields);
+    if (request.name === 'journal.read')
+      return { refused: { reason: 'REFUSAL_INVALID', detail: 'unknown query "journal.read"' } };
+    const { from, limit } = decodeQuery('journal.selectStreams', request.fields);
     if (request.consistency === 'CONSISTENCY_QUORUM' && !leads) {
       const refused = { reason: 'REFUSAL_NOT_LEADER', leader: 'n0', detail: 'n0 leads' } as const;
       return { refused };
@@ -48,10 +53,7 @@ function createFakeServer({
       groupSize: undefined,
       data: Buffer.from(`{"n":${seq}}`),
     }));
-    const fields = encodeQueryResult(request.name as 'journal.read', {
-      asOf: 0,
-      beganAfter: undefined,
-      loss: undefined,
+    const fields = encodeQueryResult('journal.selectStreams', {
       isTruncated: false,
       next: from + limit > last ? undefined : from + limit,
       history: '0',

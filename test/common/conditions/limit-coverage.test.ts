@@ -45,6 +45,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   'tunes performance or logging, and rejects nothing': [
     'limits.tailMaxBytes',
+    'limits.pageCacheMaxBytes',
     'limits.pullDepthMax',
     'limits.snapshotIntervalBytes',
     'limits.checkBytesPerSecond',

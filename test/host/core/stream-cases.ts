@@ -3,7 +3,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { withTrace } from '../../../src/api/journal/append-operation.ts';
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { type PageRequest, readPage } from '../../../src/host/journal/journal-page.ts';
-import { rejectIfRestored, startSelect } from '../../../src/host/journal/journal-queries.ts';
+import { rejectIfRestored, startRead } from '../../../src/host/journal/journal-queries.ts';
 import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
 import { JournalWatch } from '../../../src/host/journal/journal-watch.ts';
 import { beginHistory } from '../../../src/machines/journal/histories.ts';
@@ -175,7 +175,8 @@ export const streamCases: readonly Case[] = [
       };
       server.run(open(), put('a'), put('a'));
       const select = async (from: number, history: string, isDescending = false) =>
-        (await startSelect(server.sources, { from, history, isDescending, limit: 9 })()).restored;
+        (await startRead(server.sources, server.pages, { from, history, isDescending, limit: 9 })())
+          .restored;
       assert.equal(await select(3, '0'), undefined);
       assert.deepEqual(await select(3, '0', true), { lastShared: 2 });
       assert.deepEqual(await select(4, '0'), { lastShared: 2 });

@@ -3,6 +3,7 @@ import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
+import { createCounters } from '../../../src/host/core/counters.ts';
 import { Compactor } from '../../../src/host/journal/compactor.ts';
 import { readPage } from '../../../src/host/journal/journal-page.ts';
 import {
@@ -14,6 +15,7 @@ import {
   readUnarchivedBatches,
   UnreadableJournalError,
 } from '../../../src/host/journal/journal-reader.ts';
+import { PageCache } from '../../../src/host/journal/page-cache.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   captureState,
@@ -53,6 +55,8 @@ export class JournalFixture {
   readonly log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
   state = createReplicatedState();
   archive: JournalArchive;
+  readonly counters = createCounters();
+  pages = new PageCache(64 * 1024 * 1024, this.counters);
   /** The reference model: sequence number n is at index n - 1. */
   readonly posted: string[] = [];
   readonly #snapshots: { readonly records: readonly Uint8Array[]; readonly index: number }[] = [];
@@ -140,6 +144,10 @@ export class JournalFixture {
     this.#append(this.#transact([{ op: 'journal.trim', before }]));
   }
 
+  erase(): void {
+    this.#append({ type: 'erase' });
+  }
+
   setKey(): void {
     this.#sequence += 1;
     const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
@@ -225,6 +233,7 @@ export class JournalFixture {
       const entry = this.log.entryAt(index);
       if (entry !== undefined) applyEntry(this.state, entry);
     }
+    this.pages.reset();
   }
 
   /**
@@ -282,7 +291,9 @@ export class JournalFixture {
     };
     this.log.append([entry], 0);
     this.log.completeWrites();
-    return applyEntry(this.state, entry);
+    const items = applyEntry(this.state, entry);
+    this.pages.onApplied(this.state);
+    return items;
   }
 }
 

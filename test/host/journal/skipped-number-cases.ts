@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { readPage } from '../../../src/host/journal/journal-page.ts';
-import { rejectIfRestored, startSelect } from '../../../src/host/journal/journal-queries.ts';
+import { rejectIfRestored } from '../../../src/host/journal/journal-queries.ts';
 import { findJournalGap, getJournalState } from '../../../src/host/journal/journal-reader.ts';
+import { startRecordSelect } from '../../../src/host/journal/previous-release.ts';
 import { countUsed, currentHistory } from '../../../src/machines/journal/histories.ts';
 import { findLoss } from '../../../src/machines/journal/losses.ts';
 import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
@@ -20,7 +21,7 @@ async function createRestored(): Promise<JournalFixture> {
 }
 
 const select = (server: JournalFixture, from: number) =>
-  startSelect(server.sources, { from, limit: 9 })();
+  startRecordSelect(server.sources, { from, limit: 9 })();
 
 export const skippedNumberCases: readonly Case[] = [
   {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { findGap } from '../../../src/client/read/journal-page.ts';
 import { MinimumSearch } from '../../../src/common/collections/btree-minimum.ts';
 import { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { isFiltered } from '../../../src/common/journal-filter.ts';
 import { isHole } from '../../../src/formats/journal-batch.ts';
+import { findGap } from '../../../src/formats/journal-gap.ts';
 import { getJournalState, readBatches } from '../../../src/host/journal/journal-reader.ts';
 import { findAgeLimit } from '../../../src/host/retention/journal-limits.ts';
 import { planTrim } from '../../../src/host/retention/trim-plan.ts';

@@ -89,6 +89,10 @@ export const checkers: readonly Checker[] = [
   }),
   fromCases('streams', async () => (await import('../../host/core/stream-cases.ts')).streamCases),
   fromCases(
+    'page cache',
+    async () => (await import('../../host/journal/page-cache-cases.ts')).pageCacheCases,
+  ),
+  fromCases(
     'step replay',
     async () => (await import('../../sdk/jobs/replay-cases.ts')).replayCases,
   ),

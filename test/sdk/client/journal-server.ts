@@ -1,5 +1,7 @@
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
-import { type QuerySender, selectEntries } from '../../../src/client/read/select-entries.ts';
+import { readJsonKey } from '../../../src/client/read/journal-page.ts';
+import type { QuerySender } from '../../../src/client/read/query.ts';
+import { selectEntries } from '../../../src/client/read/select-entries.ts';
 import { toTransactResponse } from '../../../src/client/write/transact-response.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts';
@@ -21,7 +23,7 @@ export function connectToFixture(server: JournalFixture): Client {
   });
   const dates = { require: () => Promise.reject(new Error('the fixture has no dates')) };
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
-    'journal.read': fields => startRead(server.sources, fields)(),
+    'journal.read': fields => startRead(server.sources, server.pages, fields)(),
     'journal.planTrim': fields => planTrim(server.sources, dates, fields),
     'journal.consumerProgress': fields => monitor.startList(fields)(),
   };
@@ -33,7 +35,7 @@ export function connectToFixture(server: JournalFixture): Client {
   };
   const cluster: Partial<ClusterClient> = {
     query: query as ClusterClient['query'],
-    readEntries: (range, timeoutMs) =>
+    [readJsonKey]: (range, _server, timeoutMs) =>
       selectEntries({ query }, range, { consistency: 'quorum' }, timeoutMs),
     transact: async transaction => {
       const result = server.transact(transaction as Transaction);

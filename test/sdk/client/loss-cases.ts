@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { startContinuation } from '../../../src/host/journal/journal-queries.ts';
+import { startContinuation } from '../../../src/host/journal/previous-release.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { createServer, put } from '../../host/core/stream-cases.ts';
 import type { JournalFixture } from '../../host/journal/journal-fixture.ts';
@@ -44,7 +44,7 @@ export const lossCases: readonly Case[] = [
     async run() {
       const server = await createServer('a', 'a', 'a');
       const start = (from: number) =>
-        startContinuation(server.sources, { stream: 'a', from, limit: 9 });
+        startContinuation(server.sources, server.pages, { stream: 'a', from, limit: 9 });
       const beforeTrim = start(2);
       trim(server, 'a', 3);
       const beforeDeletion = start(1);

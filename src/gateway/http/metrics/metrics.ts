@@ -66,6 +66,11 @@ export class GatewayMetrics {
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   readonly #latencyMetrics = new LatencyMetrics(this.#registry);
   readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
+  readonly #pageCacheReads = this.#createCounter(
+    'server_page_cache_reads_total',
+    'Journal pages that the cache held (hit), or could have held (miss)',
+    ['server', 'result'],
+  );
   readonly #injectedFaults = this.#createCounter(
     'server_troubled_messages_total',
     'Messages dropped or delayed by fault injection',
@@ -225,6 +230,8 @@ export class GatewayMetrics {
     this.#readCounter.inc({ server, kind: 'refused' }, counters.refusedReads);
     this.#readIndexRoundCounter.inc({ server }, counters.readRounds);
     this.#logSyncCounter.inc({ server }, counters.logSyncs);
+    this.#pageCacheReads.inc({ server, result: 'hit' }, counters.pageCacheHits ?? 0);
+    this.#pageCacheReads.inc({ server, result: 'miss' }, counters.pageCacheMisses ?? 0);
     for (const [kind, count] of Object.entries(counters.messagesByKind)) {
       this.#peerMessageCounter.inc({ server, kind }, count);
     }

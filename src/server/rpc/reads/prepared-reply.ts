@@ -121,7 +121,6 @@ export class PreparedAnswer implements PreparedReply {
 }
 
 const isEntryPage = (name: QueryName): boolean =>
-  name === 'journal.read' ||
   name === 'journal.select' ||
   name === 'journal.selectStreams' ||
   name === 'journal.continueStream';
