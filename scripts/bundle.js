@@ -58,11 +58,12 @@ await build({
 });
 
 // A user's bundle does not contain the lease renewal thread's file, so the SDK carries a copy of
-// the thread as text. The copy reads no event streams, so it leaves out their parser.
-const withoutEventParser = {
-  name: 'without-event-parser',
+// the thread as text. The copy reads no event streams and opens no socket, so it leaves out their
+// packages.
+const withoutUnusedPackages = {
+  name: 'without-unused-packages',
   setup(plugin) {
-    plugin.onResolve({ filter: /^eventsource-parser$/ }, ({ path }) => ({
+    plugin.onResolve({ filter: /^(?:eventsource-parser|ws)$/ }, ({ path }) => ({
       path,
       namespace: 'empty',
     }));
@@ -75,7 +76,7 @@ const { outputFiles } = await build({
   minify: true,
   write: false,
   format: 'cjs',
-  plugins: [withoutEventParser, useInlined],
+  plugins: [withoutUnusedPackages, useInlined],
 });
 writeFileSync(
   `${folder}/src/sdk/jobs/renewal/lease-renewer-source.js`,

@@ -2,12 +2,15 @@ import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
 import { createCallsRoute } from './calls/route.ts';
+import { createCallRunner } from './calls/run-calls.ts';
+import { createSocketRoute } from './calls/socket-route.ts';
 import type { FaultInjector } from './console/fault-injector.ts';
 import { createFaultRoutes } from './console/fault-routes.ts';
 import { createPageRoutes } from './console/page-routes.ts';
 import { identifyCaller } from './http/access.ts';
 import type { GatewayContext } from './http/context.ts';
-import { createFastPath } from './http/fast-path.ts';
+import { createFastPath, serveFast } from './http/fast-path.ts';
+import { isUpgrade } from './http/guards/upgrades.ts';
 import { rejectUnmatched } from './http/not-found.ts';
 import { addRoutes, type Route } from './http/route.ts';
 import { serveRequest } from './http/serve-request.ts';
@@ -17,11 +20,12 @@ import * as listed from './routes.ts';
 const getWildcardRank = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 
 const featureRoutes = Object.values(listed).flat();
+const runCalls = createCallRunner(featureRoutes);
 
 /** All routes of the gateway. Wildcard paths come last so that they do not shadow other routes. */
 export const routes: readonly Route[] = [
   featureRoutes,
-  createCallsRoute(featureRoutes),
+  createCallsRoute(runCalls),
   createOpenApiRoute(() => routes),
 ]
   .flat()
@@ -34,9 +38,11 @@ export const routes: readonly Route[] = [
 export function createApp(context: GatewayContext, faults?: FaultInjector): RequestListener {
   const tryFastPath = createFastPath(routes, context);
   const koaListener = createKoaApp(context, faults);
+  const socketMatch = { route: createSocketRoute(runCalls), captures: [] };
   return (request, response) => {
     request.url = stripOrigin(request.url);
-    if (!tryFastPath(request, response)) koaListener(request, response);
+    if (isUpgrade(request)) serveFast(request, response, socketMatch, context);
+    else if (!tryFastPath(request, response)) koaListener(request, response);
   };
 }
 

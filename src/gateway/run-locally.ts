@@ -10,6 +10,7 @@ import type { ClusterClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
 import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
 import { ConditionMonitor } from '../common/conditions/monitor.ts';
+import { system } from '../common/platform/system.ts';
 import { runToEnd } from '../common/steps.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import type { RouteContext } from './http/context.ts';
@@ -52,7 +53,7 @@ export async function runLocally(
     url: request.path,
   });
   const ctx = new FastExchange(message, new ServerResponse(message), []);
-  ctx.state.endsAtMs = performance.now() + deadlineMs;
+  ctx.state.endsAtMs = system.now() + deadlineMs;
   const sent = Buffer.from(request.body ?? '');
   const parsing = route.body?.parse?.(sent, 'application/json');
   const { value: body, bytes } = parsing ? runToEnd(parsing) : { value: sent, bytes: sent };

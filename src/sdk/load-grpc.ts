@@ -1,4 +1,5 @@
 import type * as Grpc from './grpc.ts';
+import { withGlobalRequire } from './lend-require.ts';
 import requireGrpc from './require-grpc.cts';
 import { sharedModules } from './shared-modules.ts';
 
@@ -6,6 +7,8 @@ let loaded: typeof Grpc | undefined;
 
 /** Returns the exports of `grpc.ts`. The first call loads them, synchronously. */
 export function loadGrpc(): typeof Grpc {
-  loaded ??= (requireGrpc as (shared: object) => typeof Grpc)(sharedModules);
+  loaded ??= withGlobalRequire(() =>
+    (requireGrpc as (shared: object) => typeof Grpc)(sharedModules),
+  );
   return loaded;
 }

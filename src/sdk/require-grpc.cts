@@ -4,16 +4,10 @@
  */
 
 module.exports = function requireGrpc(sharedModules: object): unknown {
-  // grpc-js is CommonJS and requires built-in modules while it loads. In an ES module bundle,
-  // esbuild passes those calls to a global `require`, and throws if there is none.
-  const lendsRequire = !Reflect.has(globalThis, 'require');
-  if (lendsRequire) Reflect.set(globalThis, 'require', process.getBuiltinModule);
   try {
     return require('./grpc.js');
   } catch (error) {
     return requireCommonJsBuild(sharedModules, error);
-  } finally {
-    if (lendsRequire) Reflect.deleteProperty(globalThis, 'require');
   }
 };
 

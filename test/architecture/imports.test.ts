@@ -125,7 +125,11 @@ test('clients and RPC handlers get their clocks, timers and randomness only from
   const forbidden =
     /(?<![\w.])(Math\.random|Date\.now|performance\.|process\.nextTick|(set|clear)(Timeout|Interval|Immediate)\(|randomUUID\b)|node:timers/;
   for (const { path, text } of sources) {
-    if (['client', 'sdk', 'requests', 'server/rpc'].some(directory => isIn(path, directory)))
+    if (
+      ['client', 'sdk', 'requests', 'server/rpc', 'gateway/calls'].some(directory =>
+        isIn(path, directory),
+      )
+    )
       t.notRegex(stripComments(text), forbidden, path);
   }
 });

@@ -79,7 +79,7 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   },
   simulation: {
     values: [
-      ...['sdk', 'requests', 'api', 'client', 'server', 'transport'],
+      ...['sdk', 'gateway', 'requests', 'api', 'client', 'server', 'transport'],
       ...['host', 'consensus', 'machines', 'storage', 'formats', 'orchestrator'],
     ],
   },

@@ -87,17 +87,27 @@ test('key watches, journal tails, lock watches, job events and service logs stre
   for (const waitFor of [keys, entries, locks, jobs, logs]) await waitFor('\n:\n\n');
 });
 
-test('concurrent calls of the SDK share requests through nginx', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const client = createClient({ endpoints: [await startNginx(t, cluster)] });
-  t.teardown(() => client.close());
-  await client.kv.put('a', '0');
-  const values = await Promise.all(Array.from({ length: 100 }, () => client.kv.increment('a')));
-  t.deepEqual([new Set(values).size, Math.max(...values)], [100, 100]);
-  const readLog = () => readFileSync(join(cluster.folder, 'access.log'), 'utf8');
-  await until('a shared request', () => readLog().includes('POST /raft/v1/calls HTTP/1.1" 200'));
-  t.is(readLog().match(/POST \/raft\/v1\/txn/g)?.length, 1);
-});
+for (const [name, location, status] of [
+  ['uses its socket through nginx', manualLocation, 101],
+  [
+    'uses plain requests if nginx passes no upgrades',
+    manualLocation.replace(/.*upgrade.*/gi, ''),
+    405,
+  ],
+] as const) {
+  test(`the SDK ${name}`, async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const client = createClient({ endpoints: [await startNginx(t, cluster, location)] });
+    t.teardown(() => client.close());
+    const readLog = () => readFileSync(join(cluster.folder, 'access.log'), 'utf8');
+    for (let count = 0; count < 20; count += 1) await client.kv.put('a', '0');
+    const values = await Promise.all(Array.from({ length: 100 }, () => client.kv.increment('a')));
+    t.deepEqual([new Set(values).size, Math.max(...values)], [100, 100]);
+    await client.close();
+    await until('an upgrade', () => readLog().includes(`GET /raft/v1/calls HTTP/1.1" ${status}`));
+    t.is(Number(readLog().match(/POST \/raft\/v1\/txn/g)?.length) > 100, status !== 101);
+  });
+}
 
 test('names of locks and jobs survive a path prefix, or are refused', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });

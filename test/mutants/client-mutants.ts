@@ -3,6 +3,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const clientMutant = withFocus('gateway');
 
 const retry = 'sdk/session/retry.ts';
+const connection = 'gateway/calls/call-connection.ts';
 const keeper = 'sdk/client/leases/lease-keeper.ts';
 
 /** Mutants of `createClient` and of the journal stream that it reads. */
@@ -12,12 +13,36 @@ export const clientMutants: readonly Mutant[] = [
     inFile('gateway/calls/shared-reads.ts', 'window.close()', 'window.widen()'),
   ),
   clientMutant(
-    'createClient: a call in a shared request loses its idempotency key',
-    inFile('gateway/calls/route.ts', 'call.idempotencyKey', 'undefined'),
+    'socket: a call loses its idempotency key',
+    inFile('gateway/calls/run-calls.ts', 'call.idempotencyKey', 'undefined'),
   ),
   clientMutant(
-    'createClient: a shared request that a proxy may have passed on counts as refused',
-    inFile('sdk/session/shared-request.ts', 'status < 500 && ', ''),
+    'socket: a write on a lost socket counts as rejected',
+    inFile('sdk/session/call-socket.ts', 'code === drainedCloseCode', 'true'),
+  ),
+  clientMutant(
+    'socket: a connection that has timed out stays in use',
+    inFile(
+      'sdk/session/call-socket.ts',
+      'nowMs >= call.sentAtMs + timeoutMs) {',
+      'nowMs >= call.sentAtMs + timeoutMs) { this.retire = () => undefined;',
+    ),
+  ),
+  clientMutant(
+    'socket: a draining gateway disowns calls that are running',
+    inFile(connection, 'if (this.#runningCount === 0)', 'if (true)'),
+  ),
+  clientMutant(
+    'socket: frames start while the client reads no results',
+    inFile(connection, '&& !isBlocked', ''),
+  ),
+  clientMutant(
+    'socket: an upgrade skips the checks of host and origin',
+    inFile(
+      'gateway/http/serve-request.ts',
+      'ctx.state.callBody === undefined',
+      'ctx.state.callBody === undefined && !ctx.req.upgrade',
+    ),
   ),
   clientMutant(
     'createClient: each attempt of a write has its own idempotency key',

@@ -372,8 +372,8 @@ export const jobMutants: readonly Mutant[] = [
     'jobs SDK: a claim that arrived while the event loop was blocked is discarded',
     inFile(
       'common/platform/response-timer.ts',
-      'timer = system.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));',
-      'if (lateMs > 0 && lateTimerGraceMaxMs > 0) onTimeout();',
+      'timer = system.setTimeout(onTimeout, getLateTimerGraceMs(dueAtMs));',
+      'onTimeout();',
     ),
   ),
   sdkMutant(

@@ -32,6 +32,8 @@ export const requiredCoverage = [
   'client append rejected',
   'client append unknown',
   'client append repeated',
+  'socket reset with open calls',
+  'key call of the SDK returned',
   'client lock lost',
   'client tried a relay',
   'client served within its bound',

@@ -72,10 +72,19 @@ export function routeRequest<Key extends RouteKey>(
   call: NoInfer<RouteCall<Key>>,
 ): RouteRequest<ResponseBody<Key>> {
   const { params = {}, query = {}, text, body, expects = 'leader' } = call as AnyCall;
-  const [method = '', pattern = ''] = key.split(' ');
-  const path = pattern.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(params[name] ?? ''));
+  const [method, pattern] = splitKey(key);
+  const path = pattern.includes('{')
+    ? pattern.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(params[name] ?? ''))
+    : pattern;
   const json = text ?? JSON.stringify(body);
   return { key, params, query, method, path: withQuery(path, query), body: json, expects };
+}
+
+const keyParts = new Map<string, readonly [method: string, pattern: string]>();
+
+function splitKey(key: string): readonly [method: string, pattern: string] {
+  if (!keyParts.has(key)) keyParts.set(key, key.split(' ') as [string, string]);
+  return keyParts.get(key) as [string, string];
 }
 
 /** Converts parameters to the strings of a URL's query. */

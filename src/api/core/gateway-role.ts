@@ -11,10 +11,11 @@ export const formatGatewayRole = ({ isLeader, clusterId }: GatewayRole): string 
   `${isLeader ? 'leader' : 'forwarding'}; cluster=${clusterId}`;
 
 /** Returns undefined for a response without the header, such as that of a proxy. */
-export function readGatewayRole(
+export const readGatewayRole = (
   headers: Readonly<Record<string, unknown>>,
-): GatewayRole | undefined {
-  const header = headers[gatewayRoleHeader.toLowerCase()];
-  const [, role, clusterId] = /^(leader|forwarding); cluster=([\w-]*)/.exec(String(header)) ?? [];
+): GatewayRole | undefined => parseGatewayRole(String(headers[gatewayRoleHeader.toLowerCase()]));
+
+export function parseGatewayRole(text: string): GatewayRole | undefined {
+  const [, role, clusterId] = /^(leader|forwarding); cluster=([\w-]*)/.exec(text) ?? [];
   return clusterId === undefined ? undefined : { isLeader: role === 'leader', clusterId };
 }

@@ -1,8 +1,10 @@
+import { system } from '../../common/platform/system.ts';
+
 /** Each small result lets this many reads start, so 64 reads take three rounds. */
 const growthFactor = 8;
 
 /**
- * Starts the reads of one shared request gradually. A read's size is known only after it has run,
+ * Starts the reads of one frame or shared request gradually. A read's size is known only after it has run,
  * and a large result is discarded. A request of 64 large reads thus costs one of them.
  */
 export class ReadWindow {
@@ -10,15 +12,22 @@ export class ReadWindow {
   #room = 1;
   #isClosed = false;
 
+  /** Returns true if the read may run without waiting. */
+  tryEnter(): boolean {
+    if (this.#room <= 0 || this.#isClosed) return false;
+    this.#room -= 1;
+    return true;
+  }
+
   /** Resolves to true when the read may run, or to false if the client must repeat it alone. */
   enter(waitMaxMs: number): Promise<boolean> {
     return new Promise(resolve => {
       const end = (mayRun: boolean): void => {
-        clearTimeout(timer);
+        system.clearTimeout(timer);
         this.#waiters.delete(end);
         resolve(mayRun);
       };
-      const timer = setTimeout(end, waitMaxMs, false);
+      const timer = system.setTimeout(() => end(false), waitMaxMs);
       this.#waiters.add(end);
       this.#endWaits();
     });

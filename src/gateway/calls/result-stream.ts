@@ -1,4 +1,5 @@
 import { Outbox } from '../../common/memory/outbox.ts';
+import { system } from '../../common/platform/system.ts';
 import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { holdForRequest } from '../http/request-buffers.ts';
@@ -25,7 +26,7 @@ export class ResultStream {
   }
 
   add(call: number, status: number, json: string): void {
-    if (this.#results.length === 0) process.nextTick(() => this.#flush());
+    if (this.#results.length === 0) system.nextTick(() => this.#flush());
     this.#results.push(`{"call":${call},"status":${status},"body":${json}}`);
     this.#missingCount -= 1;
   }

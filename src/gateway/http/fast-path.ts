@@ -35,18 +35,28 @@ export function createFastPath(
   return (request, response) => {
     const match = matchRoute(request);
     if (match === undefined) return false;
-    const exchange = new FastExchange(request, response, match.captures);
-    serveRequest(exchange, context, {
-      run: () => match.route.run(exchange, context),
-      routeName: () => match.route.path,
-    })
-      .then(() => exchange.end())
-      .catch((error: Error) => {
-        context.onError(exchange.state.requestId, error);
-        response.destroy();
-      });
+    serveFast(request, response, match, context);
     return true;
   };
+}
+
+/** Serves a request without Koa. */
+export function serveFast(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { route, captures }: RouteMatch,
+  context: GatewayContext,
+): void {
+  const exchange = new FastExchange(request, response, captures);
+  serveRequest(exchange, context, {
+    run: () => route.run(exchange, context),
+    routeName: () => route.path,
+  })
+    .then(() => exchange.end())
+    .catch((error: Error) => {
+      context.onError(exchange.state.requestId, error);
+      response.destroy();
+    });
 }
 
 /** Creates a matcher for the fast-path routes. Every match must agree with Koa's router. */

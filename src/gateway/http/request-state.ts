@@ -1,5 +1,6 @@
 import type { Problem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { system } from '../../common/platform/system.ts';
 
 /** A write's slot in the concurrency limiter. */
 export type WritePermit = {
@@ -21,7 +22,7 @@ export type GatewayState = {
   /** The hint to send if the outcome of this request is unknown. */
   retryHint?: string;
   /**
-   * The deadline as a `performance.now()` time. X-Deadline-Ms counts from the arrival of the headers,
+   * The deadline as a `system.now()` time. X-Deadline-Ms counts from the arrival of the headers,
    * and the default from that of the body's latest bytes.
    */
   endsAtMs?: number;
@@ -33,7 +34,7 @@ export type GatewayState = {
   isLongPoll?: boolean;
   /** How long a write has waited for a job. It counts towards neither its deadline nor its latency. */
   heldMs?: number;
-  /** Set for a call of `POST /v1/calls`, which must neither read from nor write to the connection. */
+  /** Set for a call in a frame or a shared request, which must neither read from nor write to the connection. */
   callBody?: Buffer;
   /** How much more of a refused body is read before the connection is closed. */
   discardMaxBytes?: number;
@@ -63,7 +64,7 @@ export function requireTimeLeftMs({
 }: {
   readonly state: GatewayState;
 }): number {
-  const timeLeftMs = endsAtMs - performance.now();
+  const timeLeftMs = endsAtMs - system.now();
   if (timeLeftMs > 0) return Math.ceil(timeLeftMs);
   throw queueTimeoutError;
 }

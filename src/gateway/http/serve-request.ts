@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import {
   createProblem,
   type Problem,
@@ -7,6 +6,7 @@ import {
 } from '../../api/core/problem.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import { discardUpload } from '../../common/memory/pace-upload.ts';
+import { system } from '../../common/platform/system.ts';
 import { blameGateway, formatChallenge, logDenial } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import { toProblemResponse } from './event-source.ts';
@@ -31,15 +31,10 @@ export async function serveRequest(
     readonly routeName: () => string;
   },
 ): Promise<void> {
-  const startedAtMs = performance.now();
-  setSecurityHeaders(ctx);
-  // The ID links the response to the gateway's log.
-  ctx.state.requestId = randomUUID();
-  ctx.set('X-Request-Id', ctx.state.requestId);
+  const startedAtMs = system.now();
   try {
-    // DNS rebinding gains nothing once every request needs a token.
-    checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
-    requireIntactUrl(ctx.req);
+    // A call has the ID of its carrier, which has passed these checks.
+    if (ctx.state.callBody === undefined) openRequest(ctx, context);
     if (isShed(ctx.req)) shed(ctx, context);
     else await route.run();
   } catch (error) {
@@ -57,10 +52,20 @@ export async function serveRequest(
     ctx.method,
     routeName,
     ctx.state.problem?.status ?? ctx.status,
-    performance.now() - arrivedAtMs - (ctx.state.heldMs ?? 0),
+    system.now() - arrivedAtMs - (ctx.state.heldMs ?? 0),
   );
   context.failures.observe(ctx.method, routeName, ctx.state.problem);
   context.slowRequests.observe(ctx, routeName, arrivedAtMs, startedAtMs);
+}
+
+function openRequest(ctx: Exchange, context: GatewayContext): void {
+  setSecurityHeaders(ctx);
+  // The ID links the response to the gateway's log.
+  ctx.state.requestId = system.randomUUID();
+  ctx.set('X-Request-Id', ctx.state.requestId);
+  // DNS rebinding gains nothing once every request needs a token.
+  checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
+  requireIntactUrl(ctx.req);
 }
 
 /** Rejects a request without running its route or throwing, which keeps overload cheap. */

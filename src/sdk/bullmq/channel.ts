@@ -86,6 +86,8 @@ export class Channel {
   readonly #session: Session<BullTransport>;
   /** For a listing's channel, the channel whose earlier writes its reads must see. */
   readonly #main: Channel | undefined;
+  /** Whether its requests may use the socket, where they can wait behind others. */
+  readonly #isShareable: boolean;
   #waiting: Call[] = [];
   #waitingLength = 0;
   /** The calls of each request in flight, with the promise of its end. */
@@ -95,14 +97,15 @@ export class Channel {
   #hasWrites = false;
   #renewals: Channel | undefined;
 
-  constructor(session: Session<BullTransport>, main?: Channel) {
+  constructor(session: Session<BullTransport>, main?: Channel, isShareable = true) {
+    this.#isShareable = isShareable;
     this.#session = session;
     this.#main = main;
   }
 
   /** A channel for lock renewals, which wait for no other call. */
   get renewals(): Channel {
-    this.#renewals ??= new Channel(this.#session);
+    this.#renewals ??= new Channel(this.#session, undefined, false);
     return this.#renewals;
   }
 
@@ -261,7 +264,7 @@ export class Channel {
     const main = this.#main;
     if (main !== undefined) await main.#finishWrites();
     // Only listings can be many enough to need the session's limit on requests in flight.
-    const settings = { ...options, isUrgent: main === undefined };
+    const settings = { ...options, isUrgent: main === undefined, isShareable: this.#isShareable };
     return calls[0]?.isWrite
       ? await this.#session.write(settings, (transport, attempt) => transport.write(texts, attempt))
       : await this.#session.read(settings, (transport, attempt) => transport.read(texts, attempt));

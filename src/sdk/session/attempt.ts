@@ -15,7 +15,7 @@ export type Attempt = {
   readonly arrivalMaxMs?: number;
   /** A large request may lengthen `timeoutMs` up to this duration. */
   readonly uploadMaxMs?: number;
-  /** Allows the attempt to share a request with concurrent ones. */
+  /** Allows the attempt to use the gateway's socket. */
   readonly isShareable?: boolean;
   /** Without a response by then, other requests go to the next endpoint. This one runs on. */
   readonly failOverAfterMs?: number;

@@ -9,6 +9,9 @@ const forwardedCallsMin = 3;
 /** Limits the searches of a client whose endpoints do not include the leader's gateway. */
 const searchBackoff: BackoffLimits = { firstMs: 500, maxMs: 30_000 };
 
+/** A call to a silent leader looks for a successor after these times: an election takes a second. */
+export const successorChecksMs = { first: 1000, interval: 400 };
+
 /**
  * Finds the endpoint whose gateway runs in the leader's process. It asks the endpoints in the
  * background, so no call waits for a search or is sent to an endpoint that has not responded.
@@ -48,15 +51,21 @@ export class LeaderTracker {
     if (this.#search !== undefined || system.now() < this.#searchAtMs) return;
     this.#searchAtMs = system.now() + computeBackoffMs(this.#searchCount, searchBackoff);
     this.#searchCount += 1;
-    void this.searchBeside(url);
+    void this.#searchBeside(url);
   }
 
   forget(url: string): void {
     if (this.#url === url) this.#url = undefined;
   }
 
+  /** Resolves to true if another endpoint leads. It searches while `url` is the known leader. */
+  async isDeposed(url: string): Promise<boolean> {
+    if (this.#url === url) await this.#searchBeside(url);
+    return this.#url !== undefined && this.#url !== url;
+  }
+
   /** Asks all endpoints but `knownUrl`. Resolves once one leads, or all have had their time. */
-  searchBeside(knownUrl: string): Promise<void> {
+  #searchBeside(knownUrl: string): Promise<void> {
     if (this.#search !== undefined) return this.#search.ended;
     const controller = new AbortController();
     const probes = this.#urls

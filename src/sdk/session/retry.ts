@@ -17,11 +17,10 @@ export type RetryOptions = {
   readonly firstAttemptMs?: number | undefined;
   /** Attempts that time out get longer, up to this limit. Defaults to no limit. */
   readonly attemptMaxMs?: number;
-  /**
-   * Skips the concurrency limit and shares no request, so that a burst of calls cannot make a lease
-   * expire.
-   */
+  /** Skips the concurrency limit, so that a burst of calls cannot make a lease expire. */
   readonly isUrgent?: boolean;
+  /** Lets the first attempt use the socket, behind other calls. Defaults to true unless `isUrgent`. */
+  readonly isShareable?: boolean;
   /** Makes one attempt only. */
   readonly isSingleAttempt?: boolean;
   /**
@@ -133,6 +132,7 @@ class RetryPolicy {
   planAttempt(nowMs: number): Attempt {
     const { signal, idempotencyKey, isWrite, isRepeatable, isSingleAttempt } = this.#call;
     const { attemptMaxMs = Number.POSITIVE_INFINITY } = this.#call;
+    const { isShareable = !this.#call.isUrgent } = this.#call;
     const waitMs = this.#waitMs;
     const remainingMs = Math.min(this.#getRemainingMs(nowMs), attemptMaxMs);
     // No retry could follow a timeout, so ending the attempt early would only lose its result.
@@ -148,8 +148,8 @@ class RetryPolicy {
       arrivalMaxMs: isWrite ? 0 : remainingMs,
       // Another endpoint must still have time if this one is hung.
       uploadMaxMs: remainingMs / Math.min(2, this.#transport.endpointCount),
-      // A retry travels alone, so it succeeds even if the shared request was the problem.
-      isShareable: this.#failures === 0 && !isLast && waitMs === 0 && !this.#call.isUrgent,
+      // A retry travels alone, so it succeeds even if the socket was the problem.
+      isShareable: this.#failures === 0 && !isLast && waitMs === 0 && isShareable,
     };
     if (this.#attemptMs >= limitMs) return attempt;
     return { ...attempt, failOverAfterMs: waitMs + this.#attemptMs };

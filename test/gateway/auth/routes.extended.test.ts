@@ -1,6 +1,15 @@
+import { once } from 'node:events';
 import test from 'ava';
+import { WebSocket } from 'ws';
+import {
+  decodeResults,
+  encodeCalls,
+  socketPath,
+  socketProtocol,
+} from '../../../src/api/core/call-frames.ts';
 import { routes } from '../../../src/gateway/app.ts';
 import { builtInRoles } from '../../../src/machines/auth/grant.ts';
+import { createClient } from '../../../src/sdk/client/create-client.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
@@ -112,6 +121,47 @@ test('each call of a shared request needs its own permission', async t => {
   for (const [call, status] of [403, 200, 403, 404].entries())
     t.true(text.includes(`{"call":${call},"status":${status},`), text);
 });
+
+test('a socket needs a valid token, and each of its calls is authorized when it runs', async t => {
+  const user = await gateway.addUserWithGrants('keys:read:app/');
+  const open = async (): Promise<WebSocket> => {
+    const socket = new WebSocket(`${gateway.cluster.url}${socketPath}`, socketProtocol, {
+      ca: gateway.cluster.security.ca,
+      headers: { authorization: `Bearer ${user.token}` },
+    });
+    await once(socket, 'open');
+    t.teardown(() => socket.terminate());
+    return socket;
+  };
+  const socket = await open();
+  const read = async (prefix: string): Promise<unknown> => {
+    const call = { id: 1, method: 'GET', path: `/v1/kv?prefix=${prefix}`, deadlineMs: 30_000 };
+    socket.send(encodeCalls([{ ...call, idempotencyKey: undefined, body: undefined }]));
+    return decodeResults((await once(socket, 'message'))[0])[2];
+  };
+  t.deepEqual([await read('app/'), await read('other/')], [200, 403]);
+  await gateway.revoke(user);
+  t.is(await read('app/'), 401);
+  await t.throwsAsync(open(), { message: /401/ });
+});
+
+test.serial(
+  'the SDK opens its socket with its token and CA, and fails once the token is revoked',
+  async t => {
+    const user = await gateway.addUserWithGrants('keys:write:app/');
+    const { url, security } = gateway.cluster;
+    const client = createClient({ endpoints: [url], token: user.token, ca: security.ca });
+    t.teardown(() => client.close());
+    await until('an upgrade', async () => {
+      await client.kv.put('app/socket', '');
+      const { body } = await gateway.cluster.send('GET', '/metrics');
+      return body.includes('route="/v1/calls",status="1xx"');
+    });
+    await client.kv.put('app/socket', '');
+    await gateway.revoke(user);
+    await t.throwsAsync(client.kv.put('app/socket', ''), { code: 'unauthenticated' });
+  },
+);
 
 test("revoking a token ends that caller's long polls and event streams without affecting other callers", async t => {
   const acquire = 'POST /v1/locks/shared/acquire';

@@ -33,6 +33,7 @@ export async function withMockGateways(
   const listen = async (gateway: MockGateway): Promise<number | undefined> => {
     if (gateway === 'dead') return (await freePorts(1))[0];
     const server = createServer((message, response) => {
+      if (message.headers.upgrade !== undefined) return respond(response, 'no socket', 405);
       const handle = (body: string): void => {
         const request = { url: message.url ?? '', headers: message.headers, body };
         requests.push(request);

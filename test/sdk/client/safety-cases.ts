@@ -10,6 +10,7 @@ import {
   withMockGateways,
 } from './mock-gateways.ts';
 import { sharedCallCases } from './shared-call-cases.ts';
+import { socketCases } from './socket-cases.ts';
 import { aborted, take } from './streams.ts';
 
 const counter: MockGateway = (_, response) => respondWithResult(response, { value: '1' });
@@ -32,6 +33,7 @@ const grantingGateway: MockGateway = (_, response) =>
 
 export const clientSafetyCases: readonly Case[] = [
   ...sharedCallCases,
+  ...socketCases,
   {
     title:
       'a write fails over past dead, unavailable and broken gateways under one idempotency key',

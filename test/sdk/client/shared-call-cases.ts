@@ -1,68 +1,7 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import type { RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { createApp } from '../../../src/gateway/app.ts';
-import { createHttpServer } from '../../../src/gateway/http/server.ts';
-import type { Client } from '../../../src/sdk/client/client.ts';
-import { createClient } from '../../../src/sdk/client/create-client.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { InMemoryGateway } from '../../gateway/in-memory-gateway.ts';
+import { incrementTwoKeys, withGateway } from './call-gateway.ts';
 import { range } from './streams.ts';
-
-type Setup = {
-  readonly client: Client;
-  readonly url: string;
-  /** The names of the queries that the gateway has sent to the cluster. */
-  readonly queries: string[];
-  /** The paths of the requests after the one with which the gateway has offered to share. */
-  readonly paths: readonly string[];
-};
-/** Returns true if it has answered the request in place of the gateway. */
-type Proxy = (...exchange: Parameters<RequestListener>) => unknown;
-
-/** Runs a client against a real gateway, which never answers a write or read of the key `slow`. */
-async function withGateway(run: (setup: Setup) => Promise<void>, proxy?: Proxy): Promise<void> {
-  const end = new AbortController();
-  const ended = once(end.signal, 'abort');
-  const queries: string[] = [];
-  const gateway = new InMemoryGateway(context => {
-    const { transact } = context.client;
-    context.client.transact = (transaction, options) =>
-      JSON.stringify(transaction).includes('"slow"')
-        ? new Promise(() => undefined)
-        : transact(transaction, options);
-    const { query } = context.client;
-    context.client.query = (name, fields, ...options) => {
-      queries.push(name);
-      return JSON.stringify(fields).includes('"slow"')
-        ? ended.then(() => query(name, fields, ...options))
-        : query(name, fields, ...options);
-    };
-    return createApp(context);
-  });
-  const paths: string[] = [];
-  const server = createHttpServer((request, response) => {
-    paths.push(request.url?.split('?')[0] ?? '');
-    if (!proxy?.(request, response)) gateway.listener(request, response);
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const client = createClient({ endpoints: [url] });
-  try {
-    await client.kv.get('a');
-    paths.length = 0;
-    await run({ client, paths, url, queries });
-    assert.deepEqual(gateway.errors, []);
-  } finally {
-    end.abort();
-    await client.close();
-    server.close().closeAllConnections();
-  }
-}
-
-const incrementTwoKeys = ({ kv }: Client, options = {}) =>
-  Promise.all([kv.increment('a', 1, options), kv.increment('b', 2, options)]);
 
 /** Sends reads of keys in one request, and returns the response once its first results are known. */
 function shareReads(url: string, searches: readonly string[], deadlineMs = 60_000) {
@@ -142,24 +81,21 @@ export const sharedCallCases: readonly Case[] = [
       }),
   },
   {
-    title: 'concurrent calls share a request and keep their own outcomes, and a lone call does not',
+    title: 'a call in a shared request takes effect once for its idempotency key',
     run: () =>
-      withGateway(async ({ client: { kv }, paths }) => {
-        await kv.put('text', 'é\n"😀');
-        const [text, missing] = await Promise.all([kv.get('text'), kv.get('missing')]);
-        assert.deepEqual([text?.value, missing], ['é\n"😀', undefined]);
-        const failure = assert.rejects(kv.increment('text'), { code: 'notANumber' });
-        assert.deepEqual(
-          await Promise.all(range(20).map(by => kv.increment(`k${by}`, by))),
-          range(20),
-        );
-        await failure;
-        assert.deepEqual(paths, ['/v1/txn', '/v1/calls', '/v1/calls']);
+      withGateway(async ({ client, url }) => {
+        const body = '{"then":[{"op":"incr","key":"a","by":1}]}';
+        const calls = [{ method: 'POST', path: '/v1/txn', body, idempotencyKey: 'once' }];
+        for (const _ of range(2)) {
+          const request = { method: 'POST', body: JSON.stringify({ calls }) };
+          assert.match(await (await fetch(`${url}/v1/calls`, request)).text(), /"status":200/);
+        }
+        assert.equal((await client.kv.get('a'))?.value, '1');
       }),
   },
   {
     title:
-      'while 1,024 shared reads are running, further reads travel alone and writes still share',
+      'while 1,024 shared reads are running, further reads travel alone and writes use the socket',
     run: () =>
       withGateway(async ({ client, paths, url }) => {
         const slowReads = range(32).map(() => ({
@@ -176,77 +112,7 @@ export const sharedCallCases: readonly Case[] = [
           keys.map(key => key?.value),
           ['1', '2'],
         );
-        assert.deepEqual(paths.slice(32), ['/v1/calls', '/v1/calls', '/v1/kv', '/v1/kv']);
+        assert.deepEqual(paths.slice(32), ['/v1/kv', '/v1/kv']);
       }),
-  },
-  {
-    title: 'a slow call in a shared request delays no other, and has its own signal and time limit',
-    run: () =>
-      withGateway(async ({ client, paths }) => {
-        const controller = new AbortController();
-        const aborted = client.kv.put('slow', '', { signal: controller.signal });
-        const timedOut = assert.rejects(client.kv.put('slow', '', { timeoutMs: 100 }), {
-          code: 'outcomeUnknown',
-        });
-        assert.deepEqual(await incrementTwoKeys(client), [1, 2]);
-        await timedOut;
-        controller.abort();
-        await assert.rejects(aborted, { code: 'outcomeUnknown', message: /aborted/ });
-        assert.deepEqual(paths, ['/v1/calls']);
-      }),
-  },
-  {
-    title:
-      'large writes and the large responses of reads travel alone, and full requests are split',
-    run: () =>
-      withGateway(async ({ client: { kv }, paths }) => {
-        const large = 'x'.repeat(40_000);
-        await Promise.all([kv.put('a', large), kv.put('b', 'small')]);
-        const items = await Promise.all([kv.get('a'), kv.get('b')]);
-        assert.deepEqual(
-          items.map(item => item?.value),
-          [large, 'small'],
-        );
-        assert.deepEqual(paths, ['/v1/txn', '/v1/txn', '/v1/calls', '/v1/kv']);
-        await Promise.all(range(16).map(() => kv.put('a', '€'.repeat(8000))));
-        await Promise.all(range(128).map(() => kv.put('a', '')));
-        assert.deepEqual(new Set(paths.slice(4)), new Set(['/v1/calls']));
-      }),
-  },
-  {
-    title: 'calls whose shared response is lost are retried alone, and take effect once',
-    run: () =>
-      withGateway(
-        async ({ client, paths }) => {
-          assert.deepEqual(await incrementTwoKeys(client), [1, 2]);
-          assert.deepEqual(paths, ['/v1/calls', '/v1/txn', '/v1/txn']);
-        },
-        ({ url }, response) => {
-          if (url === '/v1/calls') response.flushHeaders = () => void response.destroy();
-        },
-      ),
-  },
-  {
-    title: 'calls travel alone after a proxy has refused a shared request',
-    run: () =>
-      withGateway(
-        async ({ client, paths }) => {
-          await incrementTwoKeys(client);
-          assert.deepEqual(await incrementTwoKeys(client), [2, 4]);
-          assert.equal(paths.lastIndexOf('/v1/calls'), 0);
-        },
-        ({ url }, response) => url === '/v1/calls' && response.writeHead(404).end(),
-      ),
-  },
-  {
-    title:
-      'writes have an unknown outcome if a proxy fails their shared request and refuses their retries',
-    run: () =>
-      withGateway(
-        ({ client }) =>
-          assert.rejects(incrementTwoKeys(client, { timeoutMs: 1000 }), { outcome: 'unknown' }),
-        ({ method, url }, response) =>
-          method === 'POST' && response.writeHead(url === '/v1/calls' ? 502 : 403).end(),
-      ),
   },
 ];

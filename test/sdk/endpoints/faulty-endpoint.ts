@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect, type Socket } from 'node:net';
 
 const html = '<html><body>Welcome</body></html>';
 const wrongResponses = {
@@ -34,11 +34,14 @@ export class FaultyEndpoint {
   readonly #server = createServer((message, response) => this.#handle(message, response));
   readonly #openResponses = new Map<ServerResponse, string>();
   readonly #startedResponses = new WeakSet<ServerResponse>();
+  /** The clients' ends of WebSockets. */
+  readonly #sockets = new Set<Socket>();
   #hasFailed = false;
 
   private constructor(gatewayUrl: string, fault: Fault) {
     this.#gatewayUrl = gatewayUrl;
     this.fault = fault;
+    this.#server.on('upgrade', (message, socket: Socket) => this.#tunnel(message, socket));
   }
 
   static async start(gatewayUrl: string, fault: Fault): Promise<FaultyEndpoint> {
@@ -88,6 +91,34 @@ export class FaultyEndpoint {
 
   close(): void {
     this.#server.close().closeAllConnections();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** Under a fault with a wrong response, that text takes the place of the gateway's frames. */
+  #tunnel({ url, headers }: IncomingMessage, socket: Socket): void {
+    const { hostname, port } = new URL(this.#gatewayUrl);
+    const upstream = connect(Number(port), hostname);
+    const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+    upstream.write(`GET ${url} HTTP/1.1\r\n${lines.join('')}\r\n`);
+    let isOpen = false;
+    this.#sockets.add(socket);
+    socket.on('data', (chunk: Buffer) => {
+      const fault = this.#hasFailed ? this.fault : undefined;
+      if (fault !== undefined) this.faultCount += 1;
+      if (fault === undefined || fault === 'half-open') upstream.write(chunk);
+      else if (fault !== 'silent') socket.end(wrongResponses[fault].body);
+    });
+    upstream.on('data', (chunk: Buffer) => {
+      if (this.#isDark) this.hasLostResponse ||= isOpen;
+      else if (socket.writable) socket.write(chunk);
+      isOpen = true;
+    });
+    socket.on('error', () => undefined).on('end', () => socket.destroy());
+    socket.on('close', () => {
+      this.#sockets.delete(socket);
+      upstream.destroy();
+    });
+    upstream.on('error', () => undefined).on('close', () => this.#isDark || socket.destroy());
   }
 
   #handle(message: IncomingMessage, response: ServerResponse): void {

@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { system, wait } from '../../../common/platform/system.ts';
 import { OverloadDetector } from '../../../common/resource-usage.ts';
 import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
@@ -88,7 +88,7 @@ export class ConcurrencyLimiter {
     this.#concurrencyLimitMax = options.writesMax;
     this.#inFlightBytesMax = options.bytesMax;
     this.#hasLeader = options.hasLeader;
-    this.#nowMs = options.nowMs ?? (() => performance.now());
+    this.#nowMs = options.nowMs ?? (() => system.now());
     this.#limit = Math.min(initialLimit, options.writesMax);
   }
 

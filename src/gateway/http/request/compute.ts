@@ -1,4 +1,5 @@
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { system } from '../../../common/platform/system.ts';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 import { runToEnd, type Steps } from '../../../common/steps.ts';
 import { cheapWriteMaxBytes } from '../../../machines/runtime/quota/write-cost.ts';
@@ -25,7 +26,7 @@ export function computeInSlices<Result>(
 
 function* untilDeadline<Result>(ctx: Exchange, steps: Steps<Result>): Steps<Result> {
   for (;;) {
-    if (performance.now() >= (ctx.state.endsAtMs ?? 0)) throw tooSlowError;
+    if (system.now() >= (ctx.state.endsAtMs ?? 0)) throw tooSlowError;
     const step = steps.next();
     if (step.done) return step.value;
     yield;

@@ -7,6 +7,7 @@ import type { BodyLimit } from '../../../api/core/request-body.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { finishUpload } from '../../../common/memory/count-upload.ts';
 import { paceUpload } from '../../../common/memory/pace-upload.ts';
+import { system } from '../../../common/platform/system.ts';
 import { getTransferAllowanceMs } from '../../../common/transfer-time.ts';
 import type { Exchange } from '../exchange.ts';
 import { holdForRequest } from '../request-buffers.ts';
@@ -78,7 +79,7 @@ async function readToEnd(
   const holder = holdForRequest(ctx, 'upload', () => abortRead(bodyStalledError));
   const upload = paceUpload(stream, holder, Number(options.length ?? options.limit));
   const expire = (): void => {
-    const extendedMs = (state.endsAtMs ?? 0) - performance.now();
+    const extendedMs = (state.endsAtMs ?? 0) - system.now();
     if (extendedMs > 0) timer = setTimeout(expire, Math.ceil(extendedMs));
     else if (holder.isWaiting) abortRead(buffersFullError);
     else if (upload.wasDelayed()) abortRead(noTurnError);
@@ -87,7 +88,7 @@ async function readToEnd(
   let timer = setTimeout(expire, timeLeftMs);
   // A log shipper sets no deadline, and a slow link may need a minute for its batch.
   const extendDeadline = (): void => {
-    state.endsAtMs = performance.now() + readDeadlineMs(ctx);
+    state.endsAtMs = system.now() + readDeadlineMs(ctx);
   };
   if (!isExplicit) request.on('data', extendDeadline);
   state.permit?.suspend();

@@ -38,7 +38,7 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
   readLog: id => calls.read('GET /v1/jobs/{id}/logs', { params: { id }, expects: 'lines' }),
   async reportSteps(steps) {
     const call = { body: { steps }, expects: 'steps' } as const;
-    return (await calls.write('POST /v1/steps', call, { isUrgent: true })).steps;
+    return (await calls.write('POST /v1/steps', call, { isUrgent: true, isShareable: true })).steps;
   },
   listSteps: (id, start, limit) =>
     calls.read('GET /v1/jobs/{id}/steps', {

@@ -23,15 +23,21 @@ export class HttpCalls {
   /** For the calls of `gossip-raft/client`. It uses the same gateway as `session`. */
   readonly clientSession: ClientSession;
   readonly #options: RequestOptions;
+  readonly #pool: GatewayPool;
 
   constructor(urls: readonly string[], options: BackendOptions) {
     const { requestTimeoutMs = defaultRequestTimeoutMs, signal, onRetry } = options;
     const isSingleAttempt = requestTimeoutMs === 0;
     const timeoutMs = isSingleAttempt ? attemptMaxMs : requestTimeoutMs;
     const pool = new GatewayPool(urls, options);
+    this.#pool = pool;
     this.session = new Session(pool, { timeoutMs, onRetry });
     this.clientSession = new Session(createHttpTransport(pool), { timeoutMs, onRetry });
     this.#options = { signal: signal && withCodedReason(signal), isSingleAttempt, attemptMaxMs };
+  }
+
+  closeSockets(): void {
+    this.#pool.closeSockets();
   }
 
   /** Sends a request that has no effect. A function receives each attempt's long poll duration. */
