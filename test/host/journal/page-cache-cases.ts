@@ -71,7 +71,7 @@ function countLogReads(server: JournalFixture): { count: number } {
   return reads;
 }
 
-function change(random: Random, server: JournalFixture): unknown {
+function change(random: Random, server: JournalFixture, largeShare: number): unknown {
   server.wallMs += random.below(1000);
   if (random.chance(0.03)) return server.save();
   if (random.chance(0.04))
@@ -79,7 +79,7 @@ function change(random: Random, server: JournalFixture): unknown {
       server,
       1 + random.below(Math.ceil(getLastSeq(server) / 2) + 1),
     );
-  const textLength = random.chance(0.02) ? random.pick([30_000, 400_000] as const) : 0;
+  const textLength = random.chance(largeShare) ? random.pick([30_000, 400_000] as const) : 0;
   const stream = random.chance(0.9) ? random.pick(streams) : undefined;
   const operation = append(server, stream, random.pick([1, 1, 2, 5] as const), textLength);
   return server.run(random.chance(0.1) ? withTrace(operation as never, '{"a":"b"}') : operation);
@@ -106,13 +106,15 @@ async function comparePages(seed: number): Promise<number> {
   const server = await createServer();
   const maxBytes = random.pick([6000, 100_000, 1e8] as const);
   server.pages = new PageCache(maxBytes, server.counters);
+  // Entries that exceed a block or a run make a seed slow.
+  const largeShare = seed % 10 === 0 ? 0.03 : 0;
   for (let step = 0; step < 400; step += 1) {
     if (random.chance(0.35)) {
       // Reads that overlap the change, and each other, must leave only correct runs behind.
       const overlapping = Array.from({ length: random.below(3) }, () =>
         readCached(server, createRequest(random, server), random.pick([0, 0, 500] as const)),
       );
-      await Promise.all([change(random, server), ...overlapping]);
+      await Promise.all([change(random, server, largeShare), ...overlapping]);
     }
     const request = createRequest(random, server);
     const { json, ...bounds } = await readCached(server, request);
