@@ -75,6 +75,14 @@ export const restoreMutants: readonly Mutant[] = [
     inFile(skip, 'at.level < featureLevels.skippedNumbers', 'false'),
   ),
   mutant(
+    'skipped numbers: a restore takes the count of removals back',
+    inFile('machines/journal/removals.ts', 'advanceRemovals(journal, floor)', 'journal'),
+  ),
+  mutant(
+    'skipped numbers: a restore from text keeps the count of removals',
+    inFile(skip, 'advanceRemovals(journal, through)', 'journal'),
+  ),
+  mutant(
     'skipped numbers: a skip can go backwards',
     inFile(skip, 'through > journal.lastSeq &&', ''),
   ),

@@ -5,7 +5,7 @@ import type { DeletionMark } from './deletion-marks.ts';
 import { type Floor, findFloor, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
 import { skipUnused } from './histories.ts';
-import { countRemovals, getDeletionMarks, getUnmarkedFloors } from './removals.ts';
+import { getDeletionMarks, getUnmarkedFloors } from './removals.ts';
 import type { JournalState } from './state.ts';
 import { listNameRanges, toNameRange } from './streams.ts';
 
@@ -108,9 +108,7 @@ export function* listDeleted(
   journal: JournalState,
   reader: JournalReader,
 ): Generator<RemovedScope> {
-  const { from } = reader;
-  // A restore can take the count back.
-  const asOf = (reader.asOf ?? 0) > countRemovals(journal) ? undefined : reader.asOf;
+  const { from, asOf } = reader;
   const [key, marks] = [toFloorKey(reader), getDeletionMarks(journal)];
   const isNew = ({ removal }: DeletionMark): boolean => removal > (asOf ?? 0);
   for (const mark of listCovering(marks, key))

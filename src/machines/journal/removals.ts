@@ -1,6 +1,7 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
+import type { CounterRule } from '../contract/machine.ts';
 import { recordStarts } from './consumer-starts.ts';
 import { addMark, type DeletionMarks } from './deletion-marks.ts';
 import { toFloorKey } from './floors.ts';
@@ -21,9 +22,20 @@ export const countRemovals = (journal: JournalState): number =>
 export function beginRemoval(draft: Draft): JournalState {
   const journal = draft.get(journalSlot);
   if (draft.level < featureLevels.deletionMarks) return journal;
+  return advanceRemovals(journal, countRemovals(journal) + 1);
+}
+
+/** A restore moves the count ahead, so that no `asOf` of the lost cluster covers a later removal. */
+export const removalCounter: CounterRule<JournalState> = {
+  last: ({ removalCount }) => removalCount,
+  jump: (journal, floor, { level }) =>
+    level < featureLevels.deletionMarks ? journal : advanceRemovals(journal, floor),
+};
+
+export function advanceRemovals(journal: JournalState, count: number): JournalState {
   return {
     ...journal,
-    removalCount: countRemovals(journal) + 1,
+    removalCount: Math.max(countRemovals(journal), count),
     deletionMarks: getDeletionMarks(journal),
     unmarkedFloors: getUnmarkedFloors(journal),
     ...(journal.removalCount === 0 && { consumerStarts: recordStarts(journal) }),

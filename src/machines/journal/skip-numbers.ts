@@ -3,6 +3,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { counterMax } from '../../common/types.ts';
 import { type CounterRule, type JumpPoint, operation, unitCost } from '../contract/machine.ts';
 import { beginHistory } from './histories.ts';
+import { advanceRemovals } from './removals.ts';
 import { type JournalState, journalSlot } from './state.ts';
 import { adminRules } from './trims.ts';
 
@@ -37,7 +38,7 @@ export const skipNumbers = operation({
       isFirst && through > journal.lastSeq && journal.skipped.length < skippedRangesMax,
       `cannotSkip ${journal.lastSeq}`,
     );
-    draft.set(journalSlot, skipThrough(journal, through));
+    draft.set(journalSlot, skipThrough(advanceRemovals(journal, through), through));
     draft.onCommit(() => addPosition(journal, through, draft.at));
     return {};
   },

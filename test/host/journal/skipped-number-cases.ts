@@ -90,6 +90,14 @@ export const skippedNumberCases: readonly Case[] = [
     },
   },
   {
+    title: 'a restore from text moves the count of removals ahead too',
+    async run() {
+      const server = await createRestored();
+      server.trim(2);
+      assert.equal(getJournalState(server.state).removalCount, floor + 1);
+    },
+  },
+  {
     title: 'numbers are skipped only forwards, and not after an append of the same transaction',
     async run() {
       const server = await createServer('a', 'a');

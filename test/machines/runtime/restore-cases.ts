@@ -4,6 +4,8 @@ import { getAuthState } from '../../../src/machines/auth/state.ts';
 import { bullmqSlot, getQueueRecord } from '../../../src/machines/bullmq/state.ts';
 import { getState } from '../../../src/machines/contract/draft.ts';
 import { currentHistory, findHistoryEnd } from '../../../src/machines/journal/histories.ts';
+import { findLoss } from '../../../src/machines/journal/losses.ts';
+import { countRemovals } from '../../../src/machines/journal/removals.ts';
 import { noLeaseId } from '../../../src/machines/leases/aliases.ts';
 import { captureBackup } from '../../../src/machines/runtime/encoding/snapshot-records.ts';
 import { getWatchCursor } from '../../../src/machines/runtime/query.ts';
@@ -20,6 +22,7 @@ import {
 import { addBullJobs, newBullJob } from '../../fixtures/bullmq-operations.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJobOperation, putKey } from '../../fixtures/commands.ts';
+import { put } from '../../host/core/stream-cases.ts';
 import { createUnit, servers, VolumeHarness } from '../services/volume-harness.ts';
 import { append, LogHarness, restoreState } from './log-harness.ts';
 
@@ -132,6 +135,34 @@ export const restoreCases: readonly Case[] = [
     },
   },
   {
+    title: 'the asOf of a lost cluster covers the removals in the backup, and no later one',
+    run: () => {
+      for (const level of [skippedNumbers, skippedNumbers - 1]) {
+        const cluster = new Cluster(level);
+        const remove = (stream: string) =>
+          cluster.do({
+            op: 'journal.trimStreams',
+            name: stream,
+            isPrefix: false,
+            before: cluster.journal.lastSeq + 1,
+          });
+        const write = (stream: string) => cluster.do(put(stream, { batchId: stream }));
+        for (const stream of ['old', 'a', 'b']) write(stream);
+        remove('old');
+        const backup = cluster.backUp();
+        remove('b');
+        const asOf = countRemovals(cluster.journal);
+        cluster.restore(backup, skippedNumbers);
+        const findOldest = (asOf?: number) =>
+          findLoss(cluster.journal, { from: 1, asOf }, 1)?.oldest;
+        assert.equal(findOldest(asOf), undefined);
+        assert.notEqual(findOldest(), undefined);
+        remove('a');
+        assert.notEqual(findOldest(asOf), undefined);
+      }
+    },
+  },
+  {
     title: 'every declared counter has a test, and the cursor of every change feed is a counter',
     run: () => {
       const declared = machines.flatMap(({ name, counters }) =>
@@ -139,7 +170,7 @@ export const restoreCases: readonly Case[] = [
       );
       assert.deepEqual(
         declared.filter(name => !(name in issuers)),
-        ['journal.entry'],
+        ['journal.entry', 'journal.removal'],
       );
       const cluster = new Cluster();
       cluster.restore(cluster.backUp());
