@@ -4,6 +4,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { getSeq } from '../../sdk/client/journal/journal-entries.ts';
+import { createTruncatedError } from '../../sdk/client/journal/journal-scan.ts';
 import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
@@ -88,13 +89,11 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
   // Without --from, the output starts at whatever the first page finds.
   let isFixed = options.from !== undefined;
   let asOf: number | undefined;
-  const warnIfTruncated = createTruncationWarning(options);
-  warnIfTruncated(bounds);
   while (from !== null && from >= 1 && from <= last) {
     const start = isFixed || reverse || from > 1 ? from : undefined;
     const position = { from: start, history, asOf: isFixed || reverse ? asOf : bounds.as_of };
     const page: TextPage = await readPage(api, { ...query, ...position }, patience);
-    warnIfTruncated(page);
+    checkStart(page, options);
     last = Math.min(last, page.last);
     yield page.entries.filter(entry => getSeq(entry) <= last);
     [from, history, asOf, isFixed] = [page.next, page.history, page.as_of, true];
@@ -125,16 +124,11 @@ async function* readAfter(
   }
 }
 
-/** Returns a function that checks each page, and warns once. */
-function createTruncationWarning({ stream, prefix, json, allowTruncated }: LogOptions) {
-  const subject = stream === undefined ? 'some of these streams' : `the stream "${stream}"`;
-  // Without a filter or --json, the output does not show streams.
-  let isSilent = allowTruncated === true || ((stream ?? prefix) === undefined && json !== true);
-  return ({ truncated }: TextPage): void => {
-    if (isSilent || truncated !== true) return;
-    isSilent = true;
-    printNotice(`warning: retention or a trim has deleted the first entries of ${subject}`);
-  };
+/** Like a scan, output that begins with the oldest entry must have each stream from its start. */
+function checkStart({ truncated }: TextPage, options: LogOptions): void {
+  const { from, tail, reverse, allowTruncated } = options;
+  if (truncated && (from ?? tail) === undefined && !reverse && !allowTruncated)
+    throw createTruncatedError(options, 'pass --allow-truncated to print what remains');
 }
 
 async function findStart(

@@ -71,12 +71,13 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
       [true, true, undefined],
     );
   }
-  t.regex(
-    (await cli.run('log', '--stream', 'a/1')).text,
-    /warning: .* first entries of the stream/,
-  );
-  t.regex((await cli.run('log', '--json')).text, /warning: .* first entries of some of these/);
-  t.notRegex((await cli.run('log', '--json', '--limit', '2')).text, /warning/);
+  for (const flags of [['--stream', 'a/1'], ['--prefix', 'a/'], []]) {
+    const { code, text } = await cli.run('log', ...flags);
+    t.not(code, 0);
+    t.regex(text, /lost its first entries.*--allow-truncated/);
+  }
+  for (const flags of [['--limit', '2'], ['--allow-truncated'], ['--reverse']])
+    t.regex((await cli.run('log', ...flags)).text, /^(\d+\t.*\n)+$/);
   for (const command of [['log'], ['stream', 'list'], ['trim']] as [string, ...string[]][]) {
     const { code, text } = await cli.run(...command, '--prefix', 'a/*');
     t.regex(`${code} ${text}`, /^1 .*not a wildcard/);
