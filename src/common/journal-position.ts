@@ -11,6 +11,12 @@ export type TailReader = {
   readonly isShared?: boolean | undefined;
 };
 
+/** The journal's count of removals and its end when a tail began. Empty if no leader told them. */
+export type TailBounds = {
+  readonly asOf?: number | undefined;
+  readonly lastSeq?: number | undefined;
+};
+
 /** Entries up to `last` may be gone from the streams under a key, which is like that of a floor. */
 export type RemovedScope = { readonly key: string; readonly last: number };
 

@@ -66,7 +66,10 @@ export class WatchFeed {
     }
     for (const subscriber of concerned) this.leave(subscriber);
     this.#asOf = asOf;
-    // The buffer may lack removed entries, or still hold them.
+    // The buffer may hold removed entries, which the report need not name, and may lack later ones.
+    this.#buffer = [];
+    this.#bufferBytes = 0;
+    this.#startAfter(this.#publishedRevision);
     for (const { last } of removed) this.#startAfter(last);
     return [...concerned];
   }

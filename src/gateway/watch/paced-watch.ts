@@ -2,7 +2,7 @@ import { type EventSerializer, encodeChanges, type WatchMessage } from '../../ap
 import type { ClusterWatch, WatchOptions } from '../../client/watch/cluster-watch.ts';
 import { type WatchRouting, watchRouting } from '../../client/watch/watch-routing.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { TailReader } from '../../common/journal-position.ts';
+import type { TailBounds, TailReader } from '../../common/journal-position.ts';
 import { BufferGate } from '../../common/memory/buffer-gate.ts';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
@@ -21,6 +21,7 @@ export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
   readonly reader?: TailReader;
+  readonly bounds?: TailBounds;
   readonly serialize: EventSerializer<WatchChange<Name>, object | string>;
   /** The journal's history. If set, a `position` event with it follows each event. */
   readonly history?: string | undefined;

@@ -2,6 +2,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { toResumeFields } from '../../api/core/problem.ts';
 import { sliceEventsAfter, type WatchMessage } from '../../api/watch-events.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { TailBounds } from '../../common/journal-position.ts';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -48,6 +49,9 @@ export class SharedWatch<Name extends WatchName> {
   /** The buffer holds all events after this revision. */
   #bufferStartRevision: number;
   #lastRevision: number;
+  #removalCount = 0;
+  /** Up to this revision, the buffer may hold journal entries that have been removed since. */
+  #staleThrough = 0;
   readonly #readers = new Set<WatchReader>();
   readonly #parkedReaders = new Set<WatchReader>();
   readonly #catchUpQueue: WatchReader[] = [];
@@ -89,7 +93,18 @@ export class SharedWatch<Name extends WatchName> {
     return this.#readers.size === 0 && this.#upstream.isSuspended;
   }
 
+  /** Makes readers that join get the entries that precede a removal from a server. */
+  noteRemovals({ asOf, lastSeq = this.#lastRevision }: TailBounds): void {
+    if (asOf !== undefined && asOf <= this.#removalCount) return;
+    this.#removalCount = asOf ?? this.#removalCount;
+    this.#staleThrough = Math.max(this.#staleThrough, lastSeq);
+  }
+
   join(reader: WatchReader): void {
+    if (reader.seen < this.#staleThrough) {
+      this.#queueCatchUp(reader);
+      return;
+    }
     this.#readers.add(reader);
     this.#deliver(reader);
     if (this.#readers.size === 1) this.#upstream.resume();
@@ -185,8 +200,7 @@ export class SharedWatch<Name extends WatchName> {
   #deliver(reader: WatchReader): void {
     if (reader.seen < this.#bufferStartRevision) {
       this.#readers.delete(reader);
-      this.#catchUpQueue.push(reader);
-      this.#startQueuedCatchUps();
+      this.#queueCatchUp(reader);
       return;
     }
     if (reader.seen >= this.#lastRevision) return;
@@ -215,6 +229,11 @@ export class SharedWatch<Name extends WatchName> {
     reader.onceDrained(() => {
       if (this.#parkedReaders.delete(reader)) this.join(reader);
     });
+  }
+
+  #queueCatchUp(reader: WatchReader): void {
+    this.#catchUpQueue.push(reader);
+    this.#startQueuedCatchUps();
   }
 
   #startQueuedCatchUps(): void {
@@ -257,7 +276,8 @@ export class SharedWatch<Name extends WatchName> {
       onMessage: ({ bytes, through }) => {
         reader.write(bytes);
         reader.seen = through;
-        if (through < this.#bufferStartRevision) return this.#startQueuedCatchUps();
+        if (through < Math.max(this.#bufferStartRevision, this.#staleThrough))
+          return this.#startQueuedCatchUps();
         this.#stopCatchUp(reader);
         this.join(reader);
       },

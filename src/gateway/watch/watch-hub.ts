@@ -17,7 +17,10 @@ const replayBuffersMax = 16;
 type Feed = { readonly machine: WatchName; readonly filter?: unknown };
 
 /** A shared watch on any state machine. */
-type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount' | 'isSuspended'>;
+type AnyWatch = Pick<
+  SharedWatch<WatchName>,
+  'join' | 'leave' | 'noteRemovals' | 'upstreamCount' | 'isSuspended'
+>;
 
 /**
  * Manages the gateway's watches. Callers with the same token and filter share an upstream watch.
@@ -58,6 +61,7 @@ export class WatchHub {
       if (!canJoin()) this.#openShared(caller, watchKey, { subject, after, owner: reader.owner });
     }
     const watch = this.#watches.get(watchKey);
+    if (subject.bounds !== undefined) watch?.noteRemovals(subject.bounds);
     watch?.join(reader);
     return () => watch?.leave(reader);
   }

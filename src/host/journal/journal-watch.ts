@@ -75,9 +75,10 @@ export class JournalWatch {
   /** Moves past entries that cannot match, without I/O. Returns whether to read a page now. */
   #prepareRead(): boolean {
     const { lastSeq } = getJournal(this.#sources.state);
+    const asOf = this.#asOf;
     const removed = this.#watcher.isClosed ? undefined : this.#check();
     if (removed === undefined) return false;
-    if (removed.length > 0) this.#send([], removed);
+    if (this.#reader.isShared && this.#asOf !== asOf) this.#send([], removed);
     if (this.#cursor >= lastSeq) return false;
     if (maySelectAny(this.#sources, { ...this.#filter, firstSeq: this.#cursor + 1, lastSeq }))
       return this.#watcher.waitingBytes <= defaultWatchLimits.backlogMaxBytes;

@@ -61,7 +61,11 @@ test.serial('a tail that resumes after a trim fails in every interface', async t
     runCli(['log', '--url', cluster.url, '--stream', stream, '--limit', '1', ...flags]);
   t.regex((await print('--from', '2')).stderr, /removed its entries before 4/);
   t.regex((await print('--after', '1', '--follow')).stderr, /removed its entries before 4/);
-  for (const flags of [['--from', '2', '--allow-truncated'], ['--after', '3', '--follow'], []])
+  t.like(await print(), { code: 1, stdout: '' });
+  for (const flags of [
+    ['--from', '2', '--allow-truncated'],
+    ['--after', '3', '--follow'],
+  ])
     t.like(await print(...flags), { code: 0, stdout: '4\t{"text":"d"}\n' });
 });
 
@@ -89,3 +93,30 @@ test.serial(
     t.deepEqual(await settle(renewed, 'b'), ['b']);
   },
 );
+
+for (const [kind, idleCount] of Object.entries({ 'its own': 0, 'a shared': 70 }))
+  test.serial(`a tail on ${kind} stream gets no removed entry from a replay buffer`, async t => {
+    const { logs, log, say } = await start(t);
+    const open = (start: object) => logs.map(each => follow(each, start));
+    const idle = Array.from({ length: idleCount }, (_, at) => `idle/${at}`);
+    for (const stream of idle) await say(stream, 'i');
+    await settle(
+      idle.flatMap(stream => open({ stream, from: 1 })),
+      'i',
+    );
+    const from = await say('chat/1', 'a');
+    const options = { prefix: 'chat/', allowTruncated: true };
+    const live = open({ ...options, from });
+    await settle(live, 'a');
+    await say('chat/1', 'b');
+    await say('chat/2', 'c');
+    const before = await say('chat/1', 'd');
+    t.deepEqual(await settle(live, 'd'), ['a b c d']);
+    await log.trim({ stream: 'chat/1', before });
+    t.deepEqual(await settle(open({ ...options, from: from + 1 }), 'd'), ['c d']);
+    await log.trim({ stream: 'chat/2' });
+    const late = open({ ...options, from: from + 1 });
+    await settle(late, 'd');
+    await say('chat/1', 'e');
+    t.deepEqual(await settle([...live, ...late], 'e'), ['a b c d e', 'd e']);
+  });
