@@ -18,6 +18,42 @@ export const gatewayMutants: readonly Mutant[] = [
   ...httpAccessMutants,
   ...clientMutants,
   gatewayMutant(
+    'standard clients: a cache may store responses',
+    inFile('gateway/http/guards/origin-check.ts', "'Cache-Control': 'no-store',", ''),
+  ),
+  gatewayMutant(
+    'standard clients: a stream limit closes an EventSource that resumes',
+    inFile('gateway/http/event-source.ts', 'status !== 429 && ', ''),
+  ),
+  gatewayMutant(
+    'standard clients: an outage closes an EventSource that resumes',
+    inFile('gateway/http/event-source.ts', ' && status < 500', ''),
+  ),
+  gatewayMutant(
+    'standard clients: an EventSource reconnects for ever after a loss',
+    inFile('gateway/http/event-source.ts', ' || (status !== 429 && status < 500)', ''),
+  ),
+  gatewayMutant(
+    'standard clients: a refused stream never gives up',
+    inFile('sdk/session/reconnect-policy.ts', 'this.#refusedMs > this.#timeoutMs', 'false'),
+  ),
+  gatewayMutant(
+    'standard clients: an outage counts as a refusal',
+    inFile(
+      'sdk/session/reconnect-policy.ts',
+      'if (this.#isRefused) this.#refusedMs',
+      'this.#refusedMs',
+    ),
+  ),
+  gatewayMutant(
+    'replay buffers: a shared stream replays removed entries',
+    inFile(feed, 'this.#startAfter(this.#publishedRevision);', ''),
+  ),
+  gatewayMutant(
+    'replay buffers: a gateway replays removed entries',
+    inFile('gateway/watch/watch-hub.ts', 'watch?.noteRemovals(subject.bounds);', 'void 0;'),
+  ),
+  gatewayMutant(
     'a host name that starts with an IP address is allowed (DNS rebinding)',
     inFile(host, 'isIPv4(name) ||', '/^\\d+\\.\\d+\\.\\d+\\.\\d+/.test(name) ||'),
   ),

@@ -118,6 +118,14 @@ export const checkers: readonly Checker[] = [
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,
     ...(await import('../../sdk/client/call-slot-cases.ts')).callSlotCases,
   ]),
+  fromCases('reconnecting and caching', async () => [
+    ...(await import('../../sdk/client/reconnect-cases.ts')).reconnectCases,
+    ...(await import('../../gateway/http/standard-client-cases.ts')).standardClientCases,
+  ]),
+  fromCases(
+    'replay buffers',
+    async () => (await import('../../gateway/watch/replay-buffer-cases.ts')).replayBufferCases,
+  ),
   fromCases(
     'key selectors',
     async () => (await import('../../client/kv/key-selector-cases.ts')).keySelectorCases,
