@@ -41,14 +41,14 @@ test('every boolean HTTP query parameter and header accepts 1 for true and 0 for
 });
 
 test('writes from outside a browser succeed with any content type or none', async t => {
-  for (const headers of [{}, form, { 'content-type': 'text/plain' }]) {
+  for (const [round, headers] of [{}, form, { 'content-type': 'text/plain' }].entries()) {
     for (const [path, content] of [
       ['/put_all', '[{"a":1}]'],
       ['/put_key', '{"a":1}'],
       ['/submit', '{"id":1,"command":"SET x 1"}'],
       ['/v1/txn', '{"then":[{"op":"get","key":"a"}]}'],
       ['/v1/jobs', '{"payload":1}'],
-      ['/v1/locks/l/acquire', '{"holder":"me","ttl":60}'],
+      [`/v1/locks/l${round}/acquire`, '{"holder":"me","ttl":60}'],
       ['/v1/kv/n/incr', ''],
     ] as const) {
       const { status, body } = await send('POST', path, content, headers);

@@ -18,7 +18,8 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Comparisons and operations per transaction',
     'Values returned by a transaction or `prev`',
     'Keys sorted, or compared and deleted in one transaction',
-    'Lock name, holder, content type',
+    'Lock name, content type',
+    'Lock holder',
     'Journal object nesting',
     'Stream name',
     'Jobs per batch',
@@ -81,6 +82,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   'is reached only by an admin, whose membership change is refused': ['Members'],
   'refuses only a new name, with an error that names the limit': ['Consumers'],
+  'takes years to reach at ten million entries a second': ['Sequence number'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };
 
