@@ -7,6 +7,14 @@ export const authMutants: readonly Mutant[] = [
     inFile('machines/runtime/access/authorize.ts', "permission.type === 'public'", 'true'),
   ),
   machineMutant(
+    'auth state: only the first of several ranges is authorized',
+    inFile('machines/journal/select.ts', 'ranges.map(', 'ranges.slice(0, 1).map('),
+  ),
+  machineMutant(
+    'auth state: one permitted range authorizes the others',
+    inFile('machines/journal/select.ts', 'needs.all(', 'needs.any('),
+  ),
+  machineMutant(
     'auth state: the secret of a token is not checked',
     inFile('machines/auth/caller.ts', '!isSameHash(token.hash, hash)', 'false'),
   ),

@@ -98,6 +98,17 @@ export const queryRows: QueryRows = {
     allowTruncated: false,
     continuesStream: false,
   }),
+  'journal.readPages': load('streams', {
+    ranges: times(16, index => ({
+      from: 1 + 100 * index,
+      limit: 32,
+      prefix: '',
+      isDescending: false,
+      isGrouped: false,
+      allowTruncated: false,
+      continuesStream: false,
+    })),
+  }),
   'journal.selectStreams': load('streams', {
     from: 1,
     ...longPage,

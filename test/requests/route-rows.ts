@@ -59,6 +59,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     isEndless,
   ),
   'GET /v1/streams': coveredBy('query journal.streams'),
+  'POST /v1/entries/read': coveredBy('query journal.readPages'),
   'POST /v1/consumers/wait': constant,
   'GET /v1/consumers': constant,
   'POST /v1/entries/trim': coveredBy('query journal.planTrim'),

@@ -5,6 +5,7 @@ import {
   consumerNameRule,
   isConsumerName,
   isStreamName,
+  mergedReadLimits,
   pageMaxEntries,
   type StreamFilter,
   streamNameRule,
@@ -143,6 +144,26 @@ export const pageQuery = z
     error: 'which cannot be combined with "consistency", because the leader serves such a read',
   });
 export type PageQuery = z.output<typeof pageQuery>;
+
+const smallPageQuery = pageQuery
+  .refine(({ limit }) => limit <= mergedReadLimits.pageEntries, {
+    path: ['limit'],
+    error: `expected at most ${mergedReadLimits.pageEntries}`,
+  })
+  .refine(({ consistency = 'lease', server }) => consistency === 'lease' && server === undefined, {
+    error: 'expected no "server", and no "consistency" other than "lease"',
+  });
+const pageRange = z
+  .record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
+  .transform((parameters): unknown => {
+    const texts: Record<string, string> = {};
+    for (const name in parameters) texts[name] = String(parameters[name]);
+    return texts;
+  })
+  .pipe(smallPageQuery);
+export const pageRangesSchema = z.strictObject({
+  ranges: z.array(pageRange).min(1).max(mergedReadLimits.ranges),
+});
 
 export const streamsQuery = z.strictObject({
   prefix: streamPrefix.default(''),

@@ -5,6 +5,7 @@ import {
   consumersQuery,
   consumerWaitSchema,
   pageQuery,
+  pageRangesSchema,
   streamsQuery,
   tailEventId,
   tailQuery,
@@ -104,6 +105,23 @@ export const journalGroup = {
       responses: ({ entryPage }) => ({ 200: entryPage }),
       responseHeaders: ['X-Raft-Gateway'],
       errors: ['unknownServer', 'unreadable', 'forgotten', 'restored'],
+    },
+    'POST /v1/entries/read': {
+      id: 'readPages',
+      summary: 'Read several small pages of entries',
+      description:
+        'The request fails as a whole if one range would fail alone, or if a page has 8 KiB or more.',
+      permission: 'journal:read',
+      isRead: true,
+      body: jsonBody(pageRangesSchema, '{"ranges":[{"stream":"orders/17","limit":1}]}'),
+      retryHint: 'The request is safe to retry.',
+      inputs: {
+        ranges:
+          'Each has the parameters of `GET /v1/entries`, with a `limit` of at most 32. The leader reads them under its lease.',
+      },
+      responses: ({ entryPage }) => ({ 200: z.object({ pages: z.array(entryPage) }) }),
+      responseHeaders: ['X-Raft-Gateway'],
+      errors: ['unreadable', 'forgotten', 'restored'],
     },
     'GET /v1/entries/tail': {
       id: 'tailEntries',

@@ -74,6 +74,11 @@ export class Session<Transport extends Endpoints = Endpoints> {
     return this.#closing.signal;
   }
 
+  /** Whether the transport has an optional method. */
+  supports(method: keyof Transport): boolean {
+    return this.#transport[method] !== undefined;
+  }
+
   /** Sends a request that is safe to repeat and whose outcome does not matter after a failure. */
   read<Result>(options: RequestOptions, send: Call<Transport, Result>['send']): Promise<Result> {
     return this.#request(options, {

@@ -33,6 +33,7 @@ export const routeTable: readonly Row[] = [
   [readers, 'GET /v1/entries/tail'],
   [readers, 'GET /v1/streams'],
   [observers, 'GET /v1/consumers'],
+  [readers, 'POST /v1/entries/read', { ranges: [{ limit: 1 }] }],
   [writers, 'POST /v1/consumers/wait', { consumers: [{ name: 'c', next: 1, from: 1 }], waitMs: 0 }],
   [readers, 'GET /v1/batches/:uuid'],
   [readers, 'GET /v1/kv'],

@@ -20,6 +20,7 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await run('open_consumer', { prefix: 'a' });
   await run('move_consumer', { next: 2 });
   await run('fail_consumer', { next: 2, error: 'no price' });
+  await api.call('POST /v1/entries/read', { body: { ranges: [{ limit: 1 }] } });
   await api.call('POST /v1/consumers/wait', {
     body: { consumers: [{ name: 'c', prefix: 'a', next: 2, from: 2 }], waitMs: 0 },
   });

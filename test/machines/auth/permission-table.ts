@@ -233,6 +233,10 @@ export const permissionTable = {
     row('journal.read journal.select journal.continueStream', readers, ['journal:read:app/'], {
       stream: 'app/s',
     }),
+    row('journal.readPages', readers, ['journal:read:app/', 'journal:read:other/'], {
+      ranges: [{ stream: 'app/s' }, { prefix: 'other/' }],
+    }),
+    row('journal.readPages', readers, ['journal:read'], { ranges: [{ stream: 'app/s' }, {}] }),
     row('journal.awaitConsumers', writers, ['locks:write:consumers:c'], {
       consumers: [{ name: 'c' }],
     }),

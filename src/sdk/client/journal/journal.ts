@@ -61,6 +61,7 @@ import {
 } from './journal-entries.ts';
 import { type LogScan, type LogScanOptions, scanEntries } from './journal-scan.ts';
 import { type TrimOptions, type TrimResult, trimEntries } from './journal-trim.ts';
+import { PageReader } from './page-reader.ts';
 
 export type TailOptions = StreamOptions &
   EntrySelection & {
@@ -138,10 +139,12 @@ const checkStreamList = object<StreamListOptions>({
 export class Journal {
   readonly #session: ClientSession;
   readonly #appends: AppendQueue;
+  readonly #pages: PageReader;
 
   constructor(session: ClientSession) {
     this.#session = session;
     this.#appends = new AppendQueue(session);
+    this.#pages = new PageReader(session);
   }
 
   /**
@@ -173,7 +176,7 @@ export class Journal {
    */
   async read<Data = JsonObject>(options: LogReadOptions = {}): Promise<LogPage<Data>> {
     checkRead(options, 'log.read: options');
-    return await readPage(this.#session, copyOptions(options));
+    return await this.#pages.read(copyOptions(options));
   }
 
   /**
