@@ -130,7 +130,7 @@ export async function writeKeptVolume(http: RecordingClient, name: string): Prom
 /** Reads what the functions above wrote, then continues to write on top of it. */
 export async function probeLevel13(cluster: TestCluster): Promise<Exchange[]> {
   const http = new RecordingClient(cluster);
-  await http.send('GET /v1/entries?from=1');
+  await http.readRemaining('GET /v1/entries?from=1');
   for (const age of [0, 6, 20]) {
     await http.attempt(`GET /v1/kv?prefix=tail/&revision=${importRevisions.tail + age}`);
   }

@@ -68,11 +68,11 @@ function appendGroup(http: RecordingClient, name: Round, query: string): Promise
 export async function probeLevel16(cluster: TestCluster): Promise<Exchange[]> {
   const http = new RecordingClient(cluster);
   await http.send('GET /v1/retention');
-  await http.attempt('GET /v1/entries?from=1');
+  await http.readRemaining('GET /v1/entries?from=1');
   for (const name of ['snapshot', 'tail'] as const) {
     await http.send(`GET /v1/entries?prefix=old-${name}/`);
     await http.send(`GET /v1/entries?prefix=old-${name}/&order=descend`);
-    await http.attempt(`GET /v1/entries?stream=old-${name}/part/b&from=3`);
+    await http.readRemaining(`GET /v1/entries?stream=old-${name}/part/b&from=3`);
     await http.attempt(`POST /put_all?stream=old-${name}/whole&after=0`, [{}]);
     await http.attempt(`POST /put_all?stream=old-${name}/part/b&after=0`, [{}]);
     await http.attempt(`POST /put_all?stream=expired-${name}&after=0`, [{}]);

@@ -32,6 +32,12 @@ export class RecordingClient {
     return body as Body;
   }
 
+  /** Reads a page across removed entries. Up to 0.10.0, the recorded request did that by default. */
+  async readRemaining(request: string): Promise<void> {
+    const exchange = await this.attempt(`${request}&allowTruncated=true`);
+    this.exchanges[this.exchanges.indexOf(exchange)] = { ...exchange, request };
+  }
+
   async attempt(request: string, input?: unknown, headers = {}): Promise<Exchange> {
     const [method = '', path = ''] = request.split(' ');
     const isRaw = typeof input === 'string' || input instanceof Uint8Array;

@@ -140,7 +140,9 @@ for (const release of listRecordedReleases()) {
           .readLines('metrics.txt')
           // A series may gain the label `server`, and no counter may sum the counts of several servers.
           .filter(line => !metrics.has(line) && !metrics.has(`${line} server`))
-          .filter(line => !line.startsWith('gossip_raft_troubled_messages_total'));
+          .filter(line => !line.startsWith('gossip_raft_troubled_messages_total'))
+          // The condition `consumerOvertaken` now covers this one.
+          .filter(line => !line.includes('code="consumerMissedEntries"'));
         t.deepEqual(missingMetrics, []);
       }
 

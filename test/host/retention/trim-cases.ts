@@ -118,7 +118,9 @@ class TrimScenario {
         .slice(0, request.limit)
         .map(({ seq, text }) => [seq, text]),
     );
-    if (prefix === undefined) assert.equal(page.isTruncated, this.#truncated.has(stream));
+    const streams = stream === undefined ? page.entries.map(entry => entry.stream) : [stream];
+    const isTruncated = streams.some(name => this.#truncated.has(name));
+    assert.equal(page.isTruncated, isTruncated);
     if (isFiltered(request) || request.isDescending) return;
     // Clients make this check.
     const answer = { ...page, lastSeq, history: undefined, restored: undefined };

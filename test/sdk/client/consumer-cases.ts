@@ -12,13 +12,18 @@ async function start(
   client: Client,
   count: number,
   handler: ConsumerHandler,
-  options: ConsumeOptions,
+  options: ConsumeOptions & { readonly stream: string },
+  appendSize = 1,
 ) {
   const name = randomUUID();
-  const { first } = await client.log.append(
-    range(count).map((_, n) => ({ n })),
-    options.stream === undefined ? {} : { stream: options.stream },
+  const { stream } = options;
+  const entries = range(count).map((_, n) => ({ n }));
+  // A batch ends only between appends. One transaction keeps their numbers adjacent.
+  const success = range(count / appendSize).map(
+    () => ({ op: 'append', stream, entries: entries.splice(0, appendSize) }) as const,
   );
+  await client.transaction({ success });
+  const first = (await client.log.read({ stream, limit: 1 })).entries[0]?.seq ?? assert.fail();
   void client.log.consume(name, handler, { onError: () => undefined, ...options });
   const reach = (offset: number, error = /^$/) =>
     until(`entry ${offset} and the error ${error}`, async () =>
@@ -153,7 +158,7 @@ export const consumerCases: readonly ConformanceCase[] = [
     async run({ client, name: stream }) {
       const handler: ConsumerHandler = (entries, { commit }) =>
         commit({ success: entries.map(() => ({ op: 'increment', key: stream })) });
-      await (await start(client, 1100, handler, { stream, limit: 2000 })).reach(1100);
+      await (await start(client, 1100, handler, { stream, limit: 2000 }, 100)).reach(1100);
       assert.equal(await readCount(client, stream), 1100);
     },
   },

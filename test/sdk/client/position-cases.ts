@@ -145,7 +145,8 @@ export const positionCases: readonly ConformanceCase[] = [
       const handler: ConsumerHandler = async (entries, { from, end, history }) => {
         assert.ok(history && from === (ends.at(-1) ?? from) && from <= (entries[0]?.seq ?? 0));
         ends.push(end);
-        await appendNumbers(client, stream, 10);
+        // The third batch has room for one of these appends.
+        for (const count of [5, 5]) await appendNumbers(client, stream, count);
       };
       await client.log.consume(name, handler, options);
       assert.deepEqual([ends.length, ends[0], Number(ends[2]) > last], [3, first + 10, true]);
