@@ -92,7 +92,8 @@ export async function probeLevel17(cluster: TestCluster): Promise<Exchange[]> {
   const http = new RecordingClient(cluster);
   for (const name of ['snapshot', 'tail'] as const) {
     const { entries } = await http.send<Page>(`GET /v1/entries?stream=traced-${name}`);
-    await http.send(`GET /v1/entries?from=${entries[0]?.seq}&limit=4`);
+    // The floor of a rule from below level 19 may lie beyond this position.
+    await http.readRemaining(`GET /v1/entries?from=${entries[0]?.seq}&limit=4`);
     await appendGroup(http, name, `follows=${toBatchId(name, 1)}`);
     await http.send(`GET /v1/entries?stream=repeated-${name}`);
     await readLosses(http, name);
