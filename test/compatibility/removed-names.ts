@@ -30,6 +30,10 @@ export const removals: readonly Removal[] = [
     ],
   },
   {
+    reason: "Only a server's own gateway passes this option, which is now a typed seam.",
+    names: ['localServer.call', 'localServer.connect'],
+  },
+  {
     reason: 'They were deprecated spellings of other names.',
     names: [
       'utf8BytesOf',

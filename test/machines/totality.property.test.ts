@@ -182,7 +182,7 @@ function runSeed(seed: number, appliedOperations: Set<string>): void {
 
 test('state machine operations with random and boundary values never throw during apply, and their results and snapshots can be encoded', t => {
   const appliedOperations = new Set<string>();
-  forEachSeed(4 * models.length, seed => runSeed(seed, appliedOperations));
+  forEachSeed(6 * models.length, seed => runSeed(seed, appliedOperations));
   t.deepEqual(
     operations.map(({ name }) => name).filter(name => !appliedOperations.has(name)),
     [],
