@@ -28,7 +28,9 @@ async function checkRestore(t: ExecutionContext, source: TestCluster, point: Rec
   const config = join(restored.folder, 'n0.json');
   await runOnTarget(source, ['restore', '--index', `${point.index}`, '--config', config]);
   await start(restored);
-  const newest = await restored.get<{ entries: { seq: number }[] }>('/v1/entries?reverse=true&limit=1');
+  const newest = await restored.get<{ entries: { seq: number }[] }>(
+    '/v1/entries?order=descend&limit=1',
+  );
   const lastKept = newest.body.entries[0]?.seq ?? 0;
   const actual = undoSkip(await readPatterns(restored), lastKept);
   t.deepEqual(findMismatches(point.exchanges, actual, `at ${point.index} `), []);

@@ -31,6 +31,7 @@ export const removals: readonly Removal[] = [
   },
   {
     reason: "Only a server's own gateway passes this option, which is now a typed seam.",
+    breaks: { entryPoint: 'gossip-raft/client', upgradeStep: 'Leave the option out.' },
     names: ['localServer.call', 'localServer.connect'],
   },
   {
