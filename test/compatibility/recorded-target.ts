@@ -17,7 +17,7 @@ export type RecordedPoint = { readonly index: number; readonly exchanges: readon
 
 /** These fields depend on the time, or on the cluster that responds. */
 const volatilePaths =
-  /(body\.(\w*index|leader|term|server|history|\w*revision)|(remaining|in|left|ttl)_?ms)$/i;
+  /(body\.(\w*index|leader|term|server|history|as_of|\w*revision)|(remaining|in|left|ttl)_?ms)$/i;
 
 /** Runs `backup` or `restore` with `--json` on the folder `target` of a cluster. */
 export async function runOnTarget<Result>(

@@ -67,7 +67,7 @@ async function summarizeJournal(cluster: TestCluster): Promise<{ count: number; 
   const hash = createHash('sha256');
   let count = 0;
   for (let from: number | null = 1; from !== null; ) {
-    const request = `GET /v1/entries?from=${from}&limit=5000`;
+    const request = `GET /v1/entries?from=${from}&limit=5000&allowTruncated=true`;
     const page: Page = await new RecordingClient(cluster).send(request);
     for (const entry of page.entries) hash.update(JSON.stringify(entry));
     count += page.entries.length;
