@@ -59,7 +59,10 @@ testUnless(missingProgram('python3'))(
     const brokenUrl = `http://127.0.0.1:${(broken.address() as AddressInfo).port}`;
     const args = ['-c', program + observeConsumer, brokenUrl, ...cluster.endpoints];
     const { stdout } = await promisify(execFile)('python3', args);
-    t.is(stdout.split('\n').at(-1), 'txn entries txn wait wait wait txn entries txn wait wait ');
+    t.is(
+      stdout.split('\n').at(-1),
+      'txn entries consumers txn wait wait wait txn entries consumers txn wait wait ',
+    );
     t.is(failureCount, 1);
   },
 );

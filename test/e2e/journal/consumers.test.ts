@@ -85,16 +85,16 @@ test.serial('a consumer that is behind reads ahead, and still obeys trims and mo
     async ([first], { commit }) => {
       const seq = first?.seq ?? 0;
       starts.push(seq);
-      if (seq === 961) await log.trim({ stream: 'b', before: 1501 });
+      if (seq === 961) await log.trim({ stream: 'b', before: 1501, force: true });
       if (seq === 2501)
         await admin.transaction({ success: [{ op: 'moveConsumer', name: 'behind', next: 2801 }] });
       await commit();
-      if (seq === 2981) await log.trim({ stream: 'd' });
-      if (seq === 4501) await log.trim({ before: 4601 });
+      if (seq === 2981) await log.trim({ stream: 'd', force: true });
+      if (seq === 4501) await log.trim({ before: 4601, force: true });
     },
-    { limit: 20, onError },
+    { limit: 20, allowTruncated: true, untilCaughtUp: true, onError },
   );
-  await t.throwsAsync(consumed, { code: 'forgotten' });
+  await consumed;
   const listStarts = (first: number, last: number): number[] =>
     range((last - first) / 20 + 1).map(index => first + 20 * index);
   const expected = [
@@ -102,6 +102,7 @@ test.serial('a consumer that is behind reads ahead, and still obeys trims and mo
     [1501, 2501],
     [2801, 2981],
     [4001, 4501],
+    [4601, 4981],
   ] as const;
   t.deepEqual(
     starts,
@@ -131,7 +132,7 @@ test.serial(
   async t => {
     const { url } = await TestCluster.start(t, { count: 1 });
     const { log } = open(t, [url]);
-    await log.append(range(20).map(() => ({})));
+    for (const _ of range(20)) await log.append([{}]);
     void log.consume(
       'slow',
       entries => {
