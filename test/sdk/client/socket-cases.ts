@@ -235,12 +235,17 @@ export const socketCases: readonly Case[] = [
         const socket = await openSocket(url);
         socket.pause();
         queries.length = 0;
-        const count = 300;
-        for (const id of range(count))
-          socket.send(encodeCalls([{ ...read, id, path: '/v1/kv?prefix=large&limit=1' }]));
-        await until('a backlog', () => upgrades[1]?.writableNeedDrain);
-        for (const _ of range(50)) await client.kv.put('a', '');
-        assert.ok(queries.length < count / 3, `${queries.length} reads have run`);
+        // Calls that start before the first result exists see no backlog, so the rest follow later.
+        const [firstCount, count] = [60, 300];
+        const sendReads = async (ids: readonly number[]): Promise<void> => {
+          for (const id of ids)
+            socket.send(encodeCalls([{ ...read, id, path: '/v1/kv?prefix=large&limit=1' }]));
+          await until('a backlog', () => upgrades[1]?.writableNeedDrain);
+          for (const _ of range(50)) await client.kv.put('a', '');
+        };
+        await sendReads(range(firstCount));
+        await sendReads(range(count).slice(firstCount));
+        assert.ok(queries.length <= firstCount, `${queries.length} reads have run`);
         const ids = new Set<unknown>();
         socket.on('message', (frame: Buffer) => {
           for (const [at, item] of decodeResults(frame).entries()) if (at % 3 === 1) ids.add(item);
