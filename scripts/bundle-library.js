@@ -3,7 +3,7 @@
  * modules, such as Jest. They share one bundle, so that each module exists once. The bundle
  * initializes a module when an entry point first needs it.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, relative } from 'node:path';
 import { build } from 'esbuild';
 import { embedConsole } from './bundle-console.js';
@@ -16,14 +16,16 @@ const outfile = 'dist/library.cjs';
 const entries = Object.values(JSON.parse(read('package.json')).exports).filter(
   entry => entry.require !== undefined,
 );
-/** Packages that exist only as ES modules. The others stay in `node_modules`. */
-const bundledPackages = ['lowdb', 'steno', 'p-limit', 'yocto-queue'];
+/** Packages that exist only as ES modules. They are bundled with their dependencies. */
+const esModulePackages = ['eventsource-parser', 'lowdb', 'p-limit', 'raw-body'];
+/** Returns the directory of the package that a file belongs to, if any. */
+const findPackage = path => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(path)?.[0];
 
 const toCommonJs = {
   name: 'to-commonjs',
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^[^./]/ }, ({ path }) =>
-      bundledPackages.includes(path.split('/')[0])
+    onResolve({ filter: /^[^./]/ }, ({ path, importer }) =>
+      esModulePackages.includes(path.split('/')[0]) || findPackage(relative('.', importer))
         ? undefined
         : { path: path.replace(/^#/, ''), external: true },
     );
@@ -42,18 +44,12 @@ const toCommonJs = {
   },
 };
 
-/** The bundled packages' licences require their notices in every copy. */
-const notices = bundledPackages.map(name => {
-  const file = name === 'lowdb' || name === 'steno' ? 'LICENSE' : 'license';
-  return `/*! ${name}\n${read(`node_modules/${name}/${file}`).trim()}\n*/`;
-});
-
 const loaders = entries.map(entry => {
   const source = entry.default.replace('./dist/', './').replace(/js$/, 'ts');
   return `exports['${entry.require}'] = () => require('${source}');`;
 });
 
-await build({
+const { metafile } = await build({
   ...externalPackageOptions,
   stdin: { contents: loaders.join('\n'), resolveDir: '.' },
   outfile,
@@ -67,8 +63,16 @@ await build({
     js: `'use strict';
 const resolveUrl = path => new URL(path, require('node:url').pathToFileURL(__filename)).href;`,
   },
-  footer: { js: notices.join('\n') },
+  metafile: true,
 });
+
+// The bundled packages' licences require their notices in every copy.
+for (const folder of new Set(
+  Object.keys(metafile.inputs).flatMap(path => findPackage(path) ?? []),
+)) {
+  const licence = readdirSync(folder).find(name => /^licen[cs]e/i.test(name));
+  appendFileSync(outfile, `/*! ${basename(folder)}\n${read(`${folder}/${licence}`).trim()}\n*/\n`);
+}
 
 for (const { require: path, types, default: module } of entries) {
   writeFileSync(path, `module.exports = require('./${basename(outfile)}')['${path}']();\n`);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
 import { validateInput } from '../../src/api/core/validate.ts';
 import { parseNewJobs } from '../../src/api/jobs/new-jobs.ts';
@@ -66,7 +66,7 @@ const damagedJson = fc
       : text.slice(0, offset) + replacement + text.slice(offset + 1);
   });
 
-test('stepwise parsing gives the value or the error of JSON.parse, also for damaged text', t => {
+test('stepwise parsing gives the value or the error of JSON.parse, also for damaged text', async t => {
   const describe = (run: () => unknown) => {
     const outcome = attempt(run);
     return 'value' in outcome ? JSON.stringify(outcome.value) : outcome.name;
@@ -75,7 +75,7 @@ test('stepwise parsing gives the value or the error of JSON.parse, also for dama
     const steps = parseJsonInSteps(Buffer.from(text));
     return describe(() => runToEnd(steps)) === describe(() => JSON.parse(text));
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 400, endOnFailure: true }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 400, endOnFailure: true }));
 });
 
 test('a large body is repaired or refused like a small one', t => {

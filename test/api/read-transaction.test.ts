@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
 import { validateInput } from '../../src/api/core/validate.ts';
 import { parseTransaction } from '../../src/api/txn/parse.ts';
@@ -43,13 +43,13 @@ const operation = fc
     ),
   );
 
-test('readTransaction gives the bytes and the errors of parsing the whole body', t => {
+test('readTransaction gives the bytes and the errors of parsing the whole body', async t => {
   const branch = fc.array(operation, { maxLength: 3 });
   const property = fc.property(branch, branch, (success, failure) => {
     const text = Buffer.from(`{"else":[${failure}],"then":[${success}]}`);
     return describe(scan(text)) === describe(parseWhole(text));
   });
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 test('readTransaction builds no values for journal entries', t => {

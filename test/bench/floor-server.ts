@@ -1,6 +1,6 @@
 import { constants, openSync, write, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { join } from 'node:path';
 import {
   Client,
@@ -131,7 +131,7 @@ function runLeader(leader: Leader, httpPort: number, grpcPort: number): void {
   const http = createServer((request, response) =>
     leader.accept(request, () => response.end('{}')),
   );
-  const grpc = createHttp2Server().on('stream', stream =>
+  const grpc = createHttp2Server().on('stream', (stream: ServerHttp2Stream) =>
     leader.accept(stream, () => {
       const headers = { ':status': 200, 'content-type': 'application/grpc' };
       stream.respond(headers, { waitForTrailers: true });

@@ -15,7 +15,7 @@ export async function startNoopServer(): Promise<{
   const server = createServer({ noDelay: true }, socket => {
     sockets.add(socket);
     let [length, pendingBytes] = [0, 0];
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       if (length === 0) length = parseRequestLength(chunk);
       for (pendingBytes += chunk.length; pendingBytes >= length; pendingBytes -= length)
         socket.write(response);

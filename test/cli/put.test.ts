@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RequestProblem } from '../../src/api/core/problem.ts';
 import { JournalImport } from '../../src/cli/journal/journal-import.ts';
 import { InputError } from '../../src/cli/journal/object-splitter.ts';
@@ -85,7 +85,7 @@ test('readObjects locates errors in indented JSON, and rejects truncated, compre
 test('readObjects and toJsonLine preserve any objects, indented or not, at any chunk size', async t => {
   const text = fc.string({ unit: 'binary', maxLength: 8 });
   const object = fc.dictionary(text, fc.oneof(text, fc.jsonValue({ maxDepth: 3 })), { maxKeys: 3 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(object, { maxLength: 4 }),
     fc.constantFrom(0, 2),
     fc.integer({ min: 1, max: 50 }),

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { quoteToken, TokenizeError, tokenize } from '../../src/common/tokenize.ts';
 
 test('tokenize splits at whitespace and respects quotes', t => {
@@ -17,17 +17,17 @@ test('tokenize rejects unbalanced quotes and a trailing backslash', t => {
   }
 });
 
-test('tokenize recovers arbitrary strings that were quoted with quoteToken and joined with spaces', t => {
-  fc.assert(
+test('tokenize recovers arbitrary strings that were quoted with quoteToken and joined with spaces', async t => {
+  await fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), words => {
       t.deepEqual(tokenize(words.map(quoteToken).join(' ')), words);
     }),
   );
 });
 
-test('quoteToken escapes control characters, and tokenize restores them', t => {
+test('quoteToken escapes control characters, and tokenize restores them', async t => {
   const unit = fc.constantFrom(...'\0\n\r\t\x1b\x7f\x9b\u2028\u202e\\" é😀', 'u001b');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), word => {
       t.notRegex(quoteToken(word), /[\p{Cc}\u2028\u202e]/u);
       t.deepEqual(tokenize(quoteToken(word)), [word]);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Cluster, Member } from '../../src/console/model/cluster-types.ts';
 import { formatBytes, formatDuration, formatRelativeTime } from '../../src/console/model/format.ts';
 import { isGranted, listPrefixes } from '../../src/console/model/grants.ts';
@@ -10,7 +10,7 @@ import { layOutTree } from '../../src/console/model/tree-geometry.ts';
 
 const seeded = { seed: 1, numRuns: 300 };
 
-test('the replication tree shows every server once and without overlap, even if sources form cycles', t => {
+test('the replication tree shows every server once and without overlap, even if sources form cycles', async t => {
   const server = fc.record({ reachable: fc.boolean(), source: fc.option(fc.nat(9)) });
   const servers = fc.array(server, { minLength: 1, maxLength: 9 });
   const property = fc.property(servers, fc.integer({ min: 300, max: 1400 }), (list, width) => {
@@ -35,7 +35,7 @@ test('the replication tree shows every server once and without overlap, even if 
       t.true(corner.x > -1 && corner.y >= 0 && corner.y + cardHeight <= height);
     }
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
 test('a link counts as broken only if a server uses it and gets no reply', t => {
@@ -55,7 +55,7 @@ test('a link counts as broken only if a server uses it and gets no reply', t => 
   t.deepEqual(listBrokenLinks({ members } as unknown as Cluster), [['n1', 'n2']]);
 });
 
-test('the end of a prefix bounds exactly the keys with that prefix, in UTF-8 order', t => {
+test('the end of a prefix bounds exactly the keys with that prefix, in UTF-8 order', async t => {
   const unit = fc.constantFrom('a', 'b', '\x7f', '\ud7ff', '\ue000', '\uffff', '😀', '\u{10ffff}');
   const text = fc.string({ unit, maxLength: 3 });
   const compare = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
@@ -67,7 +67,7 @@ test('the end of a prefix bounds exactly the keys with that prefix, in UTF-8 ord
       key.startsWith(prefix),
     );
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
 test('only values with uniform line endings can be edited', t => {

@@ -6,4 +6,4 @@ import { runCorruptionTrials } from './trials.ts';
 
 const [seed, count] = process.argv.slice(2).map(Number);
 await runCorruptionTrials({ seed: seed ?? 0, count: count ?? 0 }, trial => process.send?.(trial));
-process.disconnect();
+process.disconnect?.();

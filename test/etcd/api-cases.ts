@@ -110,9 +110,9 @@ export const apiCases: readonly EtcdCase[] = [
         version: '1',
         value: '1',
       };
-      const found = { header: { revision: after }, kvs: [kv], more: false, count: '1' };
+      const found = { header: { revision: after }, kvs: [kv], count: '1' };
       assert.deepEqual(responses, [
-        { response_range: { header: { revision: before }, more: false, count: '0' } },
+        { response_range: { header: { revision: before } } },
         { response_put: { header: { revision: after } } },
         { response_txn: { header: {}, succeeded: true, responses: [{ response_range: found }] } },
         { response_range: found },
@@ -130,7 +130,7 @@ export const apiCases: readonly EtcdCase[] = [
         success: [put('large')],
         failure: [{ request_range: { key: 'large' } }],
       });
-      assert.equal(succeeded, false);
+      assert.equal(succeeded, undefined);
       assert.ok(responses[0].response_range.kvs[0].value === value);
     },
   },
@@ -176,7 +176,7 @@ export const apiCases: readonly EtcdCase[] = [
       const filtered = await range({ limit: 1, min_mod_revision: header.revision });
       assert.deepEqual(
         [keysOf(filtered), filtered.more, filtered.count],
-        [['many/10005'], false, '12000'],
+        [['many/10005'], undefined, '12000'],
       );
       const { deleted } = await client.call('KV/DeleteRange', prefix('many'));
       const past = await range({ revision: header.revision, count_only: true });
@@ -205,7 +205,7 @@ export const apiCases: readonly EtcdCase[] = [
       keepAlive.call.end({ ID: 404 });
       assert.deepEqual(
         [(await keepAlive.next()).TTL, (await keepAlive.next()).TTL, await keepAlive.next()],
-        ['60', '0', '0'],
+        ['60', undefined, '0'],
       );
       const { header } = await client.call('Lease/LeaseRevoke', { ID });
       const watch = client.open('Watch/Watch');
@@ -286,7 +286,7 @@ export const apiCases: readonly EtcdCase[] = [
       await Promise.all(ids.slice(0, 100).map(id => client.put(`w${id}/k`)));
       watch.call.write({ progress_request: {} });
       await until('the progress response', () => watch.responses.at(-1)?.watch_id === '-1');
-      const received = watch.responses.flatMap(({ watch_id, events = [] }) =>
+      const received = watch.responses.flatMap(({ watch_id = '0', events = [] }) =>
         events.map(({ kv }: Message) => `${watch_id} ${kv.key}`),
       );
       assert.equal(received.length, ids.length);

@@ -60,7 +60,10 @@ export const outcome = (call: Promise<unknown>): Promise<string> =>
     ({ code, details }: ServiceError) => `${code} ${details}`,
   );
 
-/** A grpc-js client of one etcd port. Methods are named like `KV/Put`. */
+/**
+ * A grpc-js client of one etcd port. Methods are named like `KV/Put`.
+ * As in etcd, a response omits the fields that have their default values.
+ */
 export class EtcdClient {
   readonly #client: Client;
   readonly #metadata = new Metadata();

@@ -76,9 +76,9 @@ export const jsonCases: readonly EtcdCase[] = [
       );
       const watch = await open(servers, '/v3/watch', '{"create_request":{"key":"anNvbg=="}}');
       const lines = createInterface(watch)[Symbol.asyncIterator]();
-      assert.equal(JSON.parse((await lines.next()).value).result.created, true);
+      assert.equal(JSON.parse((await lines.next()).value ?? '').result.created, true);
       await servers.client.call('KV/DeleteRange', { key: 'json' });
-      assert.equal(JSON.parse((await lines.next()).value).result.events[0].type, 'DELETE');
+      assert.equal(JSON.parse((await lines.next()).value ?? '').result.events[0].type, 'DELETE');
       await lines.return?.();
       watch.on('error', () => undefined).destroy();
     },

@@ -55,7 +55,7 @@ class Client {
   ) {
     this.#onResponse = onResponse;
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true });
-    this.#socket.on('data', chunk => this.#onData(chunk));
+    this.#socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => {
       this.isClosed = true;
@@ -166,7 +166,7 @@ function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void
   }, 100);
   const pace = setInterval(() => {
     const dueMs = Math.min(1000 * seconds, performance.now() - startedAtMs);
-    for (const due = ((rate ?? 0) * dueMs) / 1000; sent + unsent < due; ) send();
+    for (const due = ((rate ?? 0) * dueMs) / 1000; sent + unsent < due;) send();
   }, tickMs);
 }
 

@@ -18,7 +18,7 @@ import type { Step } from './step-runner.ts';
 
 /* Turns stages and test files into the steps of the queue. */
 
-export const ava = 'node_modules/ava/entrypoints/cli.mjs';
+export const ava = 'node_modules/ava/entrypoints/cli.js';
 const mutantsFile = 'test/mutants/mutants.test.ts';
 const seedsFile = 'test/simulation/seeds.extended.test.ts';
 const oldestNode = process.env['OLDEST_NODE'] ?? process.execPath;

@@ -9,7 +9,7 @@ export type TreeRange = { readonly start: string; readonly end: string | undefin
  */
 export class MinimumSearch<Value> {
   readonly #measure: (value: Value) => number;
-  readonly #minimums = new WeakMap<Node<Value>, number>();
+  readonly #minimums = new WeakMap<object, number>();
 
   constructor(measure: (value: Value) => number) {
     this.#measure = measure;

@@ -6,7 +6,7 @@ import type { Node } from './btree-node.ts';
  */
 export class TreeWeigher<Value> {
   readonly #weighValue: (value: Value) => number;
-  readonly #weightsByNode = new WeakMap<Node<Value>, number>();
+  readonly #weightsByNode = new WeakMap<object, number>();
 
   constructor(weighValue: (value: Value) => number) {
     this.#weighValue = weighValue;

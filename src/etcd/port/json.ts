@@ -1,5 +1,5 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
-import getRawBody from 'raw-body';
+import { getRawBody } from 'raw-body';
 import { finishUpload } from '../../common/memory/count-upload.ts';
 import { discardUpload, paceUpload } from '../../common/memory/pace-upload.ts';
 import { mebibyte } from '../../common/types.ts';

@@ -81,7 +81,7 @@ export class SqliteMirror {
     });
     await new Promise<void>((resolve, reject) => {
       thread.once('message', () => resolve());
-      thread.once('error', error => reject(toStartupError(options.path, error)));
+      thread.once('error', (error: Error) => reject(toStartupError(options.path, error)));
     });
     return new SqliteMirror(options, thread);
   }

@@ -1,4 +1,4 @@
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { status } from '@grpc/grpc-js';
 
@@ -21,7 +21,7 @@ export function rejectPlaintext(socket: Socket): void {
     'grpc-message': encodeURI(tlsRequiredMessage),
   };
   createServer({ settings: { maxConcurrentStreams: 100 } })
-    .on('stream', stream => {
+    .on('stream', (stream: ServerHttp2Stream) => {
       stream.on('error', () => undefined).resume();
       if (!stream.destroyed && !stream.closed) stream.respond(headers, { endStream: true });
     })

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type ByteString,
   endOfPrefix,
@@ -15,12 +15,12 @@ const bytes = fc
 
 const isBelow = (key: ByteString, end: ByteString): boolean => end === '' || key < end;
 
-test('the range from a prefix to endOfPrefix contains exactly the keys with that prefix', t => {
+test('the range from a prefix to endOfPrefix contains exactly the keys with that prefix', async t => {
   const property = fc.property(bytes, bytes, (prefix, key) => {
     const isWithin = key >= prefix && isBelow(key, endOfPrefix(prefix));
     t.is(isWithin, key.startsWith(prefix));
     const longer = `${prefix}${key}` as ByteString;
     t.true(longer >= prefix && isBelow(longer, endOfPrefix(prefix)));
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });

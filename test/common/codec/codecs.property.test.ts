@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { type Codec, decode, encode } from '../../../src/common/codec/codec.ts';
 import {
@@ -44,13 +44,13 @@ const codecs: Readonly<Record<string, Codec<unknown>>> = {
 };
 
 for (const [name, codec] of Object.entries(codecs)) {
-  test(`${name} codec: values round-trip and have exactly one encoding`, t => {
-    fc.assert(
+  test(`${name} codec: values round-trip and have exactly one encoding`, async t => {
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         t.is(checkRoundTrip(codec, seed), undefined);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), input => {
         t.is(checkCanonical(codec, input), undefined);
       }),
@@ -59,7 +59,7 @@ for (const [name, codec] of Object.entries(codecs)) {
   });
 }
 
-test('a record of random integer, float, text and binary fields is unchanged by encoding and decoding', t => {
+test('a record of random integer, float, text and binary fields is unchanged by encoding and decoding', async t => {
   const recordCodec = fields({ n: integer, f: float, t: text({ max: 1e6 }), b: byteString() });
   const value = fc.record({
     n: fc.maxSafeInteger().map(n => n + 0),
@@ -67,16 +67,16 @@ test('a record of random integer, float, text and binary fields is unchanged by 
     t: fc.string({ unit: 'grapheme', maxLength: 200 }),
     b: fc.uint8Array({ maxLength: 300 }).map(data => Buffer.from(data).toString('latin1') as never),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(value, record => {
       t.deepEqual(decode(recordCodec, encode(recordCodec, record)), record);
     }),
   );
 });
 
-test('a UUID identifier encodes to 17 bytes and round-trips', t => {
+test('a UUID identifier encodes to 17 bytes and round-trips', async t => {
   const codec = identifier({ max: 100 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uuid(), uuid => {
       t.is(encode(codec, uuid).length, 17);
       t.is(decode(codec, encode(codec, uuid)), uuid);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { scanJson, scanJsonInSteps } from '../../../src/common/codec/scan-json.ts';
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
@@ -60,10 +60,9 @@ const parse = (bytes: Uint8Array): unknown =>
   isUtf8(bytes)
     ? tryDecode(() => JSON.parse(Buffer.from(bytes).toString()), SyntaxError)
     : undefined;
+const arrays = fc.array(fc.jsonValue({ maxDepth: 2 }), { maxLength: 3 });
 const documents = [
-  ...fc
-    .sample(fc.array(fc.jsonValue({ maxDepth: 2 }), { maxLength: 3 }), { seed: 1, numRuns: 12 })
-    .map(value => JSON.stringify(value)),
+  ...(await fc.sample(arrays, { seed: 1, numRuns: 12 })).map(value => JSON.stringify(value)),
   '["ü€😀\u0800\ud7ff\u{10ffff}"]',
   ' [ {"a" : [ ]} , { } ]\n',
   '[-0.5e+10,0,1E2,true,false,null]',

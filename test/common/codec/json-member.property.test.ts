@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { findJsonMember } from '../../../src/common/codec/json-member.ts';
 
 const member = (json: string, name: string): string | undefined => {
@@ -15,8 +15,8 @@ test("findJsonMember returns a member's value verbatim, and picks the last one i
   t.is(member('{}', 'a'), undefined);
 });
 
-test('findJsonMember agrees with JSON.parse for arbitrary objects', t => {
-  t.notThrows(() =>
+test('findJsonMember agrees with JSON.parse for arbitrary objects', async t => {
+  await t.notThrowsAsync(
     fc.assert(
       fc.property(fc.dictionary(fc.string(), fc.jsonValue()), fc.nat(3), (values, indent) => {
         const json = JSON.stringify(values, undefined, indent);

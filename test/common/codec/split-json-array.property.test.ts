@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
@@ -14,8 +14,8 @@ test('splitJsonArray returns the exact source text of each element, including in
   t.deepEqual(split('[[1,2],{"a":[{}]}]'), ['[1,2]', '{"a":[{}]}']);
 });
 
-test('splitJsonArray agrees with JSON.parse for arbitrary arrays', t => {
-  t.notThrows(() =>
+test('splitJsonArray agrees with JSON.parse for arbitrary arrays', async t => {
+  await t.notThrowsAsync(
     fc.assert(
       fc.property(fc.array(fc.jsonValue()), fc.nat(3), (values, indent) => {
         const json = JSON.stringify(values, undefined, indent);
@@ -29,13 +29,13 @@ test('splitJsonArray agrees with JSON.parse for arbitrary arrays', t => {
   );
 });
 
-test('splitJsonArray splits at the right commas when long string elements contain commas, escaped quotes and backslashes', t => {
+test('splitJsonArray splits at the right commas when long string elements contain commas, escaped quotes and backslashes', async t => {
   const strings = fc.string({
     unit: fc.constantFrom('x', '"', '\\', ','),
     minLength: 20,
     maxLength: 60,
   });
-  t.notThrows(() =>
+  await t.notThrowsAsync(
     fc.assert(
       fc.property(fc.array(strings), values => {
         t.deepEqual(

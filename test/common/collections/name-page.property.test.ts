@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { selectNamePage } from '../../../src/common/collections/name-page.ts';
 
-test('a page of names equals a slice of the sorted distinct names', t => {
+test('a page of names equals a slice of the sorted distinct names', async t => {
   const name = fc.string({ maxLength: 2 });
   const names = fc.array(name, { maxLength: 200, size: 'max' });
   const property = fc.property(
@@ -20,5 +20,5 @@ test('a page of names equals a slice of the sorted distinct names', t => {
       });
     },
   );
-  t.notThrows(() => fc.assert(property, { seed: 1 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1 }));
 });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
 import { checkCounts, checkKeysBelowFirst } from '../../machines/kv/range-count-check.ts';
 
@@ -17,7 +17,7 @@ const applyChange = (map: PersistentMap<Item>, { key, number }: Change): Persist
 const sorted = (model: ReadonlyMap<string, Item>): [string, Item][] =>
   [...model].sort(([a], [b]) => (a < b ? -1 : 1));
 
-test('PersistentMap behaves like a sorted Map, and old versions never change', t => {
+test('PersistentMap behaves like a sorted Map, and old versions never change', async t => {
   const changes = fc.array(change, { maxLength: 400, size: 'max' });
   const property = fc.property(changes, fc.string({ maxLength: 2 }), (plan, start) => {
     let map = PersistentMap.empty<Item>();
@@ -40,7 +40,7 @@ test('PersistentMap behaves like a sorted Map, and old versions never change', t
     }
     for (const [key, item] of model) t.deepEqual(map.get(key), item);
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });
 
 test('PersistentMap.fromSorted builds a map whose entries can all be iterated in order and removed', t => {
@@ -61,7 +61,7 @@ test('PersistentMap finds keys that are inserted below the smallest key of a bul
   t.is(checkKeysBelowFirst(), undefined);
 });
 
-test('PersistentMap.withoutAll returns a map without the given keys and leaves the original map unchanged', t => {
+test('PersistentMap.withoutAll returns a map without the given keys and leaves the original map unchanged', async t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, fc.double({ min: 0, max: 1, noNaN: true }), (all, share) => {
     let map = PersistentMap.empty<Item>();
@@ -84,10 +84,10 @@ test('PersistentMap.withoutAll returns a map without the given keys and leaves t
     );
     for (const [name, item] of remaining) t.deepEqual(rest.get(name), item);
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
-test('PersistentMap.withAll gives the same result as inserting the entries one by one', t => {
+test('PersistentMap.withAll gives the same result as inserting the entries one by one', async t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, names, (first, second) => {
     let map = PersistentMap.empty<Item>();
@@ -103,14 +103,14 @@ test('PersistentMap.withAll gives the same result as inserting the entries one b
     model.delete(sample);
     t.deepEqual([...all.without(sample).entries()], sorted(model));
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
-test('PersistentMap matches a reference model when counting ranges and iterating in either direction', t => {
-  t.is(checkCounts(60), undefined);
+test('PersistentMap matches a reference model when counting ranges and iterating in either direction', async t => {
+  t.is(await checkCounts(60), undefined);
 });
 
-test('PersistentMap.differences yields exactly the entries that changed between two versions', t => {
+test('PersistentMap.differences yields exactly the entries that changed between two versions', async t => {
   const changes = fc.array(change, { maxLength: 60 });
   const names = fc.uniqueArray(fc.string({ maxLength: 2 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, changes, (first, plan) => {
@@ -129,10 +129,10 @@ test('PersistentMap.differences yields exactly the entries that changed between 
     );
     t.deepEqual(sortedPairs(found), sortedPairs(expected));
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
-test('PersistentMap.withoutRange returns a map without the keys in the range and leaves the original map unchanged', t => {
+test('PersistentMap.withoutRange returns a map without the keys in the range and leaves the original map unchanged', async t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const bound = fc.string({ maxLength: 2 });
   const property = fc.property(names, bound, bound, (all, sample, other) => {
@@ -155,10 +155,10 @@ test('PersistentMap.withoutRange returns a map without the keys in the range and
     );
     t.is(rest.with(start, { number: -1 }).get(start)?.number, -1);
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
-test('PersistentMap keeps lookups and counts right through a series of bulk updates of a deep tree', t => {
+test('PersistentMap keeps lookups and counts right through a series of bulk updates of a deep tree', async t => {
   const total = 3000;
   const toKey = (number: number): string => String(number).padStart(4, '0');
   const step = fc.record({
@@ -196,7 +196,7 @@ test('PersistentMap keeps lookups and counts right through a series of bulk upda
       t.is(map.count(toKey(start)), expected.filter(n => n >= start).length);
     }
   });
-  fc.assert(property, { numRuns: 12 });
+  await fc.assert(property, { numRuns: 12 });
 });
 
 const sortedPairs = <Value>(pairs: ReadonlyMap<string, Value>): [string, Value][] =>

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PersistentQueue } from '../../../src/common/collections/persistent-queue.ts';
 
 const step = fc.oneof(
@@ -31,7 +31,7 @@ function buildVersions(plan: readonly Step[], start: number): Version[] {
   return versions;
 }
 
-test('PersistentQueue matches an array under random appends and removals from the front, and earlier versions stay unchanged', t => {
+test('PersistentQueue matches an array under random appends and removals from the front, and earlier versions stay unchanged', async t => {
   const property = fc.property(fc.array(step, { maxLength: 12 }), fc.nat(2000), (plan, start) => {
     for (const { sequence, items } of buildVersions(plan, start)) {
       t.is(sequence.length, items.length);
@@ -41,5 +41,5 @@ test('PersistentQueue matches an array under random appends and removals from th
       t.is(sequence.get(sequence.end - 1), items.at(-1));
     }
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });

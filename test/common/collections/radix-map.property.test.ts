@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { IndexedHeap } from '../../../src/common/collections/indexed-heap.ts';
 import { RadixMap } from '../../../src/common/collections/radix-map.ts';
 
@@ -12,7 +12,7 @@ const number = fc.oneof(
 const step = fc.record({ number, item: fc.option(fc.nat(), { nil: undefined }) });
 const sorted = (map: ReadonlyMap<number, number>) => [...map].sort(([a], [b]) => a - b);
 
-test('RadixMap returns the same entries as a Map sorted by key after random sets and deletes', t => {
+test('RadixMap returns the same entries as a Map sorted by key after random sets and deletes', async t => {
   const property = fc.property(fc.array(step, { maxLength: 100 }), number, (steps, from) => {
     const map = new RadixMap<number>();
     const model = new Map<number, number>();
@@ -32,10 +32,10 @@ test('RadixMap returns the same entries as a Map sorted by key after random sets
     const tail = sorted(model).filter(([other]) => other >= from);
     t.deepEqual([...map.entries(from)], tail);
   });
-  fc.assert(property, { numRuns: 300, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test('a RadixMap snapshot is unaffected by later changes to the map', t => {
+test('a RadixMap snapshot is unaffected by later changes to the map', async t => {
   const steps = fc.array(step, { maxLength: 40 });
   const property = fc.property(fc.array(steps, { maxLength: 6 }), rounds => {
     const map = new RadixMap<number>();
@@ -49,10 +49,10 @@ test('a RadixMap snapshot is unaffected by later changes to the map', t => {
     }
     for (const [actual, expected] of snapshots) t.deepEqual([...actual], expected);
   });
-  fc.assert(property, { numRuns: 300, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test('IndexedHeap orders its items by due time, and breaks ties by item number', t => {
+test('IndexedHeap orders its items by due time, and breaks ties by item number', async t => {
   const updateArbitrary = fc.record({
     number: fc.nat({ max: 30 }),
     atMs: fc.option(fc.nat({ max: 20 }), { nil: undefined }),
@@ -74,5 +74,5 @@ test('IndexedHeap orders its items by due time, and breaks ties by item number',
       model.delete(first[0]);
     }
   });
-  fc.assert(property, { numRuns: 300, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 300 });
 });

@@ -1,16 +1,16 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sortLazily } from '../../../src/common/collections/sort-lazily.ts';
 import { runToEnd } from '../../../src/common/steps.ts';
 
-test('sortLazily yields the order of Array.sort', t => {
+test('sortLazily yields the order of Array.sort', async t => {
   const property = fc.property(fc.array(fc.nat(20), { maxLength: 40 }), numbers => {
     t.deepEqual(
       [...runToEnd(sortLazily([...numbers], (a, b) => a < b))],
       numbers.toSorted((a, b) => a - b),
     );
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test('the first page of 10,000 items costs at most three comparisons per item, in any order', t => {

@@ -40,7 +40,7 @@ for (const entryPoint of ['client', 'jobs', 'bullmq']) {
         packages: 'external',
         platform: 'node',
         format: 'esm',
-        target: 'node20',
+        target: 'node26',
         logLevel: 'error',
         plugins: [redirectImports(project)],
       });

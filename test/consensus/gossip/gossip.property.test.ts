@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hasSameContent } from '../../../src/consensus/gossip/fact-equality.ts';
 import {
   applyDigest,
@@ -38,8 +38,8 @@ function mergeBatches(...batches: Fact[][]): Record<string, Fact> {
   return Object.fromEntries(factsByOwner.toSorted(([a], [b]) => a.localeCompare(b)));
 }
 
-test('merging gossiped server states is commutative, associative and idempotent', t => {
-  fc.assert(
+test('merging gossiped server states is commutative, associative and idempotent', async t => {
+  await fc.assert(
     fc.property(fc.array(anyFact), fc.array(anyFact), fc.array(anyFact), (a, b, c) => {
       t.deepEqual(mergeBatches(a, b), mergeBatches(b, a));
       t.deepEqual(mergeBatches(a, b, a), mergeBatches(a, b));

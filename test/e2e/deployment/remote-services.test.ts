@@ -1,7 +1,7 @@
 import { once } from 'node:events';
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -9,7 +9,11 @@ import { previousRelease } from '../../compatibility/release-table.ts';
 import { missingDocker } from '../../fixtures/docker.ts';
 import { isIsolated } from '../../fixtures/namespaces.ts';
 import { Podman } from '../../fixtures/podman.ts';
-import { extractRelease, missingRelease } from '../../fixtures/release-build.ts';
+import {
+  extractRelease,
+  installDependencies,
+  missingRelease,
+} from '../../fixtures/release-build.ts';
 import { until } from '../../fixtures/until.ts';
 import { packImages, requiredPrograms, shopImages } from '../discovery/debian-images.ts';
 import { SshHosts } from './ssh-hosts.ts';
@@ -45,11 +49,8 @@ type Instance = { id: string; service: string; node: string; state: string; epoc
 
 async function buildPreviousRelease(): Promise<string> {
   const root = createDirectory();
-  const files = ['package.json', 'LICENSE', 'tsconfig.json'];
-  extractRelease(previousRelease, [...files, 'proto', 'scripts', 'src'], root);
-  // The deploy script compares the lock file with the installed packages.
-  cpSync('package-lock.json', join(root, 'package-lock.json'));
-  symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
+  extractRelease(previousRelease, ['LICENSE', 'tsconfig.json', 'proto', 'scripts', 'src'], root);
+  installDependencies(previousRelease, root);
   const build =
     'node scripts/generate-proto.js && node_modules/.bin/tsc --noCheck && node scripts/bundle.js';
   await run('sh', '-c', `cd "$0" && ${build}`, root);

@@ -92,7 +92,10 @@ kubernetesTest('concurrent updates of a 1 MB object conflict, and one of them wi
   const results = await Promise.all(
     updates.map(body => kube.send('PUT', `${secrets}/large`, body)),
   );
-  t.deepEqual(results.map(({ status }) => status).sort(), [200, 409, 409, 409]);
+  t.deepEqual(
+    results.map(({ status }) => Number(status)).sort((a, b) => a - b),
+    [200, 409, 409, 409],
+  );
   const winner = updates[results.findIndex(({ status }) => status === 200)];
   t.true((await kube.send('GET', `${secrets}/large`)).body.data.blob === winner?.data.blob);
 });

@@ -61,5 +61,8 @@ test('a schedule cannot replace that of another queue, also while the feature le
   setLevel(featureLevels.scheduleOwners);
   await app.request({ method: 'DELETE', path: '/v1/schedules/daily' });
   const responses = await Promise.all([put('backups'), put('reports')]);
-  t.deepEqual(responses.map(({ status }) => status).sort(), [201, 409]);
+  t.deepEqual(
+    responses.map(({ status }) => status).sort((a, b) => a - b),
+    [201, 409],
+  );
 });

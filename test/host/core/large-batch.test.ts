@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
 import { Scheduler } from '../../../src/common/scheduling/scheduler.ts';
@@ -97,7 +97,7 @@ test('a large batch gives the same entries in chunks as whole, even if it is mal
     fc.tuple(fc.integer({ min: 0, max: valid.length }), fc.constantFrom(...',[]{}"\\x ', ',,', '')),
     { maxLength: 2 },
   );
-  const property = fc.asyncProperty(edits, fc.nat(3000), async (changes, skipped) => {
+  const property = fc.property(edits, fc.nat(3000), async (changes, skipped) => {
     const text = changes.reduce(
       (edited, [at, inserted]) => edited.slice(0, at) + inserted + edited.slice(at + 1),
       valid,

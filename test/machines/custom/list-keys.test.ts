@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
 import { storeState } from '../../../src/machines/custom/run.ts';
 import { createDraft } from '../../../src/machines/custom/value-draft.ts';
@@ -15,7 +15,7 @@ const step = fc.record({
   limit: fc.nat(5),
 });
 
-test('listKeys returns the same pages for a state and a plain object, between changes', t => {
+test('listKeys returns the same pages for a state and a plain object, between changes', async t => {
   const property = fc.property(fc.array(key), fc.array(step, { maxLength: 40 }), (keys, steps) => {
     const plain: Table = Object.fromEntries(keys.map(name => [name, {}]));
     const tables = [createDraft(storeState(plain)) as Table, plain];
@@ -34,7 +34,7 @@ test('listKeys returns the same pages for a state and a plain object, between ch
       for (const table of tables) actions[action](table);
     }
   });
-  t.notThrows(() => fc.assert(property));
+  await t.notThrowsAsync(fc.assert(property));
 });
 
 test.serial('a page visits only its own keys, also after many deletions', t => {

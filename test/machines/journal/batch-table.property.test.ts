@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BatchTable, type JournalBatch } from '../../../src/machines/journal/batch-table.ts';
 
 const step = fc.record({
@@ -9,7 +9,7 @@ const step = fc.record({
   isCapture: fc.constantFrom(false, false, true),
 });
 
-test('BatchTable finds recent journal appends by batch ID and evicts the oldest beyond its capacity, also after a snapshot restore', t => {
+test('BatchTable finds recent journal appends by batch ID and evicts the oldest beyond its capacity, also after a snapshot restore', async t => {
   const plans = fc.array(step, { maxLength: 30, size: 'max' });
   const property = fc.property(plans, fc.constantFrom(1, 50, 3000), (steps, rowsMax) => {
     let table = new BatchTable(rowsMax);
@@ -33,5 +33,5 @@ test('BatchTable finds recent journal appends by batch ID and evicts the oldest 
     for (const { id } of allBatches) t.deepEqual(table.get(id), retainedBatches.get(id));
     t.is(table.get('later'), undefined);
   });
-  fc.assert(property, { numRuns: 100, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 100 });
 });

@@ -11,20 +11,20 @@ import {
 } from './property-checks.ts';
 import { checkHistoryRetention } from './retention-check.ts';
 
-test('under random operations, keys, locks and leases match their reference models at every revision not yet compacted', t => {
-  t.is(checkKeys(300), undefined);
+test('under random operations, keys, locks and leases match their reference models at every revision not yet compacted', async t => {
+  t.is(await checkKeys(300), undefined);
 });
 
-test('a transaction that aborts after its last operation has no effect', t => {
-  t.is(checkAborts(100), undefined);
+test('a transaction that aborts after its last operation has no effect', async t => {
+  t.is(await checkAborts(100), undefined);
 });
 
-test('a key-value state restored from a snapshot behaves like the original', t => {
-  t.is(checkRestores(100), undefined);
+test('a key-value state restored from a snapshot behaves like the original', async t => {
+  t.is(await checkRestores(100), undefined);
 });
 
-test('key-value operations and their results survive encoding and decoding, and truncated encodings are rejected', t => {
-  t.is(checkEncoding(50), undefined);
+test('key-value operations and their results survive encoding and decoding, and truncated encodings are rejected', async t => {
+  t.is(await checkEncoding(50), undefined);
 });
 
 test('reading the oldest of 10,000 versions of a key takes at most 100 lookups', t => {

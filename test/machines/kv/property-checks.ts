@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { type ByteString, endOfKey } from '../../../src/common/codec/byte-string.ts';
 import { type Codec, decode, encode } from '../../../src/common/codec/codec.ts';
@@ -10,6 +10,7 @@ import { Aborted, type Draft } from '../../../src/machines/contract/draft.ts';
 import { keys } from '../../../src/machines/kv/machine.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { getOperationRule } from '../../../src/machines/runtime/transaction.ts';
+import { runProperty } from '../../fixtures/run-property.ts';
 import { followerContext, MachineHarness, readRange } from '../machine-harness.ts';
 import {
   checkChanges,
@@ -51,12 +52,6 @@ const applyAll = (draft: Draft, operations: readonly Operation[]): object[] =>
     op: operation.op,
   }));
 
-/** Runs a property and returns its failure report, if any. */
-function runProperty<Values>(property: fc.IProperty<Values>, numRuns: number): string | undefined {
-  const details = fc.check(property, { numRuns, includeErrorInReport: true });
-  return details.failed ? fc.defaultReportMessage(details) : undefined;
-}
-
 function applyAction(
   action: Action,
   model: ModelHarness,
@@ -71,7 +66,7 @@ function applyAction(
 }
 
 /** Checks results, reads and watches against the reference models at every retained revision. */
-export const checkKeys = (numRuns: number): string | undefined =>
+export const checkKeys = (numRuns: number): Promise<string | undefined> =>
   runProperty(
     fc.property(actions, bounds, watchOptions, (plan, range, options) => {
       const harness = new MachineHarness();
@@ -87,7 +82,7 @@ export const checkKeys = (numRuns: number): string | undefined =>
   );
 
 /** Checks that a transaction that aborts after its last operation has no effect. */
-export const checkAborts = (numRuns: number): string | undefined =>
+export const checkAborts = (numRuns: number): Promise<string | undefined> =>
   runProperty(
     fc.property(fc.array(transaction, { maxLength: 12 }), transaction, (first, last) => {
       const harness = new MachineHarness();
@@ -106,7 +101,7 @@ export const checkAborts = (numRuns: number): string | undefined =>
   );
 
 /** Checks that a state restored from a snapshot behaves like the original. */
-export const checkRestores = (numRuns: number): string | undefined =>
+export const checkRestores = (numRuns: number): Promise<string | undefined> =>
   runProperty(
     fc.property(actions, actions, bounds, watchOptions, (first, second, range, options) => {
       const harness = new MachineHarness();
@@ -125,7 +120,7 @@ export const checkRestores = (numRuns: number): string | undefined =>
   );
 
 /** Checks that operations and results round-trip, and that their encoding is canonical. */
-export const checkEncoding = (numRuns: number): string | undefined =>
+export const checkEncoding = (numRuns: number): Promise<string | undefined> =>
   runProperty(
     fc.property(fc.array(transaction, { maxLength: 20 }), fc.nat(), (plan, flip) => {
       const harness = new MachineHarness();

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
+import { runProperty } from '../../fixtures/run-property.ts';
 
 const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
 const bound = fc.string({ maxLength: 3 });
 
 /** Checks PersistentMap's range counts and range iteration against a linear scan. */
-export function checkCounts(numRuns: number): string | undefined {
+export function checkCounts(numRuns: number): Promise<string | undefined> {
   const property = fc.property(names, names, bound, bound, (added, removed, start, end) => {
     let map = PersistentMap.empty<object>();
     for (const [number, name] of added.entries()) map = map.with(name, { number });
@@ -24,8 +25,7 @@ export function checkCounts(numRuns: number): string | undefined {
     assert.deepEqual([...map.entriesBefore()], entries.toReversed());
     assert.deepEqual([...map.entriesBefore(end)], below.toReversed());
   });
-  const details = fc.check(property, { numRuns, includeErrorInReport: true });
-  return details.failed ? fc.defaultReportMessage(details) : undefined;
+  return runProperty(property, numRuns);
 }
 
 /**

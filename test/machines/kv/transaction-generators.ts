@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ByteString, endOfKey, endOfPrefix } from '../../../src/common/codec/byte-string.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { getKeysData } from '../../../src/simulation/models/keys/data.ts';

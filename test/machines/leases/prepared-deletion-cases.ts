@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { keysPerStep } from '../../../src/machines/kv/prepared-deletion.ts';
 import { toEtcdLeaseId } from '../../../src/machines/leases/aliases.ts';
@@ -115,7 +115,7 @@ const anyOperation = fc.oneof(
   ),
 );
 
-function checkSameResult(): void {
+async function checkSameResult(): Promise<void> {
   const original = createLeasedLog();
   const lock = { ...acquire('lock', 'holder'), ttlMs: undefined, lease: 1 };
   original.do(lock as Operation, { ...lock, holder: 'waiter', waits: true, lease: 2 } as Operation);
@@ -134,7 +134,7 @@ function checkSameResult(): void {
     assert.deepEqual(entry.apply(), plain.run(command));
     assert.deepEqual(describe(prepared), describe(plain));
   });
-  fc.assert(property, { numRuns: 100, endOnFailure: true });
+  await fc.assert(property, { numRuns: 100, endOnFailure: true });
 }
 
 export const preparedDeletionCases: readonly Case[] = [

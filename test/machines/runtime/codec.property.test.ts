@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import type { Codec } from '../../../src/common/codec/codec.ts';
 import {
@@ -39,13 +39,13 @@ const codecsByKind: Readonly<Record<string, readonly NamedCodec[]>> = {
 };
 
 for (const [kind, list] of Object.entries(codecsByKind)) {
-  test(`every state machine ${kind} codec round-trips random values and accepts only one encoding of each value`, t => {
+  test(`every state machine ${kind} codec round-trips random values and accepts only one encoding of each value`, async t => {
     t.true(list.length >= 2);
     for (const { name, shape } of list) {
       const property = fc.property(seeds, seed => {
         t.is(checkRoundTrip(shape, seed), undefined, name);
       });
-      fc.assert(property, { numRuns: 12 });
+      await fc.assert(property, { numRuns: 12 });
     }
   });
 }
@@ -62,7 +62,7 @@ const flipBits = (bytes: Buffer, offset: number, mask: number): Buffer => {
   return copy;
 };
 
-test('a bit-flipped or truncated log command or result is either rejected or decodes to a value that encodes to the same bytes', t => {
+test('a bit-flipped or truncated log command or result is either rejected or decodes to a value that encodes to the same bytes', async t => {
   const kinds = [
     { shape: commandCodec, of: (seed: number) => encodeCommand(generateCommand(seed)) },
     {
@@ -83,11 +83,11 @@ test('a bit-flipped or truncated log command or result is either rejected or dec
         t.is(checkCanonical(shape, bytes.subarray(0, offset)), undefined);
       },
     );
-    fc.assert(property, { numRuns: 1500 });
+    await fc.assert(property, { numRuns: 1500 });
   }
 });
 
-test('random log commands and their results encode to the same bytes after being decoded', t => {
+test('random log commands and their results encode to the same bytes after being decoded', async t => {
   const property = fc.property(seeds, seed => {
     const command = generateCommand(seed);
     t.deepEqual(encodeCommand(decodeCommand(encodeCommand(command))), encodeCommand(command));
@@ -96,30 +96,30 @@ test('random log commands and their results encode to the same bytes after being
     t.is(decodeResult(encodeResult(result)).type, result.type);
     t.deepEqual(encodeResult(decodeResult(encodeResult(result))), encodeResult(result));
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test('decodeCommand rejects a truncated command', t => {
+test('decodeCommand rejects a truncated command', async t => {
   const property = fc.property(seeds, seed => {
     const bytes = encodeCommand(generateCommand(seed));
     for (let length = 0; length < Math.min(bytes.length, 400); length += 1) {
       t.throws(() => decodeCommand(bytes.subarray(0, length)), { instanceOf: MalformedBytes });
     }
   });
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });
 
-test('decoding random bytes as a log command or a result either succeeds or reports malformed input', t => {
+test('decoding random bytes as a log command or a result either succeeds or reports malformed input', async t => {
   const head = fc.constantFrom([], [1], [2], [3], [4], [4, 1, 1, 1], [4, 1, 1, 1, 1, 0]);
   const property = fc.property(head, fc.uint8Array({ maxLength: 80 }), (begin, rest) => {
     const bytes = Buffer.from([...begin, ...rest]);
     t.is(checkCanonical(commandCodec, bytes), undefined);
     t.is(checkCanonical(resultCodec as Codec<unknown>, bytes), undefined);
   });
-  fc.assert(property, { numRuns: 3000 });
+  await fc.assert(property, { numRuns: 3000 });
 });
 
-test('encodeTransact with pre-encoded requests produces the same bytes as encodeCommand', t => {
+test('encodeTransact with pre-encoded requests produces the same bytes as encodeCommand', async t => {
   const property = fc.property(seeds, seed => {
     const command = generateCommand(8 * seed + 5);
     if (command.type !== 'transact') return t.fail();
@@ -129,7 +129,7 @@ test('encodeTransact with pre-encoded requests produces the same bytes as encode
     }));
     t.deepEqual(encodeTransact(command, items), encodeCommand(command));
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });
 
 test('encodeCommand throws RangeError for too many operations in a transaction or too many transactions in a log entry', t => {

@@ -1,5 +1,6 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { IdempotencyTable } from '../../../src/machines/contract/idempotency-table.ts';
+import { runProperty } from '../../fixtures/run-property.ts';
 
 type ExpectedRecord = {
   readonly fingerprint: string;
@@ -98,7 +99,7 @@ class TableWithModel {
 }
 
 /** Returns the first mismatch between the table and its model, if any. */
-export function checkIdempotencyTable(runs: number): string | undefined {
+export async function checkIdempotencyTable(runs: number): Promise<string | undefined> {
   let failure: string | undefined;
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), steps => {
     const pair = new TableWithModel();
@@ -110,6 +111,6 @@ export function checkIdempotencyTable(runs: number): string | undefined {
     failure = difference ?? failure;
     return difference === undefined;
   });
-  const { failed, errorInstance } = fc.check(property, { numRuns: runs });
-  return failed ? (failure ?? String(errorInstance)) : undefined;
+  const report = await runProperty(property, runs);
+  return failure ?? report;
 }

@@ -6,8 +6,8 @@ import {
 } from '../../../src/machines/contract/idempotency-table.ts';
 import { checkIdempotencyTable } from './idempotency-table-check.ts';
 
-test('the idempotency table keeps its records across snapshots and evicts the oldest record first', t => {
-  t.is(checkIdempotencyTable(50), undefined);
+test('the idempotency table keeps its records across snapshots and evicts the oldest record first', async t => {
+  t.is(await checkIdempotencyTable(50), undefined);
 });
 
 test('murmur3 returns the reference MurmurHash3 (x86, 128-bit) values for UTF-16 encoded strings', t => {

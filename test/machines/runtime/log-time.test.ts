@@ -10,8 +10,8 @@ import { checkLogTime } from './log-time.ts';
 const hour = 60 * 60 * 1000;
 const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
 
-test("the state machine clock, derived from log entry timestamps, advances only with the current leader's monotonic clock", t => {
-  t.is(checkLogTime(300), undefined);
+test("the state machine clock, derived from log entry timestamps, advances only with the current leader's monotonic clock", async t => {
+  t.is(await checkLogTime(300), undefined);
 });
 
 test("the state machine clock keeps advancing under a new leader when the previous leader's wall clock was a day ahead", t => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Entry, WallMs } from '../../../src/consensus/state/types.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
@@ -6,6 +6,7 @@ import {
   createReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
+import { runProperty } from '../../fixtures/run-property.ts';
 
 /*
  * Runs a series of leaders with arbitrary wall clocks, each inheriting a prefix of the log. Log
@@ -77,13 +78,13 @@ function findTimeMismatch(timedEntries: readonly TimedEntry[]): string | undefin
 }
 
 /** Returns the first deviation from the expected log time, if any. */
-export function checkLogTime(runs: number): string | undefined {
+export async function checkLogTime(runs: number): Promise<string | undefined> {
   let failure: string | undefined;
   const property = fc.property(fc.array(leader, { maxLength: 6 }), leaders => {
     const mismatch = findTimeMismatch(leaders.reduce<readonly TimedEntry[]>(runTerm, []));
     failure = mismatch ?? failure;
     return mismatch === undefined;
   });
-  const { failed, errorInstance } = fc.check(property, { numRuns: runs });
-  return failed ? (failure ?? String(errorInstance)) : undefined;
+  const report = await runProperty(property, runs);
+  return failure ?? report;
 }

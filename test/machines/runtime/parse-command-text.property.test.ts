@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeUtf8, toByteString } from '../../../src/common/codec/byte-string.ts';
 import { quoteToken } from '../../../src/common/tokenize.ts';
 import {
@@ -58,7 +58,7 @@ const toTransaction = (...success: Operation[]): Transaction => ({
   failure: [],
 });
 
-test('a key-value transaction formats to one line of the text log (logs.txt) and parses back to the same transaction', t => {
+test('a key-value transaction formats to one line of the text log (logs.txt) and parses back to the same transaction', async t => {
   const property = fc.property(fc.array(operation, { minLength: 1, maxLength: 3 }), operations => {
     const line = formatLine(toTransaction(...operations));
     t.notRegex(line, /[\n\r]/);
@@ -66,10 +66,10 @@ test('a key-value transaction formats to one line of the text log (logs.txt) and
     if (restored?.type !== 'transact') t.fail(line);
     else t.deepEqual(restored.transaction, toTransaction(...operations), line);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test('JSON appended to the journal is byte-identical after being formatted as a text log (logs.txt) line and parsed back', t => {
+test('JSON appended to the journal is byte-identical after being formatted as a text log (logs.txt) line and parsed back', async t => {
   const property = fc.property(fc.json(), text => {
     const data = Buffer.from(`[{"a":${text}}]`);
     const put = { op: 'journal.append', batchId: 'b', count: 1, data } as const;
@@ -83,7 +83,7 @@ test('JSON appended to the journal is byte-identical after being formatted as a 
     if (first?.op !== 'journal.append') return t.fail(text);
     t.is(Buffer.from(first.data).toString(), data.toString());
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('formatCommand returns one line of text per transaction when a log entry contains several transactions', t => {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encode } from '../../../src/common/codec/codec.ts';
 import { bytesPerRecord } from '../../../src/machines/contract/idempotency-table.ts';
 import type { JournalState } from '../../../src/machines/journal/state.ts';
@@ -22,6 +22,7 @@ import {
 } from '../../../src/machines/runtime/restored-state.ts';
 import { type Result, transactionResultCodec } from '../../../src/machines/runtime/result.ts';
 import { incrementKey } from '../../fixtures/commands.ts';
+import { runProperty } from '../../fixtures/run-property.ts';
 import { append } from './log-harness.ts';
 import { RuntimeModel } from './runtime-model.ts';
 
@@ -179,7 +180,7 @@ function normalize(result: unknown): object {
 }
 
 /** Returns the first mismatch between the runtime and its model, if any. */
-export function checkRuntime(runs: number): string | undefined {
+export async function checkRuntime(runs: number): Promise<string | undefined> {
   let failure: string | undefined;
   const steps = fc.array(step, { minLength: 1, maxLength: 50, size: 'max' });
   const property = fc.property(steps, plan => {
@@ -192,6 +193,6 @@ export function checkRuntime(runs: number): string | undefined {
     }
     return true;
   });
-  const { failed, errorInstance } = fc.check(property, { numRuns: runs });
-  return failed ? (failure ?? String(errorInstance)) : undefined;
+  const report = await runProperty(property, runs);
+  return failure ?? report;
 }

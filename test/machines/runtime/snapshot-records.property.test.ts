@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { UnknownVariant } from '../../../src/common/codec/codecs.ts';
@@ -118,7 +118,7 @@ function run(state: ReplicatedState, steps: readonly Step[], from: number, to: n
   return results;
 }
 
-test('a state restored from a snapshot equals the original and applies later entries identically', t => {
+test('a state restored from a snapshot equals the original and applies later entries identically', async t => {
   const steps = fc.array(step, { minLength: 5, maxLength: 60, size: 'max' });
   const property = fc.property(steps, fc.nat(), (plan, splitAt) => {
     const index = splitAt % plan.length;
@@ -134,7 +134,7 @@ test('a state restored from a snapshot equals the original and applies later ent
     t.deepEqual(run(copy, plan, index, plan.length), expected);
     t.is(serializeState(copy), serializeState(original));
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 const createFilledLog = (): LogHarness => {

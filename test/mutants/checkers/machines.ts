@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { replayCases } from '../../compatibility/old-logs/replay-cases.ts';
 import { administrationCases } from '../../machines/auth/administration-cases.ts';
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
@@ -63,12 +63,12 @@ import { type Checker, numberedCases } from '../checker.ts';
 fc.configureGlobal({ endOnFailure: true, seed: 1 });
 
 /** Splits a fast-check property into cases, each with its own seed. */
-const seededCases = (count: number, check: () => string | undefined) =>
-  numberedCases('seed', count, seed => {
+const seededCases = (count: number, check: () => Promise<string | undefined>) =>
+  numberedCases('seed', count, async seed => {
     const settings = fc.readConfigureGlobal();
     fc.configureGlobal({ ...settings, seed });
     try {
-      return check();
+      return await check();
     } finally {
       fc.configureGlobal(settings);
     }

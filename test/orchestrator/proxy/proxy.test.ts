@@ -22,7 +22,7 @@ async function startService(t: ExecutionContext, name: string): Promise<string> 
   const server = createServer({ allowHalfOpen: true }, socket => {
     const chunks: Buffer[] = [];
     socket.on('error', () => undefined);
-    socket.on('data', chunk => chunks.push(chunk));
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk));
     socket.on('end', () => socket.end(Buffer.concat([Buffer.from(name), ...chunks])));
   });
   return listen(t, server);

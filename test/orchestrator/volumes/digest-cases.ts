@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import tar, { type Headers } from 'tar-stream';
+import * as tar from 'tar-stream';
 import { digestArchive } from '../../../src/orchestrator/volumes/archive-digest.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 async function digestAttributes(pax: Readonly<Record<string, string>>): Promise<string> {
   const archive = tar.pack();
-  archive.entry({ name: '_data/a', pax } as Headers, 'rows');
+  archive.entry({ name: '_data/a', pax }, 'rows');
   archive.finalize();
   return digestArchive(Readable.from(await buffer(archive)));
 }

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import tar, { type Headers } from 'tar-stream';
+import * as tar from 'tar-stream';
 import { findSourceVolume } from '../../../src/orchestrator/daemon/start-volumes.ts';
 import { digestArchive } from '../../../src/orchestrator/volumes/archive-digest.ts';
 import {
@@ -19,7 +19,7 @@ import {
   volumeMount,
 } from '../../machines/services/volume-harness.ts';
 
-type Entry = Headers & { readonly content?: string };
+type Entry = Partial<tar.Header> & { readonly name: string; readonly content?: string };
 const file: Entry = { name: '_data/a', uid: 70, gid: 70, mode: 0o600, content: 'rows' };
 const other: Entry = { ...file, name: '_data/b' };
 const { signal } = new AbortController();

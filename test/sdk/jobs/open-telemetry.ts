@@ -31,10 +31,10 @@ export function createTracer(): {
   tracer: Tracer;
   exporter: { getFinishedSpans(): FinishedSpan[] };
 } {
-  const sdk = require('@opentelemetry/sdk-trace-base');
+  const sdk = require('@opentelemetry/sdk-trace');
   const exporter = new sdk.InMemorySpanExporter();
-  const spanProcessors = [new sdk.SimpleSpanProcessor(exporter)];
-  return { tracer: new sdk.BasicTracerProvider({ spanProcessors }).getTracer('test'), exporter };
+  const spanProcessors = [new sdk.SimpleSpanProcessor({ exporter })];
+  return { tracer: new sdk.TracerProvider({ spanProcessors }).getTracer('test'), exporter };
 }
 
 /** Runs a function inside a span of the trace whose ID repeats `digit`. */

@@ -44,7 +44,7 @@ testOnPosix('SIGURG')(
     const probe = new URL('memory-probe.js', import.meta.url).href;
     const child = spawn(process.execPath, ['--import', probe, '--eval', program]);
     t.teardown(() => void child.kill());
-    const { value } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
+    const { value = '' } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
     const liveMiB = Number(parseLiveBytes(value)) / mebibyte;
     t.true(liveMiB > 64 && liveMiB < 96, value);
   },

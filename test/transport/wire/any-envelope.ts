@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { counterMax, leaseMaxMs } from '../../../src/common/types.ts';
 import type { Envelope, Fact, Role } from '../../../src/consensus/state/types.ts';
 

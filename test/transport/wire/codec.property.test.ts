@@ -1,6 +1,6 @@
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { leaseMaxMs } from '../../../src/common/types.ts';
 import type { Entry, Fact, MessageBody, PullBatch } from '../../../src/consensus/state/types.ts';
 import { ServerToServer } from '../../../src/transport/grpc/proto-definitions.ts';
@@ -102,8 +102,8 @@ const plain = (value: unknown): unknown =>
     ),
   );
 
-test('the envelope (common header) of peer messages round-trips through protobuf without losing precision in 64-bit fields', t => {
-  fc.assert(
+test('the envelope (common header) of peer messages round-trips through protobuf without losing precision in 64-bit fields', async t => {
+  await fc.assert(
     fc.property(anyEnvelope, envelope => {
       const wire = overWire('Heartbeat', 'request', { envelope: writeEnvelope(envelope) });
       t.deepEqual(readEnvelope(wire.envelope as never), envelope);
@@ -112,8 +112,8 @@ test('the envelope (common header) of peer messages round-trips through protobuf
   );
 });
 
-test('readFact and writeFact decode and encode gossiped server state compatibly with the protobuf library', t => {
-  fc.assert(
+test('readFact and writeFact decode and encode gossiped server state compatibly with the protobuf library', async t => {
+  await fc.assert(
     fc.property(anyFact, fact => {
       const bytes = libraryCodec.write(toLibraryFact(fact));
       t.deepEqual(readFact(bytes), fact);
@@ -146,8 +146,8 @@ const roundTrip = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefuse
   );
 };
 
-test('PullEntries replies are unchanged after encoding and decoding', t => {
-  fc.assert(
+test('PullEntries replies are unchanged after encoding and decoding', async t => {
+  await fc.assert(
     fc.property(anyReply, reply => {
       t.deepEqual(plain(roundTrip(reply)), plain([reply]));
     }),
@@ -155,9 +155,9 @@ test('PullEntries replies are unchanged after encoding and decoding', t => {
   );
 });
 
-test('writePullReply splits log entries of any size into messages with at most 256 KiB of payload, and readPullReply reassembles them', t => {
+test('writePullReply splits log entries of any size into messages with at most 256 KiB of payload, and readPullReply reassembles them', async t => {
   const sizes = fc.array(fc.oneof(fc.nat(2000), fc.nat(4 * chunkMaxBytes)), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.nat(255), (payloadSizes, fill) => {
       const entries = payloadSizes.map((size, place) => ({
         ...(makeEntries([1], place + 8)[0] as Entry),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Envelope, Fact } from '../../../src/consensus/state/types.ts';
 import { ServerToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 import { EnvelopeReader, EnvelopeWriter } from '../../../src/transport/wire/envelope-stream.ts';
@@ -41,7 +41,7 @@ export const envelopeStreamCases: readonly Case[] = [
   {
     title:
       'a stream delivers each envelope whole, whichever fields change, and its facts can be relayed',
-    run() {
+    async run() {
       const blank = fact('n1', { seenAgeMs: 0, olderLeaseMs: 0, durable: at(0, 0) });
       const property = fc.property(
         anyFact,
@@ -66,7 +66,7 @@ export const envelopeStreamCases: readonly Case[] = [
           }
         },
       );
-      fc.assert(property, { numRuns: 300, seed: 1 });
+      await fc.assert(property, { numRuns: 300, seed: 1 });
     },
   },
   {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import rawBody from 'raw-body';
+import { getRawBody } from 'raw-body';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import type { BodyLimit } from '../../../api/core/request-body.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
@@ -94,7 +94,7 @@ async function readToEnd(
   state.permit?.suspend();
   stream.on('error', ignoreError);
   try {
-    const bytes = await rawBody(stream, options);
+    const bytes = await getRawBody(stream, options);
     finishUpload(holder, bytes.length);
     if (!isExplicit) state.endsAtMs = (state.endsAtMs ?? 0) + getTransferAllowanceMs(bytes.length);
     return bytes;

@@ -4,7 +4,7 @@ import type { Readable, Writable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Container } from 'dockerode';
-import type { Headers } from 'tar-stream';
+import type { Header } from 'tar-stream';
 import { quoteForShell } from '../../../common/shell-quote.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { isSeed } from '../../spec/container-settings.ts';
@@ -21,7 +21,7 @@ const defaultFileMode = 0o644;
 /** No deployed file is larger, so the service has written such a file. */
 const fileMaxBytes = mebibyte;
 
-/** The part of the package `tar-stream` that is used here. */
+/** The package's streams work with those of Node.js, although their declared types do not. */
 type TarStream = {
   pack(): Readable & { entry(header: object, content?: Buffer): void; finalize(): void };
   extract(): Writable;
@@ -65,7 +65,7 @@ async function write(container: Container, target: string, { copies, manifest }:
 
 async function readFile(container: Container, path: string): ReturnType<ReadSeedFile> {
   try {
-    const content = await scanArchive(container, path, async ({ type, size = 0 }, entry) =>
+    const content = await scanArchive(container, path, async ({ type, size }, entry) =>
       type === 'file' && size <= fileMaxBytes ? buffer(entry) : 'other',
     );
     return content ?? 'other';
@@ -90,12 +90,12 @@ async function isEmptyDirectory(container: Container, path: string): Promise<boo
 async function scanArchive<Result>(
   container: Container,
   path: string,
-  visit: (header: Headers, entry: Readable) => Promise<Result | undefined>,
+  visit: (header: Header, entry: Readable) => Promise<Result | undefined>,
 ): Promise<Result | undefined> {
   const archive = (await container.getArchive({ path })) as Readable;
   const extractor = loadTar().extract();
   return new Promise<Result | undefined>((resolve, reject) => {
-    extractor.on('entry', (header: Headers, entry: Readable, next: () => void) => {
+    extractor.on('entry', (header: Header, entry: Readable, next: () => void) => {
       visit(header, entry).then(
         result => (result === undefined ? next() : resolve(result)),
         reject,
