@@ -26,7 +26,7 @@ export async function* readChunks(
   readChunk: (rest: BatchSelection, count: number) => Promise<BatchChunk>,
 ): AsyncGenerator<readonly ArchivedBatch[]> {
   let total = 0;
-  for (let rest = selection; rest.firstSeq <= rest.lastSeq; ) {
+  for (let rest = selection; rest.firstSeq <= rest.lastSeq;) {
     const chunk = await readChunk(rest, total < limit ? limit - total : total);
     for (const batch of chunk.batches) total += countSelected(rest, batch);
     // A search that finds nothing also looks further each time.

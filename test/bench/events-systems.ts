@@ -157,7 +157,7 @@ export async function startPostgres(scope: TeardownScope): Promise<EventStore> {
     async project(category, count, limit) {
       const key = randomUUID();
       let position: StoredEvent['seq'] = 0;
-      for (let leftCount = count; leftCount > 0; ) {
+      for (let leftCount = count; leftCount > 0;) {
         const rows = await run('page', category, position, limit);
         position = (rows.at(-1) as StoredEvent).seq;
         leftCount -= rows.length;

@@ -98,7 +98,7 @@ async function put(cluster: TestCluster, text: string): Promise<Outcome> {
 
 async function readEntriesFrom(cluster: TestCluster, first: number): Promise<readonly EntryBody[]> {
   const allEntries: EntryBody[] = [];
-  for (let from: number | null = first; from !== null; ) {
+  for (let from: number | null = first; from !== null;) {
     const { status, body }: HttpResponse<{ entries: EntryBody[]; next: number | null }> =
       await cluster.get(`/v1/entries?from=${from}&limit=5000`);
     if (status !== 200) throw new Error(`reading the journal failed: ${JSON.stringify(body)}`);

@@ -56,10 +56,10 @@ function measureSerialization({
 function timeSlices(records: Iterable<Uint8Array>): number[] {
   const iterator = records[Symbol.iterator]();
   const slices: number[] = [];
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     // Use wall-clock time: CPU time includes background GC threads, which do not block this thread.
     const startedAt = performance.now();
-    for (let bytes = 0; bytes < sliceBytes && !isDone; ) {
+    for (let bytes = 0; bytes < sliceBytes && !isDone;) {
       const next = iterator.next();
       isDone = next.done === true;
       bytes += next.done === true ? 0 : next.value.length;

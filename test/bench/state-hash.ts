@@ -37,7 +37,7 @@ async function writeUntilCompared(cluster: TestCluster, minMs: number): Promise<
   const write = async (): Promise<void> => {
     writeCount += (await sendAll(requests, burst)).microseconds.length;
   };
-  for (const endsAtMs = performance.now() + minMs; performance.now() < endsAtMs; ) await write();
+  for (const endsAtMs = performance.now() + minMs; performance.now() < endsAtMs;) await write();
   const lastIndex = Math.max(...(await readHashFigure(cluster, 'verified_index')));
   do await write();
   while (!(await readHashFigure(cluster, 'verified_index')).every(index => index > lastIndex));

@@ -21,7 +21,7 @@ async function fill(cluster: TestCluster) {
     count: 1,
     data: Buffer.from('[{"type":"placed"}]'),
   } as const;
-  for (let written = 0; written < streamCount; ) {
+  for (let written = 0; written < streamCount;) {
     const success = Array.from({ length: 500 }, () => ({
       ...batch,
       batchId: `${++written}`,

@@ -73,7 +73,7 @@ async function generateTraffic(): Promise<void> {
 /** Generates traffic until every query has a result. Returns those that have none in time. */
 async function findEmptyQueries(expressions: readonly string[]): Promise<string[]> {
   const pending = new Set(expressions);
-  for (const endsAtMs = Date.now() + 60_000; pending.size > 0 && Date.now() < endsAtMs; ) {
+  for (const endsAtMs = Date.now() + 60_000; pending.size > 0 && Date.now() < endsAtMs;) {
     await generateTraffic();
     for (const expression of pending)
       if ((await query(expression)).length > 0) pending.delete(expression);

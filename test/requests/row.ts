@@ -24,8 +24,7 @@ export type Load<Input> = RowOptions & {
 };
 
 export type Row<Input> =
-  | Load<Input>
-  | (RowOptions & ({ readonly exemption: string } | { readonly coveredBy: string }));
+  Load<Input> | (RowOptions & ({ readonly exemption: string } | { readonly coveredBy: string }));
 
 export const load = <Input>(
   scene: SceneName,

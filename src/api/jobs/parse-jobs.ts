@@ -47,7 +47,7 @@ function* parseNdjson(body: Uint8Array): Steps<JsonValues> {
   const values: unknown[] = [];
   const rawValues: Uint8Array[] = [];
   let lineNumber = 0;
-  for (let start = 0; start < body.length; ) {
+  for (let start = 0; start < body.length;) {
     const end = body.indexOf(newlineByte, start);
     const line = trimJson(body.subarray(start, end < 0 ? body.length : end));
     start = end < 0 ? body.length : end + 1;

@@ -46,7 +46,7 @@ function* fill(
   let nextSeq = range.first;
   for (const { first, last } of listUsed(journal, range)) {
     if (nextSeq < first) yield toHole(previous, nextSeq, first);
-    for (nextSeq = first; nextSeq <= last; ) {
+    for (nextSeq = first; nextSeq <= last;) {
       const count = Math.min(batchMaxEntries, last - nextSeq + 1);
       const data = Buffer.from(`[${Array(count).fill(placeholder).join()}]`);
       yield { ...previous, firstSeq: nextSeq, count, data, stream: undefined, trace: undefined };

@@ -22,7 +22,7 @@ export async function* listOperations(
   const { store, report } = options;
   let catalog = requireOneCluster(store, await requireCatalogs(store)).allowJournalLoss();
   const { lastIndex } = catalog;
-  for (let doneIndex = 0; ; ) {
+  for (let doneIndex = 0; ;) {
     const range = catalog.ranges.find(({ last }) => last > doneIndex);
     const skippedIndex = range?.first ?? lastIndex;
     if (doneIndex > 0 && skippedIndex > doneIndex)

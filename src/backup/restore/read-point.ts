@@ -40,7 +40,7 @@ export async function readLocation<Result>(
   listed.listWarnings().forEach(warn);
   const damagedKeys = new Set<string>();
   const stateIndexes = new Map<string, number>();
-  for (let catalog = listed; ; ) {
+  for (let catalog = listed; ;) {
     const base = findBase(catalog, index) ?? findIncompleteBase(options, catalog, index);
     try {
       report(`replaying the log from the base at entry ${base.index}`);

@@ -79,7 +79,7 @@ export class S3Store implements ObjectStore {
     const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + prefix)}`;
     const subject = `${this.#bucketUrl}/${this.#prefix}${prefix}`;
     const tokens = new Set<string>();
-    for (let cursor = ''; ; ) {
+    for (let cursor = ''; ;) {
       const page = await this.#retry(async retries => {
         const body = await this.#send(
           { method: 'GET', key: prefix, query: query + cursor },

@@ -76,7 +76,7 @@ async function finishReplay(
   afterIndex: number,
   cluster: HashedState,
 ): Promise<Verdict> {
-  for (let index = afterIndex; index < cluster.index; ) {
+  for (let index = afterIndex; index < cluster.index;) {
     const entries = (await source.readLog(index)).entries.slice(0, cluster.index - index);
     if (entries.length === 0) return 'unknown';
     for (const entry of entries) replay.apply(entry as Entry);

@@ -65,7 +65,7 @@ export class LogBuffer {
 
   /** Uploads at least the entries that the buffer holds now. After a failure, it keeps the rest. */
   async upload(): Promise<void> {
-    for (const { index } = this.end; this.storedIndex < index; ) {
+    for (const { index } = this.end; this.storedIndex < index;) {
       const { entries, sizeBytes, term, toMs, lastMs } = this.#selectSegment();
       const [first, last] = [this.storedIndex + 1, this.storedIndex + entries.length];
       const segment = { entries, checkpoint: this.#checkpoint };

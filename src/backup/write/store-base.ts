@@ -179,7 +179,7 @@ class JournalUpload {
     // A hole must not reach into a stored object, whose entries the points before the trim need.
     const endSeq = batch.firstSeq + batch.count;
     const boundaries = this.#sortedBoundaries;
-    for (let seq = batch.firstSeq; seq < endSeq; ) {
+    for (let seq = batch.firstSeq; seq < endSeq;) {
       const at = binarySearch(0, boundaries.length, at => (boundaries[at] ?? 0) >= seq);
       const part = clipHole(toHole(batch, seq, endSeq), boundaries[at] ?? endSeq);
       await this.#pack(part, stateIndex);

@@ -14,7 +14,7 @@ import { loadMachines } from './load-machines.ts';
 /** Writes synchronously, so that the line arrives even if the next call crashes the process. */
 function writeLine(line: string): void {
   const bytes = Buffer.from(`${line}\n`);
-  for (let offset = 0; offset < bytes.length; ) offset += writeSync(responseFd, bytes, offset);
+  for (let offset = 0; offset < bytes.length;) offset += writeSync(responseFd, bytes, offset);
 }
 
 function exitAfter(error: unknown): never {

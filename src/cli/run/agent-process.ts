@@ -120,7 +120,7 @@ export class AgentProcess {
   }
 
   async #supervise(): Promise<void> {
-    for (let stopAttempts = 0; stopAttempts < stopAttemptsMax; ) {
+    for (let stopAttempts = 0; stopAttempts < stopAttemptsMax;) {
       const hasStopped = await this.#follow((await this.#attach()) ?? (await this.#spawn()));
       this.#copyLog();
       if (this.#stopRequest === undefined) await wait(restartDelayMs);

@@ -68,7 +68,7 @@ export class Api {
     key: Key,
     call: RouteCall<Key>,
   ): AsyncGenerator<string> {
-    for (let position = {}; ; ) {
+    for (let position = {}; ;) {
       const text = await this.callForText(key, { ...call, query: { ...call.query, ...position } });
       yield text;
       const { cursor, next }: Page = JSON.parse(text);

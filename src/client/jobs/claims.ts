@@ -27,8 +27,7 @@ const releaseTimeoutMs = 10_000;
 const abandonedRequestsMax = 10_000;
 
 type ClaimAction =
-  | { readonly type: 'release' }
-  | { readonly type: 'heartbeat'; readonly progress: undefined };
+  { readonly type: 'release' } | { readonly type: 'heartbeat'; readonly progress: undefined };
 
 type ClaimOptions = {
   readonly waitMs: number;

@@ -26,7 +26,7 @@ export function groupIntoEntries<Request extends EncodedRequest>(
   batch: readonly Request[],
 ): Request[][] {
   const entries: Request[][] = [];
-  for (let remainingRequests = batch; remainingRequests.length > 0; ) {
+  for (let remainingRequests = batch; remainingRequests.length > 0;) {
     const largeIndex = remainingRequests.findIndex(isLarge);
     const count = countRequestsThatFit(remainingRequests, {
       bytesMax: entryMaxBytes,

@@ -28,7 +28,7 @@ export function splitIntoBatches<Item>(
   sizeOf: (item: Item) => number,
 ): Item[][] {
   const batches: Item[][] = [];
-  for (let start = 0; start < items.length; ) {
+  for (let start = 0; start < items.length;) {
     const candidates = items.slice(start, start + itemsMax);
     const count = findBatchEnd(candidates, 0, batchMaxBytes, sizeOf);
     batches.push(candidates.slice(0, count));

@@ -38,7 +38,7 @@ export function skipScalar(bytes: Uint8Array, start: number): number {
 /** Takes the byte at `start` for the opening quote. */
 export function skipString(bytes: Uint8Array, start: number): number {
   let offset = start + 1;
-  for (const { length } = bytes; offset < length; ) {
+  for (const { length } = bytes; offset < length;) {
     const byte = bytes[offset] as number;
     if (byte === 0x22) return offset + 1;
     if (byte >= 0x20 && byte < 0x80 && byte !== 0x5c) offset += 1;

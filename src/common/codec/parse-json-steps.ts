@@ -77,7 +77,7 @@ function* splitMembers(container: Buffer, closing: string): Generator<Uint8Array
     return part;
   };
   let runStart = 1;
-  for (let start = 1; ; ) {
+  for (let start = 1; ;) {
     const scan = startChunk(start);
     while (!findChunkEnd(container, scan, start)) yield;
     const { end } = scan;

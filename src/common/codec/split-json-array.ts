@@ -81,7 +81,7 @@ export function* findArrayChunks(
   const chunks: ArrayChunk[] = [];
   let start = array.byteOffset - text.byteOffset + 1;
   const arrayEnd = start + array.length - 2;
-  for (let firstElement = 0; ; ) {
+  for (let firstElement = 0; ;) {
     const scan = startChunk(start);
     while (!findChunkEnd(bytes, scan, start + chunkBytes)) yield;
     const { end, elementCount } = scan;
@@ -134,7 +134,7 @@ export function endOfString(bytes: Uint8Array, start: number): number {
 
 /** Finds the closing quote with `indexOf`. `from` must not be inside an escape sequence. */
 function endOfLongString(bytes: Uint8Array, from: number): number {
-  for (let searchStart = from; searchStart < bytes.length; ) {
+  for (let searchStart = from; searchStart < bytes.length;) {
     const end = bytes.indexOf(quote, searchStart);
     if (end < 0) break;
     let offset = end;

@@ -42,7 +42,7 @@ function updateChildren<Value>(
   update: (child: Branch<Value>, slice: KeySlice) => readonly Branch<Value>[],
 ): Branch<Value>[] {
   const editor = new InnerNodeEditor(from, node);
-  for (let sliceStart = first; sliceStart < end; ) {
+  for (let sliceStart = first; sliceStart < end;) {
     const index = findChildIndex(node, keys[sliceStart] ?? '');
     const nextLowerBound = node.keys[index + 1];
     const sliceEnd =
@@ -128,7 +128,7 @@ function removeFromLeaf<Value>(
 ): Branch<Value>[] {
   let { keys: remainingKeys, values } = leaf;
   let leafIndex = 0;
-  for (let index = first; index < end; ) {
+  for (let index = first; index < end;) {
     leafIndex = lowerBound(remainingKeys, keys[index] ?? '', leafIndex);
     // Adjacent keys are removed with one copy.
     let count = 0;

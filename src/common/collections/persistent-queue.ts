@@ -60,7 +60,7 @@ export class PersistentQueue<Item> {
   /** Appends several items, without creating a queue version for each. */
   withAll(items: readonly Item[]): PersistentQueue<Item> {
     let queue: PersistentQueue<Item> = this;
-    for (let index = 0; index < items.length; ) {
+    for (let index = 0; index < items.length;) {
       // After `with`, no other version uses slots of the last chunk beyond the new item.
       queue = queue.with(items[index] as Item);
       index += 1;

@@ -10,19 +10,9 @@ import type {
 import type { TransferReason } from './transfer-reason.ts';
 
 export type ElectionLostReason =
-  | 'anotherLeader'
-  | 'newerTerm'
-  | 'newerConfig'
-  | 'noMajority'
-  | 'recovering'
-  | 'diverged';
+  'anotherLeader' | 'newerTerm' | 'newerConfig' | 'noMajority' | 'recovering' | 'diverged';
 export type StepDownReason =
-  | 'newerTerm'
-  | 'noQuorum'
-  | 'fruitless'
-  | 'transferred'
-  | 'recovering'
-  | 'diverged';
+  'newerTerm' | 'noQuorum' | 'fruitless' | 'transferred' | 'recovering' | 'diverged';
 export type SourceReason =
   | 'leader'
   | 'leaderUnreachable'

@@ -37,7 +37,7 @@ export class TargetRange {
   /** Yields the current keys in ascending order, one page at a time. */
   async *scan(withValues: boolean): AsyncIterable<readonly Item[]> {
     const { end } = this.#bounds;
-    for (let start: KeyBounds['start'] | undefined = this.#bounds.start; start !== undefined; ) {
+    for (let start: KeyBounds['start'] | undefined = this.#bounds.start; start !== undefined;) {
       const query = keyRange({ start, end, limit: pageKeys, withValues });
       const { answer } = await this.#client.query('keys.range', query, linearizable, timeoutMs);
       yield answer.items;

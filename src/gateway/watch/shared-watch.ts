@@ -183,7 +183,7 @@ export class SharedWatch<Name extends WatchName> {
 
   async #broadcast(): Promise<void> {
     this.#isBroadcasting = true;
-    for (let deliveredRevision = -1; deliveredRevision < this.#lastRevision; ) {
+    for (let deliveredRevision = -1; deliveredRevision < this.#lastRevision;) {
       deliveredRevision = this.#lastRevision;
       let count = 0;
       for (const reader of this.#readers) {

@@ -113,7 +113,7 @@ export class ApplyLoop {
   }
 
   async #applyChunk(entries: readonly Entry[]): Promise<void> {
-    for (let offset = 0; offset < entries.length && (!this.#isStopped || this.state.isMidEntry); ) {
+    for (let offset = 0; offset < entries.length && (!this.#isStopped || this.state.isMidEntry);) {
       offset = this.#applySlice(entries, offset);
       if (!this.state.isMidEntry) this.#announce();
       // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer

@@ -69,7 +69,7 @@ const partMaxLength = Math.floor(customLimits.migrationPartBytes / 3);
 
 function splitPatch(patch: string): string[] {
   const parts: string[] = [];
-  for (let start = 0; start < patch.length; ) {
+  for (let start = 0; start < patch.length;) {
     const splitsPair = (patch.codePointAt(start + partMaxLength - 1) ?? 0) > 0xffff;
     const end = start + partMaxLength - (splitsPair ? 1 : 0);
     parts.push(patch.slice(start, end));

@@ -64,7 +64,7 @@ export class WaitingWorkers<Connection> {
   /** Removes and returns the oldest requests for `queue`, enough to claim `jobCount` jobs. */
   take(queue: string, jobCount: number): WaitingClaim<Connection>[] {
     const dequeuedClaims: WaitingClaim<Connection>[] = [];
-    for (let remainingJobs = jobCount; remainingJobs > 0; ) {
+    for (let remainingJobs = jobCount; remainingJobs > 0;) {
       const [, waiter] = this.#claimsByQueue.get(queue)?.first ?? [];
       if (waiter === undefined) break;
       this.remove(waiter);

@@ -120,7 +120,7 @@ const at = (numbers: readonly number[], index: number): number => numbers[index]
 
 function countBelow(ascending: readonly number[], bound: number): number {
   let low = 0;
-  for (let high = ascending.length; low < high; ) {
+  for (let high = ascending.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (at(ascending, middle) < bound) low = middle + 1;
     else high = middle;

@@ -92,7 +92,7 @@ export class JournalRepair {
     const { archive, state } = sources;
     const unarchived = findJournalGap(sources);
     if (unarchived !== undefined && this.#isActive) await archive.skip(unarchived);
-    for (let fromSeq = 1; this.#isActive; ) {
+    for (let fromSeq = 1; this.#isActive;) {
       if (hasCommittedStart(state)) await archive.reviveFrom(findCommittedStart(sources));
       const gap = this.#listGaps().find(({ firstSeq }) => firstSeq >= fromSeq);
       if (gap === undefined) return;

@@ -121,7 +121,7 @@ export class JournalUsage {
     const journal = getJournalState(state);
     const { lastSeq } = journal;
     const parts: Part[] = [...archive.files];
-    for (let firstSeq = skipUnused(journal, archive.lastSeq + 1); firstSeq <= lastSeq; ) {
+    for (let firstSeq = skipUnused(journal, archive.lastSeq + 1); firstSeq <= lastSeq;) {
       const endSeq = firstSeq - (firstSeq % logPartEntries) + logPartEntries;
       parts.push({ firstSeq, lastSeq: Math.min(lastSeq, endSeq - 1) });
       firstSeq = skipUnused(journal, endSeq);

@@ -26,7 +26,7 @@ export const hasDependents = (draft: Draft, { number }: JobRecord): boolean =>
 
 /** Removes a job, without an event. */
 export function dropJob(draft: Draft, first: JobRecord, options: RemovalOptions = {}): void {
-  for (let job: JobRecord | undefined = first; job !== undefined; ) {
+  for (let job: JobRecord | undefined = first; job !== undefined;) {
     getProgress(draft).droppedJobs.add(job.number);
     removeJob(draft, job);
     dropIdleGroup(draft, job);

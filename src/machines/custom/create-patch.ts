@@ -104,7 +104,7 @@ function diffArray(before: Items, after: Items, budget: Budget): Patch {
   let isEqual = before.length === after.length;
   /** An item's position in `before` minus its position in `after`, for the last copied items. */
   let offset = 0;
-  for (let index = 0; index < after.length && budget.remainingBytes >= 0; ) {
+  for (let index = 0; index < after.length && budget.remainingBytes >= 0;) {
     const item = after[index] as StoredValue;
     if (before[index + offset] !== item) offset = finder.findOffset(index, offset);
     const start = index + offset;

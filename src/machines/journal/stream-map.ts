@@ -30,7 +30,7 @@ const unpackedRowBytes = 120;
 const searchBy = (field: 'first' | 'last') =>
   new MinimumSearch<Page>(({ rows }) => {
     let minimum = Number.POSITIVE_INFINITY;
-    for (const cursor = new RowCursor(rows); cursor.next(); )
+    for (const cursor = new RowCursor(rows); cursor.next();)
       minimum = Math.min(minimum, cursor[field]);
     return minimum;
   });
@@ -130,7 +130,7 @@ export class StreamMap {
     const pageRange = { start: this.#findPageKey(range.start), end: range.end };
     for (const keys of this.#pages.keysBelow(byFirstEntry, pageRange, before))
       for (const key of keys)
-        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next(); )
+        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next();)
           if (cursor.first < before && isInRange(cursor.readName(), range)) return true;
     return false;
   }
@@ -227,7 +227,7 @@ function splitPage({ from, rows, size }: Page): Page[] {
 function removeRows({ from, rows }: Page, range: TreeRange, before: number) {
   const [kept, removed]: [string[], StreamRecord[]] = [[], []];
   let nameBytes = 0;
-  for (const cursor = new RowCursor(rows); cursor.next(); ) {
+  for (const cursor = new RowCursor(rows); cursor.next();) {
     const name = cursor.last < before ? cursor.readName() : undefined;
     if (name === undefined || !isInRange(name, range)) kept.push(cursor.row);
     else {

@@ -122,7 +122,7 @@ export class RowCursor {
   readName(): string {
     const rows = this.#rows;
     let sizeBytes = 0;
-    for (let at = this.#nameStart; at < this.#nameStart + this.nameBytes; ) {
+    for (let at = this.#nameStart; at < this.#nameStart + this.nameBytes;) {
       const code = rows.charCodeAt(at++);
       if (code !== uuidMarker) {
         scratch[sizeBytes++] = code;

@@ -54,7 +54,7 @@ export const keyChangeFeed = changeFeed({
   cursor: newestRevision,
   after: (state: KeysState, from, filter, queryContext) => {
     const parts = readChanges(state, from, filter, queryContext);
-    for (let changes: WatchedChange[] = []; ; ) {
+    for (let changes: WatchedChange[] = []; ;) {
       const { done, value } = parts.next();
       changes = changes.concat(value.changes);
       if (done) return { changes, through: value.through };

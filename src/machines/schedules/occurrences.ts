@@ -39,7 +39,7 @@ export function* findOccurrences(
     const timesMs: number[] = [];
     // Whole seconds let schedules with the same pattern share the calendar's results.
     const fromMs = Math.max(processedThroughMs, Math.floor((nowMs - windowMs) / 1000) * 1000);
-    for (let atMs: number | undefined = fromMs; ; ) {
+    for (let atMs: number | undefined = fromMs; ;) {
       atMs = nextOccurrence(timing, atMs, calendar);
       if (atMs === undefined || atMs > nowMs) break;
       timesMs.push(atMs);

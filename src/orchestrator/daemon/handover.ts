@@ -96,7 +96,7 @@ export async function sendListeners(
 
 /** Resolves once this process forwards no connection any more. */
 export async function waitUntilDrained(): Promise<void> {
-  for (let idleSeconds = 0; idleSeconds < idleSecondsMin; ) {
+  for (let idleSeconds = 0; idleSeconds < idleSecondsMin;) {
     await wait(1000);
     idleSeconds = countOpenPipes() === 0 ? idleSeconds + 1 : 0;
   }

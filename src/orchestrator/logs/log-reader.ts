@@ -101,7 +101,7 @@ export class LogReader {
     const lastWriteMs = Math.floor(getLastWriteMs(path));
     const lines: TimedLine[] = [];
     let markIndex = 0;
-    for (let start = 0; start < completeEnd; ) {
+    for (let start = 0; start < completeEnd;) {
       const newline = buffer.indexOf(newlineByte, start);
       const end = newline === -1 ? completeEnd : newline;
       while ((this.#marks[markIndex]?.offset ?? Infinity) <= bufferOffset + end) markIndex += 1;

@@ -80,7 +80,7 @@ async function hashContent(reader: BlockReader, header: Buffer, pax: PaxRecords)
     sparseSize === undefined ? [{ offset: 0, length: size }] : await readSparseMap(reader);
   const hash = new ContentHash();
   for (const { offset, length } of regions) {
-    for (let position = 0; position < length; ) {
+    for (let position = 0; position < length;) {
       const blocks = await reader.read(Math.ceil((length - position) / blockBytes));
       hash.update(offset + position, blocks);
       position += blocks.length;
@@ -111,7 +111,7 @@ async function readPaxRecords(reader: BlockReader, size: number): Promise<PaxRec
   let text = '';
   while (text.length < size) text += (await reader.read(1)).toString('latin1');
   const records = new Map<string, string>();
-  for (let start = 0; start < size; ) {
+  for (let start = 0; start < size;) {
     const keyStart = text.indexOf(' ', start) + 1;
     const valueStart = text.indexOf('=', keyStart) + 1;
     const end = start + Number(text.slice(start, keyStart));

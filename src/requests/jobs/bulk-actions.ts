@@ -42,7 +42,7 @@ export async function countAllJobs(
   signal: AbortSignal,
 ): Promise<number> {
   let total = 0;
-  for (let from: JobCursor | undefined = { line: 0, place: 0 }; from && !signal.aborted; ) {
+  for (let from: JobCursor | undefined = { line: 0, place: 0 }; from && !signal.aborted;) {
     const page: QueryResult<'jobs.countMany'> = await query('jobs.countMany', { ...action, from });
     total += page.count;
     from = page.next;

@@ -39,7 +39,7 @@ export class JobPager {
       const reads = this.#pending;
       this.#pending = [];
       try {
-        for (let first = 0; first < reads.length; )
+        for (let first = 0; first < reads.length;)
           first += await this.#readPage(reads.slice(first, first + jobsPerReadMax));
       } catch (error) {
         for (const { reject } of reads) reject(error);

@@ -77,7 +77,7 @@ export class Telemetry {
       if (id === view.identity.id || isReportedLate) continue;
       const follower = this.#getFollower(id);
       const index = view.durableIndexOf(id);
-      for (let slot = 0; slot >= 0; ) {
+      for (let slot = 0; slot >= 0;) {
         slot = this.#batches.pass(follower, index);
         if (slot >= 0) follower.latencies.add(this.#batches.ageMs(slot, this.#nowMs()));
       }

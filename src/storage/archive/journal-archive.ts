@@ -299,7 +299,7 @@ export class JournalArchive {
   async *read(fromSeq: number, limit?: number): AsyncGenerator<ArchivedBatch> {
     const startSeq = Math.max(fromSeq, this.#manifest.firstSeq);
     // Files are added and replaced during a long read, so each is looked up when it is needed.
-    for (let nextSeq = startSeq; nextSeq <= this.lastSeq; ) {
+    for (let nextSeq = startSeq; nextSeq <= this.lastSeq;) {
       const file = requireFile(this.files, nextSeq);
       if (limit === undefined && nextSeq <= file.firstSeq) yield* this.readFile(file);
       else {

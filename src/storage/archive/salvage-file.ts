@@ -21,7 +21,7 @@ export async function* salvageArchiveFile(
   /** Where the last frame that has not been verified starts, and the checksum before it. */
   let [start, crc] = [archiveMagic.length, 0];
   let nextSeq = file.firstSeq;
-  for (let offset = start; offset + holeFrameBytes <= bytes.length; ) {
+  for (let offset = start; offset + holeFrameBytes <= bytes.length;) {
     if (!resemblesFrame(bytes, offset, nextSeq, file.lastSeq)) {
       offset += 1;
       continue;

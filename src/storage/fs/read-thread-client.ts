@@ -32,7 +32,7 @@ export class ReadThread {
     if (this.#waiters.length === 0) thread.ref();
     const reply = await new Promise<ReadReply | undefined>(resolve => this.#waiters.push(resolve));
     const contents: Buffer[] = [];
-    for (let offset = 0; reply !== undefined && contents.length < reply.count; ) {
+    for (let offset = 0; reply !== undefined && contents.length < reply.count;) {
       const { sizeBytes } = ranges[contents.length] as FileRange;
       contents.push(Buffer.from(reply.bytes, offset, sizeBytes));
       offset += sizeBytes;

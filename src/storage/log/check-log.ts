@@ -44,7 +44,7 @@ async function verifyRecords(
   const reader = new RecordReader({ file, endOffset });
   let expectedIndex = firstIndex;
   let previousCrc = 0;
-  for (let offset = segmentHeaderBytes; offset < endOffset; ) {
+  for (let offset = segmentHeaderBytes; offset < endOffset;) {
     const record = await reader.at(offset);
     const isExpectedRecord =
       record?.previousCrc === previousCrc &&

@@ -16,7 +16,7 @@ export async function writeWithBackpressure<Reply>(
   if (call.write(reply)) return;
   // Draining the entire buffer can exceed the timeout on a slow link, so fail only without
   // progress.
-  for (let bufferedCount = call.writableLength; !(await waitForDrain(call, timeoutMs)); ) {
+  for (let bufferedCount = call.writableLength; !(await waitForDrain(call, timeoutMs));) {
     if (call.writableLength >= bufferedCount) {
       throw new Error(`the receiver has read nothing for ${timeoutMs / 1000} s`);
     }

@@ -113,7 +113,7 @@ export function omitFields<Message>(
   readers: FieldReaders<Message>,
 ): Uint8Array[] {
   const parts: Uint8Array[] = [];
-  for (const reader = new ByteReader(bytes); !reader.isAtEnd; ) {
+  for (const reader = new ByteReader(bytes); !reader.isAtEnd;) {
     const start = bytes.length - reader.remainingBytes;
     const tag = reader.count();
     skipField(reader, tag);

@@ -275,7 +275,7 @@ export const bufferBudgetCases: readonly Case[] = [
         return output;
       });
       const writesPerTurn: number[] = [];
-      for (let before = 0; !outputs.every(output => output.writableFinished); ) {
+      for (let before = 0; !outputs.every(output => output.writableFinished);) {
         for (const run of turnStarts.splice(0)) run();
         await nextTurn();
         writesPerTurn.push(writeCount - before);

@@ -66,7 +66,7 @@ async function summarizeJournal(cluster: TestCluster): Promise<{ count: number; 
   type Page = { entries: object[]; next: number | null };
   const hash = createHash('sha256');
   let count = 0;
-  for (let from: number | null = 1; from !== null; ) {
+  for (let from: number | null = 1; from !== null;) {
     const request = `GET /v1/entries?from=${from}&limit=5000&allowTruncated=true`;
     const page: Page = await new RecordingClient(cluster).send(request);
     for (const entry of page.entries) hash.update(JSON.stringify(entry));

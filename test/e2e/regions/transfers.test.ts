@@ -25,7 +25,7 @@ async function joinSlowly(t: ExecutionContext, settings: object, isInterrupted =
   const sentBytes = await network.countBytes(async () => {
     const joiner = await cluster.add('B');
     if (isInterrupted) {
-      for (let bytes = 0; bytes < 0.4 * journalBytes; )
+      for (let bytes = 0; bytes < 0.4 * journalBytes;)
         bytes += await network.countBytes(() => sleep(200));
       await network.cut('ab');
       const readLog = (): string => readFileSync(join(network.folder, 'n3.log'), 'utf8');

@@ -16,7 +16,7 @@ test('the pages of a clean leave the jobs that arrive between them', async t => 
   const add = () => app.post('/v1/jobs', Array(1500).fill({ queue: 'q', payload: 1 }));
   await add();
   let removedCount = 0;
-  for (let cursor: string | null | undefined; cursor !== null && removedCount < 5000; ) {
+  for (let cursor: string | null | undefined; cursor !== null && removedCount < 5000;) {
     const page = (await app.post('/v1/queues/q/clean', { state: 'ready', cursor })).body as Page;
     removedCount += page.ids.length;
     ({ cursor } = page);

@@ -181,7 +181,7 @@ test('the job list is paginated and filters by queue, state, type and worker', a
   await claim(app, { queues: ['odd'], max: 2 });
   const countJobs = async (query: string): Promise<number> => {
     let count = 0;
-    for (let cursor: unknown = ''; cursor !== null; ) {
+    for (let cursor: unknown = ''; cursor !== null;) {
       const from = cursor === '' ? '' : `&cursor=${String(cursor)}`;
       const { body } = await app.get(`/v1/jobs?limit=2${query}${from}`);
       count += (body['jobs'] as unknown[]).length;

@@ -200,7 +200,7 @@ test('a paginated key listing is in byte order, and every page is read at the re
     readonly keys: readonly { readonly key: string }[];
     readonly cursor: string | null;
   };
-  for (let cursor = ''; listedKeys.length < names.length; ) {
+  for (let cursor = ''; listedKeys.length < names.length;) {
     const { body } = await cluster.send('GET', `/v1/kv?limit=2&cursor=${cursor}`);
     const page = JSON.parse(body) as Page;
     for (const { key } of page.keys) listedKeys.push(key);

@@ -37,7 +37,7 @@ test('GET /v1/leases/:id lists the keys attached to the lease in pages, followin
     await request('PUT', `/v1/kv/paged/${i}?lease=${lease}`, 'x');
   }
   const listedKeys: unknown[] = [];
-  for (let cursor: unknown = ''; cursor !== null; ) {
+  for (let cursor: unknown = ''; cursor !== null;) {
     const { body } = await request('GET', `/v1/leases/${lease}?limit=2&cursor=${cursor}`);
     t.is(body['count'], 5);
     listedKeys.push(...(body['keys'] as unknown[]));

@@ -92,7 +92,7 @@ async function checkRandomRead(random: Random, server: JournalFixture, model: Mo
     isDescending: random.chance(0.5),
   };
   const actual: ModelJournalEntry[] = [];
-  for (let from: number | undefined = request.from; from !== undefined; ) {
+  for (let from: number | undefined = request.from; from !== undefined;) {
     const reading = read(server, { ...request, from, limit: 1 + random.below(80) });
     if (random.chance(0.05)) await server.save();
     const page = await reading;

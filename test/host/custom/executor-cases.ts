@@ -191,7 +191,7 @@ const limitCases: readonly Case[] = [
     run: async () => {
       let runs = 0;
       const read = (_: Account, isEndless: boolean): number => {
-        for (runs += 1; isEndless; );
+        for (runs += 1; isEndless;);
         return runs;
       };
       const { leader } = start({ queries: { read } });

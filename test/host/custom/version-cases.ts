@@ -88,7 +88,7 @@ export const versionCases: readonly Case[] = [
       leader.limits.migrationMs = 100;
       leader.restart(
         withMigration(definition, () => {
-          for (runs += 1; ; );
+          for (runs += 1; ;);
         }),
       );
       leader.advance(300);

@@ -149,7 +149,7 @@ function findFeedMismatch({ states, known }: DifferentialLog, random: Random): s
     .map((event, index) => ({ ...event, cursor: index + 1 }))
     .filter(event => event.queue !== '' && event.queue === (queue ?? event.queue));
   const actual: object[] = [];
-  for (let cursor = 0; cursor < events.length; ) {
+  for (let cursor = 0; cursor < events.length;) {
     const page = changesAfter(
       states,
       'bullmq',

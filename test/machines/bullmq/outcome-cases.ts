@@ -182,7 +182,7 @@ const matrixCases: readonly Case[] = Object.entries(limits).map(([limit, reach])
 function workOff(log: FullLog, result: string): number {
   const held: string[] = [];
   for (let count = 0; ; count += 1) {
-    for (let id = ''; held.length < 20 && id !== undefined; ) {
+    for (let id = ''; held.length < 20 && id !== undefined;) {
       id = log.fetch() as string;
       if (id !== undefined) held.push(id);
     }

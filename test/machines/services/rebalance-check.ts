@@ -68,7 +68,7 @@ export function checkRebalancing({ services, moves, loads }: (typeof unevenLoads
   reportAll();
   let second = 1;
   for (const { levels, seconds } of loads) {
-    for (const end = second + seconds; second < end; ) {
+    for (const end = second + seconds; second < end;) {
       second += 1;
       differential.log.wallMs += 1000;
       apply(heartbeat(second, levels));

@@ -29,7 +29,7 @@ class Journal {
   });
 
   append(count: number, matches = (): boolean => true, pickLength = (): number => 1): void {
-    for (const end = this.last + count; this.last < end; ) {
+    for (const end = this.last + count; this.last < end;) {
       const seqs = Array.from({ length: pickLength() }, () => ++this.last);
       if (matches()) this.appends.push(seqs);
     }

@@ -124,7 +124,7 @@ testBackends(
   async (t, fixture) => {
     const { queue } = fixture;
     const worker = fixture.work(() => {
-      for (const endsAt = Date.now() + 4500; Date.now() < endsAt; );
+      for (const endsAt = Date.now() + 4500; Date.now() < endsAt;);
     });
     await worker.waitUntilReady();
     const blockedEvent = once(worker, 'blocked') as Promise<[number]>;

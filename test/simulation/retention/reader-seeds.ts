@@ -133,7 +133,7 @@ class Run {
     const options = { ...start, signal: this.#stopping.signal };
     if (kind === 'tail') return yield* log.tail(options);
     if (kind === 'scan') return yield* log.scan({ ...options, pageSize: 2 });
-    for (let position = {}; ; ) {
+    for (let position = {}; ;) {
       const { entries, next } = await log.read({ ...options, ...position, limit: 2 });
       yield* entries;
       if (next === undefined) return;

@@ -92,7 +92,7 @@ type Page = {
 async function readJournal(cluster: TestCluster, first: number, server?: string): Promise<Entry[]> {
   const suffix = server === undefined ? '' : `&server=${server}`;
   let entries: Entry[] = [];
-  for (let from: number | null = first; from !== null; ) {
+  for (let from: number | null = first; from !== null;) {
     const path: string = `/v1/entries?from=${from}&limit=5000${suffix}`;
     const { status, body } = await cluster.get<Page>(path);
     if (status !== 200) throw new Error(`GET ${path}: ${JSON.stringify(body)}`);

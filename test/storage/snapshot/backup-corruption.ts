@@ -141,7 +141,7 @@ function* corruptions(intact: Buffer): Generator<readonly [string, Buffer]> {
 
 function splitFrames(intact: Buffer): Buffer[] {
   const frames: Buffer[] = [];
-  for (let offset = 8; offset < intact.length; ) {
+  for (let offset = 8; offset < intact.length;) {
     const end = offset + 8 + intact.readUInt32LE(offset);
     frames.push(intact.subarray(offset, end));
     offset = end;

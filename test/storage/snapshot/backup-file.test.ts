@@ -46,7 +46,7 @@ test('writeBackup splits a 42 MiB record into chunks of at most 256 KiB, and rea
   const disk = new SimulatedFileSystem();
   await writeBackup(disk, path, { ...sampleHeader, keys: sampleHeader.keys + 1 }, toAsync(items));
   const content = disk.content(path);
-  for (let offset = 8; offset < content.length; ) {
+  for (let offset = 8; offset < content.length;) {
     const sizeBytes = content.readUInt32LE(offset);
     t.true(sizeBytes <= itemChunkMaxBytes + 25);
     offset += 8 + sizeBytes;

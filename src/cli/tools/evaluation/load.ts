@@ -168,7 +168,7 @@ export async function listStoredJobs(client: Client): Promise<ReadonlyMap<string
   const isDoneByJobId = new Map<string, boolean>();
   const filter = { queue: queueName, state: undefined, type: undefined, worker: undefined };
   const quorumReadOptions = { consistency: 'quorum' } as const;
-  for (let from: JobCursor | undefined = { line: 0, place: 0 }; from !== undefined; ) {
+  for (let from: JobCursor | undefined = { line: 0, place: 0 }; from !== undefined;) {
     const page: QueryResult<'jobs.list'> = (
       await client.query('jobs.list', { ...filter, limit: 1000, from }, quorumReadOptions, 10_000)
     ).answer;

@@ -19,8 +19,7 @@ import { LeaseLink } from './leases-page.tsx';
 type Lock = ResponseBody<'GET /v1/locks'>['locks'][number];
 type Holder = Pick<Lock, 'holder' | 'lease' | 'remaining_ms'>;
 type LockDetails =
-  | { readonly held: false }
-  | (Lock & { readonly held: true; readonly waiters: readonly Holder[] });
+  { readonly held: false } | (Lock & { readonly held: true; readonly waiters: readonly Holder[] });
 
 const remainingColumn: Column<Holder> = {
   title: 'Expires in',

@@ -131,7 +131,7 @@ export class WaitQueues {
   async #waitUntilFirst(waiter: Waiter, createRevision: number): Promise<boolean> {
     const { queue, put, responses, caller } = waiter;
     const changes = new ChangeWaiter(this.#hub, responses, caller, queue.rule);
-    for (let isCurrent = true; ; ) {
+    for (let isCurrent = true; ;) {
       await queue.whenScanIsDue(getKeysState(this.#member.states));
       const predecessor = this.#findPredecessor(waiter, createRevision);
       if (predecessor !== undefined) {

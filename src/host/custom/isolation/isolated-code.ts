@@ -114,7 +114,7 @@ const applyEffect = (state: MachineState, effect: CallEffect): MachineState =>
 
 function takePart(remainingRows: Iterator<Row>): { rows: Row[]; isLast: boolean } {
   const rows: Row[] = [];
-  for (let length = 0; rows.length < partMaxRows && length < partMaxLength; ) {
+  for (let length = 0; rows.length < partMaxRows && length < partMaxLength;) {
     const next = remainingRows.next();
     if (next.done) return { rows, isLast: true };
     const row = next.value;

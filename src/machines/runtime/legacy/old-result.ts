@@ -52,11 +52,7 @@ export type LegacyResult =
   | { readonly kind: 'malformed' };
 
 export type AbortReason =
-  | 'notANumber'
-  | 'outOfRange'
-  | 'lockHeld'
-  | 'staleToken'
-  | 'answerTooLarge';
+  'notANumber' | 'outOfRange' | 'lockHeld' | 'staleToken' | 'answerTooLarge';
 
 /** A key's metadata without its value. */
 export type RecordView = Omit<LegacyRecord, 'value'> & { readonly bytes: number };

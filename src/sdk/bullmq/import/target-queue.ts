@@ -59,7 +59,7 @@ export class TargetQueue {
   async clear(): Promise<void> {
     const action = { type: 'obliterate', isForced: true } as const;
     const request = { queue: this.name, action, limit: jobsPerActionMax };
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const result = await this.#write({
         op: 'bullmq.steerMany',
         ...request,

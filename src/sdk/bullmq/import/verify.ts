@@ -84,7 +84,7 @@ export class Verification {
     for await (const links of pages)
       for (const { child, value } of links) expected.add(hashLink(child, value));
     let isEqual = true;
-    for (let skip = 0; isEqual && expected.size > 0; ) {
+    for (let skip = 0; isEqual && expected.size > 0;) {
       const page = { id: parentId, status, skip, limit: pageMaxItems };
       const { items } = await target.read('bullmq.children', page);
       isEqual =

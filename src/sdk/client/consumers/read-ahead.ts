@@ -147,7 +147,7 @@ function splitPage<Data>(page: AppendPage<Data>, limits: BatchLimits): BatchPage
   // A page that has ended at its size limit begins with a batch, however few entries it has.
   const isFull = (start: number): boolean =>
     entries.length > start + limits.size || (batches.length === 0 && next !== undefined);
-  for (let start = 0; isFull(start); ) {
+  for (let start = 0; isFull(start);) {
     const batch = cutBatch(page, start, limits);
     if (batch?.next === undefined) break;
     batches.push(batch);

@@ -43,7 +43,7 @@ export async function readDependencies<Result>(
   id: string,
 ): Promise<Dependency<Result>[]> {
   const all: Dependency[] = [];
-  for (let from: number | null = 0; from !== null; ) {
+  for (let from: number | null = 0; from !== null;) {
     const { jobs, next } = await backend.admin.dependencies(id, from);
     all.push(...jobs);
     from = next;

@@ -210,7 +210,7 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
 
   async *#iterate(filter: JobFilter<Type>): AsyncGenerator<JobSummary, void> {
     assertArgument('Queue.jobs', 'filter', jobFilterSchema, filter);
-    for (let cursor: string | null | undefined; cursor !== null; ) {
+    for (let cursor: string | null | undefined; cursor !== null;) {
       const page: JobPage = await this.list({ ...filter, limit: pageSizeMax, cursor });
       yield* page.jobs;
       cursor = page.cursor;
@@ -326,7 +326,7 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
     assertArgument('Queue.clean', 'options', cleanOptionsSchema, options);
     const { state, olderThanMs = 0, limit = Number.POSITIVE_INFINITY } = options;
     const ids: string[] = [];
-    for (let cursor: string | null | undefined; cursor !== null && ids.length < limit; ) {
+    for (let cursor: string | null | undefined; cursor !== null && ids.length < limit;) {
       const request = { state, olderThanMs, limit: Math.min(cleanPageMax, limit - ids.length) };
       const page: { ids: readonly string[]; cursor: string | null } =
         await this.#backend.admin.clean(this.name, { ...request, cursor });
@@ -367,7 +367,7 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
   /** Returns this queue's schedules, ordered by ID. */
   async listSchedules(): Promise<ScheduleBody<Data>[]> {
     const all: ScheduleBody[] = [];
-    for (let start: string | null | undefined; start !== null; ) {
+    for (let start: string | null | undefined; start !== null;) {
       const { schedules, next } = await this.#backend.admin.listSchedules(this.name, start);
       all.push(...schedules);
       start = next;

@@ -50,7 +50,7 @@ export class StepChannel {
   /** Returns the steps of earlier runs by key. */
   async readHistory(): Promise<ReadonlyMap<string, StepBody>> {
     const history = new Map<string, StepBody>();
-    for (let start: string | null | undefined; start !== null; ) {
+    for (let start: string | null | undefined; start !== null;) {
       const { steps, next } = await this.#list(start, stepsPerPageMax);
       for (const step of steps) history.set(step.key, step);
       start = next;

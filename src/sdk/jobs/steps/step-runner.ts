@@ -64,7 +64,7 @@ export class StepRunner {
 
   runStep(name: string, wait: Wait, run: StepFunction, rules: StepRules): Promise<unknown> {
     return this.#resolve({ kind: 'step', name, index: 0 }, async () => {
-      for (let backoffMs = 0; !this.scheduler.isClosing; ) {
+      for (let backoffMs = 0; !this.scheduler.isClosing;) {
         const started = await this.#report({
           action: 'start',
           name,

@@ -9,13 +9,7 @@ import type { JobOptions } from '../job-options.ts';
 import type { CompleteJob } from '../worker/transactional-completion.ts';
 
 type Json =
-  | string
-  | number
-  | boolean
-  | null
-  | undefined
-  | readonly Json[]
-  | { readonly [key: string]: Json };
+  string | number | boolean | null | undefined | readonly Json[] | { readonly [key: string]: Json };
 type Method = (...args: never[]) => unknown;
 
 /** The type of a value's JSON copy: a `Date` is a string, and an instance has no methods. */

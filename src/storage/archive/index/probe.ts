@@ -101,7 +101,7 @@ export async function readPlaces(probe: Probe): Promise<Place[]> {
   };
   const pages = await Promise.all(leaves.map(({ ordinal }) => run.getLeaf(ordinal)));
   for (const page of isDescending ? pages.reverse() : pages) {
-    for (const cursor = new PageCursor(page); cursor.advance(); ) {
+    for (const cursor = new PageCursor(page); cursor.advance();) {
       if (cursor.compareName(keys.low) < 0) continue;
       if (cursor.compareName(keys.high) > 0) break;
       cursor.readPlaces(run.identity, addIfSelected);

@@ -98,7 +98,7 @@ export function restoreTree(
   for (const { name, numbers } of lowestFirst) {
     const [, firstSeq = 0, lastSeq = 0] = numbers;
     const children: IndexNode[] = [];
-    for (let seq = firstSeq; seq <= lastSeq && children.length < childrenPerRun; ) {
+    for (let seq = firstSeq; seq <= lastSeq && children.length < childrenPerRun;) {
       const node = byFirstSeq.get(seq);
       if (node === undefined) break;
       children.push(findRoot(node));

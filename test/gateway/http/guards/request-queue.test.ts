@@ -47,7 +47,7 @@ test('8,000 simulated clients that retry at once leave half of the time for requ
   const [serveMs, refuseMs, deadlineMs, durationMs] = [0.2, 0.05, 300, 12_000];
   const queue = createQueue(8000, deadlineMs / 2);
   let usefulMs = 0;
-  for (let nowMs = 0; nowMs < durationMs; ) {
+  for (let nowMs = 0; nowMs < durationMs;) {
     const { request, isShed } = queue.take(nowMs) ?? t.fail('a client lost its request');
     const isUseful = !isShed && nowMs < request.lateAtMs + deadlineMs / 2;
     nowMs += isUseful ? serveMs : refuseMs;
