@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { build } from 'esbuild';
+import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
 import { withGateway } from './call-gateway.ts';
 
 const run = promisify(execFile);
@@ -31,9 +32,13 @@ for (const format of ['esm', 'cjs'] as const) {
   });
 }
 
-for (const [variable, ...args] of [['BUN'], ['DENO', 'run', '--allow-all']] as const) {
-  const command = process.env[variable];
-  (command ? test.serial : test.skip)(`the socket works in the runtime that ${variable} names`, t =>
-    checkProgram(t, command ?? '', ...args, program),
-  );
-}
+testUnless(missingProgram('deno'))('the socket works on Deno', t =>
+  checkProgram(t, 'deno', 'run', '--allow-all', program),
+);
+
+// Bun replaces `ws` with a module of its own, whose sockets would keep the process alive.
+testUnless(missingProgram('bun'))('the SDK works on Bun with plain requests', t =>
+  withGateway(async ({ url }) => {
+    t.deepEqual(await run('bun', [program, url]), { stdout: '100\n', stderr: '' });
+  }),
+);
