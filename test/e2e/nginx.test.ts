@@ -7,6 +7,7 @@ import type { ExecutionContext } from 'ava';
 import { createClient } from '../../src/sdk/client/create-client.ts';
 import { Queue } from '../../src/sdk/jobs/index.ts';
 import { runCli } from '../fixtures/cli-runner.ts';
+import { connectSocket } from '../fixtures/connect-socket.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
@@ -92,7 +93,7 @@ for (const [name, location, status] of [
   [
     'uses plain requests if nginx passes no upgrades',
     manualLocation.replace(/.*upgrade.*/gi, ''),
-    405,
+    400,
   ],
 ] as const) {
   test(`the SDK ${name}`, async t => {
@@ -104,10 +105,26 @@ for (const [name, location, status] of [
     const values = await Promise.all(Array.from({ length: 100 }, () => client.kv.increment('a')));
     t.deepEqual([new Set(values).size, Math.max(...values)], [100, 100]);
     await client.close();
-    await until('an upgrade', () => readLog().includes(`GET /raft/v1/calls HTTP/1.1" ${status}`));
+    await until('an upgrade', () => readLog().includes(`POST /raft/v1/calls HTTP/1.1" ${status}`));
     t.is(Number(readLog().match(/POST \/raft\/v1\/txn/g)?.length) > 100, status !== 101);
   });
 }
+
+test('a proxy that allows only GET and passes upgrades keeps the gateway read-only', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const location = manualLocation.replace('{', '{ limit_except GET { deny all; }');
+  const url = await startNginx(t, cluster, location);
+  const client = createClient({ endpoints: [url] });
+  t.teardown(() => client.close());
+  await until('the SDK has asked for its socket', async () => {
+    await client.kv.get('a');
+    return readFileSync(join(cluster.folder, 'access.log'), 'utf8').includes('/v1/calls');
+  });
+  await t.throwsAsync(client.kv.put('a', '1', { timeoutMs: 1000 }), { message: /403/ });
+  t.is(await client.kv.get('a'), undefined);
+  await t.throwsAsync(once(connectSocket(url), 'open'), { message: /403/ });
+  await t.throwsAsync(once(connectSocket(url, { method: 'GET' }), 'open'), { message: /405/ });
+});
 
 test('names of locks and jobs survive a path prefix, or are refused', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });

@@ -4,9 +4,10 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { WebSocket } from 'ws';
-import { encodeCalls, socketPath, socketProtocol } from '../../src/api/core/call-frames.ts';
+import type { WebSocket } from 'ws';
+import { encodeCalls } from '../../src/api/core/call-frames.ts';
 import { getBufferBudget } from '../../src/common/memory/process-budget.ts';
+import { connectSocket } from '../fixtures/connect-socket.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';
 import { type Setup, withGateway } from '../sdk/client/call-gateway.ts';
@@ -31,7 +32,7 @@ async function openUnreadSockets(t: ExecutionContext, { server }: Setup): Promis
     rmSync(folder, { recursive: true, force: true });
   });
   for (const _ of range(socketCount)) {
-    const socket = new WebSocket(`ws+unix:${path}:${socketPath}`, socketProtocol, {
+    const socket = connectSocket(`ws+unix:${path}:`, {
       generateMask: mask => void mask.fill(0),
     });
     sockets.push(socket.on('error', () => undefined));

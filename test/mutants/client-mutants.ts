@@ -37,6 +37,10 @@ export const clientMutants: readonly Mutant[] = [
     inFile(connection, '&& !isBlocked', ''),
   ),
   clientMutant(
+    'socket: a GET opens it, so writes pass a read-only proxy',
+    inFile('gateway/http/guards/upgrades.ts', 'method === socketMethod', 'true'),
+  ),
+  clientMutant(
     'socket: an upgrade skips the checks of host and origin',
     inFile(
       'gateway/http/serve-request.ts',

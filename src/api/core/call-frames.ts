@@ -8,8 +8,11 @@ import { sharedCallsMax } from './shared-calls.ts';
  * - `results`: a JSON array with the gateway's role, and then the ID, status and body of each result.
  */
 
-/** The path of `POST /v1/calls`, so that a proxy's rule for that path covers the socket too. */
-export const socketPath = '/v1/calls';
+/**
+ * The handshake is a `POST /v1/calls`, so that every rule of a proxy for that route covers the socket.
+ * With the `GET` of RFC 6455, a proxy that allows only `GET` would let writes through.
+ */
+export const [socketMethod, socketPath] = ['POST', '/v1/calls'] as const;
 /** The subprotocol. Once released, it needs a new name for further routes or kinds of frames. */
 export const socketProtocol = 'gossip-raft.1';
 export const frameKinds = { calls: 1, results: 2 } as const;

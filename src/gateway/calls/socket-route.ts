@@ -1,6 +1,7 @@
+import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { socketPath, socketProtocol } from '../../api/core/call-frames.ts';
+import { socketMethod, socketPath, socketProtocol } from '../../api/core/call-frames.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { sharedRequestMaxBytes } from '../../api/core/shared-calls.ts';
 import { ReadPacer } from '../../common/scheduling/read-pacer.ts';
@@ -26,12 +27,13 @@ const serverOptions = {
 
 /**
  * Creates the route that opens the SDK's socket. It serves only upgrades, which pass the checks of
- * any request. Browsers apply no CORS to WebSockets, so that of the origin matters most.
+ * any request.
  */
 export function createSocketRoute(runCalls: RunCalls): Route {
   const server = new WebSocketServer(serverOptions);
+  const key = `${socketMethod} ${socketPath}` as const;
   // A caller without a valid token must not be able to start many calls at once.
-  return bindHandler(`GET ${socketPath}`, { permission: 'authenticated' }, (ctx, context) => {
+  return bindHandler(key, { permission: 'authenticated' }, (ctx, context) => {
     const { req } = ctx;
     if (!req.headers['sec-websocket-protocol']?.split(/ *, */).includes(socketProtocol)) {
       throw new RequestProblem(
@@ -44,7 +46,9 @@ export function createSocketRoute(runCalls: RunCalls): Route {
     ctx.respond = false;
     // `ws` responds itself, also to a malformed handshake.
     ctx.status = 400;
-    server.handleUpgrade(req, req.socket, Buffer.alloc(0), webSocket => {
+    // `ws` accepts no other method.
+    const handshake = { method: 'GET', headers: req.headers } as IncomingMessage;
+    server.handleUpgrade(handshake, req.socket, Buffer.alloc(0), webSocket => {
       ctx.status = 101;
       req.socket.setTimeout(idleTimeoutMs);
       const connection = attach(

@@ -1,7 +1,7 @@
 import http from 'node:http';
 import https from 'node:https';
 import type { ClientOptions, WebSocket } from 'ws';
-import { socketPath, socketProtocol } from '../../api/core/call-frames.ts';
+import { socketMethod, socketPath, socketProtocol } from '../../api/core/call-frames.ts';
 import { lookup } from '../../common/dns/lookup.ts';
 import { followCaFile } from '../../security/ca-file.ts';
 import { withGlobalRequire } from '../lend-require.ts';
@@ -41,6 +41,8 @@ export function createSocketOpener({ token, ...trust }: Access): OpenSocket {
           connection.unref();
           isUnreferenced = true;
         });
+        request.method = socketMethod;
+        request.setHeader('content-length', '0');
         request.end();
       },
     };

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { socketPath } from '../../api/core/call-frames.ts';
+import { socketMethod, socketPath } from '../../api/core/call-frames.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { mebibyte, type NodeId } from '../../common/types.ts';
 import { CallConnection, type FrameSocket } from '../../gateway/calls/call-connection.ts';
@@ -65,7 +65,12 @@ export class SimulatedGateway {
   }
 
   #admit(): Promise<{ readonly req: IncomingMessage; readonly res: ServerResponse }> {
-    const req = { socket: {}, method: 'GET', url: socketPath, headers: {} } as IncomingMessage;
+    const req = {
+      socket: {},
+      method: socketMethod,
+      url: socketPath,
+      headers: {},
+    } as IncomingMessage;
     const res = new EventEmitter() as ServerResponse;
     return new Promise(resolve => {
       res.once('start', () => resolve({ req, res }));

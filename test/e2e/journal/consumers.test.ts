@@ -37,7 +37,7 @@ async function startProxy(t: ExecutionContext, { gatewayPort }: TestCluster) {
     sockets.push(socket.on('error', onError), gateway.on('error', onError));
     socket.on('data', data => proxy.paths.push(...(String(data).match(/\/v1\/[\w/]+/g) ?? [])));
     // A WebSocket would hide the paths of its calls.
-    socket.on('data', data => data.includes('GET /v1/calls') && socket.destroy());
+    socket.on('data', data => data.includes('POST /v1/calls') && socket.destroy());
     socket.pipe(gateway).on('data', data => proxy.isFrozen || socket.write(data));
     gateway.on('end', () => proxy.isFrozen || socket.end());
   });

@@ -1,15 +1,11 @@
 import { once } from 'node:events';
 import test from 'ava';
-import { WebSocket } from 'ws';
-import {
-  decodeResults,
-  encodeCalls,
-  socketPath,
-  socketProtocol,
-} from '../../../src/api/core/call-frames.ts';
+import type { WebSocket } from 'ws';
+import { decodeResults, encodeCalls } from '../../../src/api/core/call-frames.ts';
 import { routes } from '../../../src/gateway/app.ts';
 import { builtInRoles } from '../../../src/machines/auth/grant.ts';
 import { createClient } from '../../../src/sdk/client/create-client.ts';
+import { connectSocket } from '../../fixtures/connect-socket.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
@@ -125,7 +121,7 @@ test('each call of a shared request needs its own permission', async t => {
 test('a socket needs a valid token, and each of its calls is authorized when it runs', async t => {
   const user = await gateway.addUserWithGrants('keys:read:app/');
   const open = async (): Promise<WebSocket> => {
-    const socket = new WebSocket(`${gateway.cluster.url}${socketPath}`, socketProtocol, {
+    const socket = connectSocket(gateway.cluster.url, {
       ca: gateway.cluster.security.ca,
       headers: { authorization: `Bearer ${user.token}` },
     });

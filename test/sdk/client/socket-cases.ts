@@ -2,23 +2,16 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { WebSocket } from 'ws';
-import {
-  decodeResults,
-  encodeCalls,
-  socketPath,
-  socketProtocol,
-} from '../../../src/api/core/call-frames.ts';
+import type { WebSocket } from 'ws';
+import { decodeResults, encodeCalls, socketPath } from '../../../src/api/core/call-frames.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { connectSocket } from '../../fixtures/connect-socket.ts';
 import { until } from '../../fixtures/until.ts';
 import { incrementTwoKeys, waitForSocket, withGateway } from './call-gateway.ts';
 import { range } from './streams.ts';
 
-const connect = (url: string, headers = {}, protocol = socketProtocol): WebSocket =>
-  new WebSocket(`${url}${socketPath}`, protocol, { headers });
-
 async function openSocket(url: string): Promise<WebSocket> {
-  const socket = connect(url);
+  const socket = connectSocket(url);
   await once(socket, 'open');
   return socket;
 }
@@ -157,15 +150,17 @@ export const socketCases: readonly Case[] = [
       }),
   },
   {
-    title: 'an upgrade is refused for a foreign origin, a foreign host or another subprotocol',
+    title:
+      'an upgrade is refused for a foreign origin or host, and for another method or subprotocol',
     run: () =>
       withGateway(async ({ url }) => {
-        for (const [socket, code] of [
-          [() => connect(url, { origin: 'https://example.com' }), 'foreignOrigin'],
-          [() => connect(url, { host: 'example.com' }), 'foreignHost'],
-          [() => connect(url, {}, 'chat'), 'badParameter'],
+        for (const [options, code] of [
+          [{ origin: 'https://example.com' }, 'foreignOrigin'],
+          [{ headers: { host: 'example.com' } }, 'foreignHost'],
+          [{ method: 'GET' }, 'methodNotAllowed'],
+          [{ subprotocol: 'chat' }, 'badParameter'],
         ] as const) {
-          const webSocket = socket();
+          const webSocket = connectSocket(url, options);
           const opened = once(webSocket, 'open').then(() => assert.fail(`no ${code}`));
           const [, response] = await Promise.race([once(webSocket, 'unexpected-response'), opened]);
           assert.equal(JSON.parse(await text(response)).code, code);
@@ -186,13 +181,15 @@ export const socketCases: readonly Case[] = [
       ),
   },
   {
-    title: 'a request that offers HTTP/2 is served with its body, as HTTP/1.1',
+    title: 'a request that offers an upgrade is served with its body, as HTTP/1.1',
     run: () =>
       withGateway(async ({ url }) => {
-        const headers = { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c' };
         const body = JSON.stringify({ calls: [{ method: 'GET', path: '/v1/kv' }] });
-        const sent = request(`${url}/v1/calls`, { method: 'POST', headers }).end(body);
-        assert.match(await text((await once(sent, 'response'))[0]), /"status":200/);
+        for (const upgrade of ['h2c', 'websocket']) {
+          const headers = { connection: 'Upgrade', upgrade };
+          const sent = request(`${url}/v1/calls`, { method: 'POST', headers }).end(body);
+          assert.match(await text((await once(sent, 'response'))[0]), /"status":200/);
+        }
       }),
   },
   {

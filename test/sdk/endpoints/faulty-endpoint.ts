@@ -95,11 +95,11 @@ export class FaultyEndpoint {
   }
 
   /** Under a fault with a wrong response, that text takes the place of the gateway's frames. */
-  #tunnel({ url, headers }: IncomingMessage, socket: Socket): void {
+  #tunnel({ method, url, headers }: IncomingMessage, socket: Socket): void {
     const { hostname, port } = new URL(this.#gatewayUrl);
     const upstream = connect(Number(port), hostname);
     const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-    upstream.write(`GET ${url} HTTP/1.1\r\n${lines.join('')}\r\n`);
+    upstream.write(`${method} ${url} HTTP/1.1\r\n${lines.join('')}\r\n`);
     let isOpen = false;
     this.#sockets.add(socket);
     socket.on('data', (chunk: Buffer) => {

@@ -1,6 +1,6 @@
 import { IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { socketPath } from '../../../api/core/call-frames.ts';
+import { socketMethod, socketPath } from '../../../api/core/call-frames.ts';
 import type { LastResponses } from './pipelining.ts';
 
 /**
@@ -12,14 +12,20 @@ export class GatewayMessage extends IncomingMessage {
 
   get upgrade(): boolean {
     if (!this.offersUpgrade || this.method === 'CONNECT') return this.offersUpgrade;
-    const isWebSocket = this.headers.upgrade?.toLowerCase() === 'websocket';
-    return isWebSocket && this.method === 'GET' && this.url === socketPath;
+    return isHandshake(this);
   }
 
   set upgrade(offersUpgrade: boolean) {
     this.offersUpgrade = offersUpgrade;
   }
 }
+
+/** Whether a request that offers an upgrade asks for the SDK's socket. One with a body carries calls. */
+const isHandshake = ({ method, url, headers }: IncomingMessage): boolean =>
+  method === socketMethod &&
+  url === socketPath &&
+  headers.upgrade?.toLowerCase() === 'websocket' &&
+  (headers['transfer-encoding'] ?? headers['content-length'] ?? '0') === '0';
 
 const shutdowns = new WeakMap<IncomingMessage, AbortController>();
 
