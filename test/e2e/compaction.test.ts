@@ -109,7 +109,7 @@ test.serial(
     const writers = new Writers(cluster);
     type Page = { entries: { seq: number }[]; first_kept: number; last: number };
     const page = await until('the first entries are dropped', async () => {
-      const { body } = await cluster.get<Page>('/v1/entries?from=1&limit=10');
+      const { body } = await cluster.get<Page>('/v1/entries?limit=10');
       return body.first_kept > 1 ? body : undefined;
     });
     await writers.stop();
