@@ -1,3 +1,4 @@
+import { formatDuration } from '../common/format-duration.ts';
 import type { JobState } from '../machines/jobs/job.ts';
 import type { AdminAction } from '../machines/jobs/operations/admin-operations.ts';
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
@@ -361,12 +362,22 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
       'Nothing was changed. To wake a job that may be running, send it a message.',
     ];
   },
-  idConflict: index => [
-    'idConflict',
-    `${index === '' ? 'the job' : formatJobIndex(index)} has the ID of an existing job with a ` +
-      'different queue, type or payload',
-    'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
-  ],
+  idConflict: words => {
+    const [index = '', remainingMs] = words.split(' ');
+    const job = index === '' ? 'the job' : formatJobIndex(index);
+    const content = 'a different queue, type or payload';
+    return remainingMs === undefined
+      ? [
+          'idConflict',
+          `${job} has the ID of an existing job with ${content}`,
+          'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
+        ]
+      : [
+          'idConflict',
+          `${job} has the ID of a done job with ${content}; retention has removed that job, but its ID stays taken for up to ${formatDuration(Number(remainingMs))} more`,
+          'Choose another ID, or add the job after that time. The ID cannot be freed earlier.',
+        ];
+  },
   parentNotFound: index => [
     'parentNotFound',
     `${index === '' ? 'the job' : formatJobIndex(index)} depends on a job that does not exist`,

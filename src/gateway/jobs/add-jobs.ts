@@ -25,4 +25,4 @@ export async function addJobs(
 
 /** Builds the error, omitting the job's index if only one job was sent. */
 const toAddError = (reason: string, isSingle: boolean): RequestProblem =>
-  abortProblem(isSingle ? reason.replace(/^(idConflict|parentNotFound) .*/, '$1') : reason);
+  abortProblem(isSingle ? reason.replace(/^(idConflict|parentNotFound) \d+/, '$1 ') : reason);

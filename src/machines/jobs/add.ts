@@ -130,9 +130,10 @@ function findDuplicate(
     doneId?.isSame ??
     (existingJob?.queue === queue && existingJob.type === type && existingJob.payload === payload);
   const duplicate = doneId ? ({ number: doneId.number, state: 'done' } as const) : existingJob;
-  // The index identifies the conflicting job within the batch.
-  if (duplicate !== undefined && !hasSameContent) throw new Aborted(`idConflict ${index}`);
-  return duplicate;
+  if (duplicate === undefined || hasSameContent) return duplicate;
+  // The index identifies the conflicting job within the batch. A remembered ID adds its remaining time.
+  const remaining = doneId ? ` ${Math.max(1, Math.ceil(doneId.expiresAtMs - draft.at.nowMs))}` : '';
+  throw new Aborted(`idConflict ${index}${remaining}`);
 }
 
 /** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */

@@ -25,14 +25,14 @@ type Content = Pick<JobRecord, 'queue' | 'type' | 'payload'>;
 const toFingerprint = ({ queue, type, payload }: Content): string =>
   toQueueKey(queue, toQueueKey(type, payload));
 
-/** Returns the number of the removed job with this ID, and whether it had the same content. */
+/** Returns the number of the removed job with this ID, whether it had the same content, and when the ID expires. */
 export function findDoneId(
   { doneIds }: JobsState,
   id: string,
   content: Content,
-): { readonly number: number; readonly isSame: boolean } | undefined {
+): { readonly number: number; readonly isSame: boolean; readonly expiresAtMs: number } | undefined {
   const record = doneIds.size === 0 ? undefined : doneIds.find(id, toFingerprint(content));
-  return record && { number: decode(numberCodec, record.encodedResult), isSame: record.isSame };
+  return record && { number: decode(numberCodec, record.encodedResult), isSame: record.isSame, expiresAtMs: record.atMs + lifetimeMs };
 }
 
 export function rememberDoneId(draft: Draft, job: JobRecord): void {

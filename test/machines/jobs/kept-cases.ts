@@ -172,7 +172,7 @@ export const keptCases: readonly Case[] = [
       const jobs = [{ number, state: 'done', isDuplicate: true }];
       assert.deepEqual(log.answer(addJob('bill')), { op: 'jobs.add', jobs });
       const other = addJob('bill', { type: 'other' });
-      assert.match(JSON.stringify(log.transact({ success: [other] })), /idConflict/);
+      assert.match(JSON.stringify(log.transact({ success: [other] })), /idConflict 0 \d+"/);
       assert.equal(log.table.size, 0);
       log.pass(minuteMs);
       log.do(other);

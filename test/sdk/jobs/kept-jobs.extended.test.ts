@@ -47,7 +47,10 @@ testBackends('a job is a duplicate after retention has removed it', async (t, fi
   fixture.work(() => undefined);
   await until('the job to be removed', async () => (await queue.get(id)) === undefined);
   t.like(await queue.add('charge', 1, { id }), { id, state: 'done', duplicate: true });
-  await t.throwsAsync(queue.add('charge', 2, { id }), { code: 'idConflict' });
+  await t.throwsAsync(queue.add('charge', 2, { id }), {
+    code: 'idConflict',
+    message: /retention has removed that job, but its ID stays taken for up to 24 h more/,
+  });
 });
 
 testBackends(
