@@ -1,9 +1,10 @@
-import { formatDuration } from '../common/format-duration.ts';
 import type { JobState } from '../machines/jobs/job.ts';
 import type { AdminAction } from '../machines/jobs/operations/admin-operations.ts';
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
 import {
+  describeIdConflict,
   formatAllowedStates,
+  formatJobIndex,
   prerequisiteRemovedText,
   scheduleTakenText,
 } from './jobs/job-problems.ts';
@@ -362,22 +363,7 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
       'Nothing was changed. To wake a job that may be running, send it a message.',
     ];
   },
-  idConflict: words => {
-    const [index = '', remainingMs] = words.split(' ');
-    const job = index === '' ? 'the job' : formatJobIndex(index);
-    const content = 'a different queue, type or payload';
-    return remainingMs === undefined
-      ? [
-          'idConflict',
-          `${job} has the ID of an existing job with ${content}`,
-          'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
-        ]
-      : [
-          'idConflict',
-          `${job} has the ID of a done job with ${content}; retention has removed that job, but its ID stays taken for up to ${formatDuration(Number(remainingMs))} more`,
-          'Choose another ID, or add the job after that time. The ID cannot be freed earlier.',
-        ];
-  },
+  idConflict: words => describeIdConflict(...words.split(' ')),
   parentNotFound: index => [
     'parentNotFound',
     `${index === '' ? 'the job' : formatJobIndex(index)} depends on a job that does not exist`,
@@ -396,8 +382,7 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
 };
 
 /** Identifies a job in a batch by its index, for error messages. */
-export const formatJobIndex = (index: string): string => `job ${index} (counted from 0)`;
-
+export 
 /** Converts the reason a transaction aborted to an API error. `index` is the failed operation. */
 export function abortProblem(reason: string, index?: number): RequestProblem {
   const [name = '', ...argumentWords] = reason.split(' ');

@@ -1,3 +1,6 @@
+import { ClusterError } from './errors/cluster-error.ts';
+import type { StreamFilter } from './journal-filter.ts';
+
 /* The positions of the journal's readers. "Losses" in docs/internals/journal.md explains them. */
 
 /** Tells the server which removals of entries concern a tail. */
@@ -36,4 +39,20 @@ export function findAfterConflict(
   return options.allowTruncated
     ? 'cannot be combined with "allowTruncated", because it never skips an entry'
     : undefined;
+}
+
+/** The remedy of `forgotten` that loses no remaining entry. The CLI replaces it and what follows. */
+export const acceptGap = 'pass "allowTruncated" to read all that remains';
+
+/** The error of a reader without a position whose page is truncated. */
+export function createTruncatedError(
+  { stream }: StreamFilter,
+  { truncatedStream: name = stream }: { readonly truncatedStream?: string | undefined },
+): ClusterError {
+  const subject = name === undefined ? 'a selected stream' : `the stream "${name}"`;
+  const snapshot = stream === undefined ? '' : 'pass "after" to continue from a snapshot, or ';
+  return new ClusterError(
+    'forgotten',
+    `${subject} has lost its first entries to a trim or to retention, and this read may need them; ${snapshot}${acceptGap}`,
+  );
 }

@@ -31,7 +31,8 @@ export const requestErrorActions: Readonly<Record<RequestProblemCode, string>> =
   staleToken: 'Stop the work. Acquire the lock again and reread its data, or claim another job.',
   leaseNotFound: 'Grant a new lease, and write its keys and acquire its locks again.',
   jobNotFound: 'Check the ID with `GET /v1/jobs`. A finished job may have been removed.',
-  idConflict: 'Choose another ID. A done job [keeps its ID](../guides/jobs.md#retention) for a time after its removal.',
+  idConflict:
+    'Choose another ID. A done job [keeps its ID](../guides/jobs.md#retention) for a time after its removal.',
   parentNotFound: 'Add the parent first, or put it earlier in the same array.',
   deploymentNotFound: 'Check the deployment, service or instance with `GET /v1/deployments`.',
   nodeNotFound: 'Use a name from `GET /v1/nodes`.',

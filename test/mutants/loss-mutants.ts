@@ -41,6 +41,30 @@ export const lossMutants: readonly Mutant[] = [
     'continue;\n}\n\n/** Like',
   ),
   lossMutant(
+    'a page is truncated only by the streams that it shows',
+    'machines/journal/losses.ts',
+    'listShortened(journal, { prefix, from }, firstKept)',
+    '[] as RemovedScope[]',
+  ),
+  lossMutant(
+    'a page passes the start that a rule has taken from a stream',
+    'machines/journal/losses.ts',
+    'listExpired(journal, { prefix, from })',
+    '[] as RemovedScope[]',
+  ),
+  lossMutant(
+    'since passes the removed entries before its first match',
+    'host/journal/lost-starts.ts',
+    'isDescending: true })) ?? 0) + 1',
+    'isDescending: true })) ?? first) + 1',
+  ),
+  lossMutant(
+    'until passes the removed entries after its last match',
+    'host/journal/lost-starts.ts',
+    '((await find({ sinceMs: untilMs, firstSeq: last + 1 })) ?? endSeq + 1) - 1',
+    'last',
+  ),
+  lossMutant(
     'a tail with after outlives its stream',
     'machines/journal/losses.ts',
     'if (deletion !== undefined)',

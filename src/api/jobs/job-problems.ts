@@ -1,3 +1,4 @@
+import { formatDuration } from '../../common/format-duration.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import {
@@ -80,6 +81,25 @@ export const scheduleNotFound = (id: string): RequestProblem =>
     `there is no schedule ${JSON.stringify(id)}`,
     'List the schedules with GET /v1/schedules.',
   );
+
+export const formatJobIndex = (index: string): string => `job ${index} (counted from 0)`;
+
+/** Takes the words of the abort reason. Only a remembered ID has `remainingMs`. */
+export function describeIdConflict(index = '', remainingMs?: string) {
+  const job = index === '' ? 'the job' : formatJobIndex(index);
+  const content = 'a different queue, type or payload';
+  if (remainingMs === undefined)
+    return [
+      'idConflict',
+      `${job} has the ID of an existing job with ${content}`,
+      'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
+    ] as const;
+  return [
+    'idConflict',
+    `${job} has the ID of a done job with ${content}; retention has removed that job, but its ID stays taken for up to ${formatDuration(Number(remainingMs))} more`,
+    'Choose another ID, or add the job after that time. The ID cannot be freed earlier.',
+  ] as const;
+}
 
 export const scheduleTakenText = [
   'idConflict',

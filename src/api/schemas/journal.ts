@@ -38,8 +38,9 @@ export const entryPage = z.object({
   truncated: flag
     .optional()
     .describe(
-      'True if the `stream`, or without one any stream on the page, has lost its first entries.',
+      'True if a stream has lost its first entries, and the read may lack them or shows the rest.',
     ),
+  truncated_stream: text.optional().describe('One such stream, unless the read has `stream`.'),
   history: text
     .optional()
     .describe('Pass it beside a later `from`. Absent while a server is starting.'),

@@ -2,9 +2,9 @@ import { pipeline } from 'node:stream/promises';
 import { logTimeSchema } from '../../api/services/log-period.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
+import { acceptGap, createTruncatedError } from '../../common/journal-position.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { getSeq } from '../../sdk/client/journal/journal-entries.ts';
-import { createTruncatedError } from '../../sdk/client/journal/journal-scan.ts';
 import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
@@ -39,9 +39,19 @@ export const printLog = (options: LogOptions): Promise<void> =>
   withJournal(options, async api => {
     await pipeline(formatEntries(api, options), process.stdout, { end: false }).catch(error => {
       // The reader may close the pipe early, as in `log | head`.
-      if (error?.code !== 'EPIPE') throw error;
+      if (error?.code === 'EPIPE') return;
+      if (error?.code === 'forgotten') error.message = toFlagAdvice(error.message);
+      throw error;
     });
   });
+
+/** The server's advice names the options of the API. */
+function toFlagAdvice(message: string): string {
+  const offset = message.lastIndexOf(acceptGap);
+  if (offset < 0) return message;
+  const start = message.slice(0, offset).replace('; pass "after"', '; pass --after');
+  return `${start}pass --allow-truncated to print all that remains`;
+}
 
 async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<string> {
   const format = (entry: string): string =>
@@ -125,10 +135,13 @@ async function* readAfter(
 }
 
 /** Like a scan, output that begins with the oldest entry must have each stream from its start. */
-function checkStart({ truncated }: TextPage, options: LogOptions): void {
+function checkStart(
+  { truncated, truncated_stream: truncatedStream }: TextPage,
+  options: LogOptions,
+): void {
   const { from, tail, reverse, allowTruncated } = options;
   if (truncated && (from ?? tail) === undefined && !reverse && !allowTruncated)
-    throw createTruncatedError(options, 'pass --allow-truncated to print what remains');
+    throw createTruncatedError(options, { truncatedStream });
 }
 
 async function findStart(
@@ -145,7 +158,7 @@ async function findStart(
   if (history === undefined && Object.values(filter).every(value => value === undefined))
     return Math.max(1, last + 1 - tail);
   let start = last + 1;
-  for (let count = 0; count < tail && start > 1;) {
+  for (let count = 0; count < tail && start > 1; ) {
     const limit = Math.min(pageLimit, tail - count);
     const { entries, next } = await readPage(api, {
       ...filter,

@@ -27,7 +27,8 @@ export async function readFromPreviousRelease(
     throw new ClusterError('unreadable', `${view.server} is missing journal entry ${missingSeq}`);
   const json = writeItems(entries.filter(entry => !isHole(entry)));
   const loss = findLoss(query, answer);
-  return { view, answer: { ...answer, json, asOf: 0, beganAfter: undefined, loss } };
+  const unknown = { asOf: 0, beganAfter: undefined, truncatedStream: undefined };
+  return { view, answer: { ...answer, ...unknown, json, loss } };
 }
 
 /** Such a server knows only the losses of a continued stream, and those of the whole journal. */

@@ -87,7 +87,7 @@ export const clusterErrors = {
     status: 410,
     outcome: 'rejected',
     title: 'Revision compacted',
-    hint: 'For keys, read the current ones, then watch from the revision in that response. For the journal, continue from a later entry or a newer snapshot.',
+    hint: 'For keys, read the current ones, then watch from the revision in that response. For the journal, accept the gap, or continue from a newer snapshot.',
   },
   restored: {
     status: 410,

@@ -3,16 +3,16 @@ import { writeItems } from '../../formats/journal-json.ts';
 import type { JsonItems } from './entry-run.ts';
 import {
   describeStart,
-  type EntryPage,
   fillPage,
   type PagePlan,
   type PageRequest,
+  type PageStart,
   planPage,
 } from './journal-page.ts';
 import { ifUnreadable, type JournalSources } from './journal-reader.ts';
 import type { PageCache } from './page-cache.ts';
 
-export type EncodedPage = Omit<EntryPage, 'entries'> & Pick<JsonItems, 'json'>;
+export type EncodedPage = PageStart & Pick<JsonItems, 'json' | 'next'>;
 
 /** Like `readPage`, but returns JSON without holes, and takes it from the cache if possible. */
 export async function readJsonPage(
@@ -35,8 +35,8 @@ export async function readJsonPage(
   const { json, next, streams } = items ?? (await readUncached(sources, cache, plan));
   if (withheldBytes > 0 && json.length >= withheldBytes)
     return readJsonPage(sources, cache, { ...request, limit: 0 });
-  const { firstKept, isTruncated } = describeStart(plan, request, streams);
-  return { json, next, firstKept, isTruncated };
+  const start = await describeStart(sources, plan, request, { streams, next });
+  return { json, next, ...start };
 }
 
 async function readUncached(

@@ -32,7 +32,13 @@ export function findDoneId(
   content: Content,
 ): { readonly number: number; readonly isSame: boolean; readonly expiresAtMs: number } | undefined {
   const record = doneIds.size === 0 ? undefined : doneIds.find(id, toFingerprint(content));
-  return record && { number: decode(numberCodec, record.encodedResult), isSame: record.isSame, expiresAtMs: record.atMs + lifetimeMs };
+  return (
+    record && {
+      number: decode(numberCodec, record.encodedResult),
+      isSame: record.isSame,
+      expiresAtMs: record.atMs + lifetimeMs,
+    }
+  );
 }
 
 export function rememberDoneId(draft: Draft, job: JobRecord): void {

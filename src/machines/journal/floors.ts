@@ -16,6 +16,9 @@ export const floorRowBytes = 200;
 export const toFloorKey = ({ stream, prefix = '' }: StreamFilter): string =>
   stream === undefined ? prefix : `${stream}\0`;
 
+export const fromFloorKey = (key: string): StreamFilter =>
+  key.endsWith('\0') ? { stream: key.slice(0, -1) } : { prefix: key };
+
 /** Returns the highest floor that covers all streams of a filter, or 1. */
 export function findFloor(floors: PersistentMap<Floor>, filter: StreamFilter): number {
   let before = 1;
@@ -28,7 +31,7 @@ export function findFloor(floors: PersistentMap<Floor>, filter: StreamFilter): n
 /** Returns the rows whose keys are prefixes of a key. */
 export function listCovering<Row extends object>(rows: PersistentMap<Row>, start: string): Row[] {
   const covering: Row[] = [];
-  for (let key = start; ;) {
+  for (let key = start; ; ) {
     // Every stored prefix of the key is also a prefix of the nearest row at or before the key.
     const [nearest] = rows.entriesBefore(`${key}\0`);
     if (nearest === undefined) return covering;

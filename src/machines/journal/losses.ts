@@ -1,8 +1,8 @@
 import { MinimumSearch } from '../../common/collections/btree-minimum.ts';
-import type { StreamFilter } from '../../common/journal-filter.ts';
-import type { RemovedScope } from '../../common/journal-position.ts';
+import type { BatchSelection, StreamFilter } from '../../common/journal-filter.ts';
+import { acceptGap, type RemovedScope } from '../../common/journal-position.ts';
 import type { DeletionMark } from './deletion-marks.ts';
-import { type Floor, findFloor, listCovering, toFloorKey } from './floors.ts';
+import { type Floor, findFloor, fromFloorKey, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
 import { skipUnused } from './histories.ts';
 import { getDeletionMarks, getUnmarkedFloors } from './removals.ts';
@@ -52,15 +52,25 @@ export function findLoss(
   // The start of a stream is that of its present entries, whatever had its name before.
   const start = continuesStream ? findStreamOrigin(journal, stream ?? '') + 1 : from;
   const rest = { ...reader, from: skipUnused(journal, Math.max(from, start)) };
-  let last = 0;
-  for (const scope of listRemoved(journal, rest, firstKept)) last = Math.max(last, scope.last);
+  let latest: RemovedScope = { key: '', last: 0 };
+  for (const scope of listRemoved(journal, rest, firstKept))
+    if (scope.last > latest.last) latest = scope;
+  const { last } = latest;
   if (last === 0 || isQuiet(journal, reader, last)) return undefined;
-  const remedy =
-    continuesStream || reader.beganAfter !== undefined
-      ? 'use a snapshot that includes them, or a backup'
-      : `continue from entry ${last + 1}, or accept the gap with "allowTruncated"`;
-  const cause = `a trim or retention has removed its entries before ${last + 1}`;
-  return toLoss(reader, `${cause}; ${remedy}`, last + 1);
+  return toLoss(reader, describeRemoval(reader, latest), last + 1);
+}
+
+/** Advises no later position, which would also skip the remaining entries before it. */
+function describeRemoval(reader: JournalReader, { key, last }: RemovedScope): string {
+  const { stream: shortened } = fromFloorKey(key);
+  const owner = shortened === undefined ? 'some of its streams' : `the stream "${shortened}"`;
+  const entries = reader.stream === undefined ? `entries of ${owner}` : 'its entries';
+  const cause = `a trim or retention has removed ${entries} before ${last + 1}`;
+  if (reader.continuesStream || reader.beganAfter !== undefined)
+    return `${cause}; use a snapshot that includes them, or a backup`;
+  const canPassAsOf = reader.stream === undefined && reader.asOf === undefined;
+  const paging = `, or the previous page's "asOf" to accept only the streams deleted before that page`;
+  return `${cause}; ${acceptGap}${canPassAsOf ? paging : ''}`;
 }
 
 /** Returns the number after which the present stream of a name began, or the next one will. */
@@ -195,6 +205,36 @@ function toLoss({ stream, prefix, from }: JournalReader, cause: string, oldest?:
   const others = prefix === undefined ? 'the journal' : `the prefix "${prefix}"`;
   const subject = stream === undefined ? others : `the stream "${stream}"`;
   return { oldest, cause, detail: `cannot continue ${subject} after entry ${from - 1}: ${cause}` };
+}
+
+/** Returns a stream of a filter that has lost its first entries, which may have been in a range. */
+export function findShortenedStream(
+  journal: JournalState,
+  { stream, prefix = '' }: StreamFilter,
+  { firstSeq: from, lastSeq }: Pick<BatchSelection, 'firstSeq' | 'lastSeq'>,
+  firstKept: number,
+): string | undefined {
+  if (from > lastSeq) return undefined;
+  const { streams, groupFloors } = journal;
+  if (stream !== undefined) {
+    const first = Math.max(from, streams.get(stream)?.first ?? lastSeq + 1);
+    return first <= lastSeq && first < findKeptFrom(journal, stream, firstKept)
+      ? stream
+      : undefined;
+  }
+  for (const { key, last } of listShortened(journal, { prefix, from }, firstKept)) {
+    const name = streams.findBegunBefore(
+      toNameRange(fromFloorKey(key)),
+      Math.min(last, lastSeq) + 1,
+    );
+    if (name !== undefined) return name;
+  }
+  for (const { key, last } of listExpired(journal, { prefix, from }))
+    for (const range of listNameRanges(key, groupFloors)) {
+      const name = streams.findBegunBefore(range, Math.min(last, lastSeq) + 1);
+      if (name !== undefined) return name;
+    }
+  return undefined;
 }
 
 /** Whether a stream's first entry was trimmed, or precedes `firstKept`. */

@@ -127,12 +127,18 @@ export class StreamMap {
 
   /** Whether the first entry of a stream in a range precedes a sequence number. */
   hasBegunBefore(range: TreeRange, before: number): boolean {
+    return this.findBegunBefore(range, before) !== undefined;
+  }
+
+  /** Returns the name of a stream in a range whose first entry precedes a sequence number. */
+  findBegunBefore(range: TreeRange, before: number): string | undefined {
     const pageRange = { start: this.#findPageKey(range.start), end: range.end };
     for (const keys of this.#pages.keysBelow(byFirstEntry, pageRange, before))
       for (const key of keys)
-        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next();)
-          if (cursor.first < before && isInRange(cursor.readName(), range)) return true;
-    return false;
+        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next(); )
+          if (cursor.first < before && isInRange(cursor.readName(), range))
+            return cursor.readName();
+    return undefined;
   }
 
   /** Counts the streams in a range. Beyond two pages, the result depends on the replica. */

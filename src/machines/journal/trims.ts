@@ -10,7 +10,7 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { eraseMarks } from './deletion-marks.ts';
-import { findFloor, toFloorKey } from './floors.ts';
+import { findFloor, fromFloorKey, toFloorKey } from './floors.ts';
 import { countUsed, findSkipped, skipUnused } from './histories.ts';
 import { beginRemoval } from './removals.ts';
 import { countTrims, quietRangeCodec } from './retention-state.ts';
@@ -128,9 +128,7 @@ export function findStreamStart(journal: JournalState, filter: StreamFilter): nu
 export const eraseJournalCopies = (journal: JournalState): JournalState => ({
   ...journal,
   consumerErrors: PersistentMap.empty(),
-  deletionMarks: eraseMarks(journal.deletionMarks, prefix =>
-    hasStreams(journal, prefix.endsWith('\0') ? { stream: prefix.slice(0, -1) } : { prefix }),
-  ),
+  deletionMarks: eraseMarks(journal.deletionMarks, key => hasStreams(journal, fromFloorKey(key))),
   trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
 });
 

@@ -14,6 +14,7 @@ import type { ModelJournalEntry } from '../models/journal-data.ts';
 import { getJournalData, isTrimmed, selectModelEntries } from '../models/journal-model.ts';
 import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys/data.ts';
 import { getLeases } from '../models/keys/leases-model.ts';
+import { judgeTruncation } from '../models/lost-starts.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import {
   ModelLog,
@@ -367,12 +368,15 @@ export class StateChecker {
       page.next !== undefined || matches.length <= request.limit,
       `${read} ended early`,
     );
-    const isTruncated = streams
-      .filter(({ name }) =>
-        (request.stream === undefined ? entries : [request]).some(({ stream }) => stream === name),
-      )
-      .some(({ name: stream, first: seq }) => seq < firstKept || isTrimmed(trims, { stream, seq }));
-    assertInvariant(page.isTruncated === isTruncated, `${read} misreports a truncated stream`);
+    const starts = new Map<string | undefined, number>(
+      streams.map(({ name, first }) => [name, first]),
+    );
+    const lost = this.#journal
+      .slice(0, lastSeq)
+      .filter(entry => entry.seq >= (starts.get(entry.stream) ?? Infinity))
+      .filter(entry => entry.seq < firstKept || isTrimmed(trims, entry));
+    const { must, may } = judgeTruncation(this.#journal, lost, request, { ...page, entries });
+    assertInvariant(page.isTruncated ? may : !must, `${read} misreports a truncated stream`);
   }
 
   /** Returns the history offset of the first change after `revision`. */

@@ -59,7 +59,7 @@ test.serial('a tail that resumes after a trim fails in every interface', async t
   }
   const print = (...flags: string[]) =>
     runCli(['log', '--url', cluster.url, '--stream', stream, '--limit', '1', ...flags]);
-  t.regex((await print('--from', '2')).stderr, /removed its entries before 4/);
+  t.regex((await print('--from', '2')).stderr, /before 4; pass --allow-truncated[^"]*$/);
   t.regex((await print('--after', '1', '--follow')).stderr, /removed its entries before 4/);
   t.like(await print(), { code: 1, stdout: '' });
   for (const flags of [
@@ -68,6 +68,59 @@ test.serial('a tail that resumes after a trim fails in every interface', async t
   ])
     t.like(await print(...flags), { code: 0, stdout: '4\t{"text":"d"}\n' });
 });
+
+test.serial(
+  'a reader with a time fails in every interface only if it may lack an entry',
+  async t => {
+    const { cluster, logs, log, say } = await start(t);
+    const waitForLaterTime = async (): Promise<string> => {
+      const nowMs = Date.now();
+      await until('the clock to advance', () => Date.now() > nowMs + 1);
+      return new Date(nowMs + 1).toISOString();
+    };
+    await say('w/1', 'a');
+    await say('w/2', 'b');
+    const time = await waitForLaterTime();
+    await say('w/1', 'c');
+    await log.trim({ stream: 'w/1', before: 3 });
+    const early = new Date(0).toISOString();
+    const open = (options: object) =>
+      logs.flatMap(each =>
+        [{ stream: 'w/1' }, { prefix: 'w/' }].map(filter =>
+          follow(each, { ...filter, ...options }),
+        ),
+      );
+    t.deepEqual(await settle(open({ since: early }), 'c'), ['forgotten']);
+    t.deepEqual(await settle(open({ since: early, allowTruncated: true }), 'c'), ['c', 'b c']);
+    t.deepEqual(await settle(open({ since: time }), 'c'), ['c']);
+    for (const [query, status] of [
+      [`since=${early}`, 410],
+      [`since=${early}&allowTruncated=true`, 200],
+      [`since=${time}`, 200],
+    ] as const) {
+      const response = await fetch(`${cluster.url}/v1/entries/tail?prefix=w/&${query}`);
+      t.is(response.status, status, query);
+      await response.body?.cancel();
+    }
+    const { body } = await cluster.get(`/v1/entries?prefix=w/&until=${time}`);
+    t.like(body, { truncated: true, truncated_stream: 'w/1' });
+    const print = (...flags: string[]) => runCli(['log', '--url', cluster.url, ...flags]);
+    t.like(await print('--prefix', 'w/', '--since', time), {
+      code: 0,
+      stdout: '3\t{"text":"c"}\n',
+    });
+    for (const flags of [
+      ['--prefix', 'w/', '--until', time],
+      ['--prefix', 'w/', '--from', '1'],
+      ['--stream', 'w/1'],
+    ]) {
+      const { code, stderr } = await print(...flags);
+      t.is(code, 1);
+      t.regex(stderr, /the stream "w\/1".*pass --allow-truncated/);
+      t.notRegex(stderr, /allowTruncated|asOf|"after"/);
+    }
+  },
+);
 
 test.serial(
   'a deletion ends only the tails with after of its stream, also shared ones',

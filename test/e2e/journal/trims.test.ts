@@ -71,12 +71,12 @@ test.serial('a trim takes only its streams, and every interface reports a lost s
       [true, true, undefined],
     );
   }
-  for (const flags of [['--stream', 'a/1'], ['--prefix', 'a/'], []]) {
+  for (const flags of [['--stream', 'a/1'], ['--prefix', 'a/'], ['--limit', '2'], []]) {
     const { code, text } = await cli.run('log', ...flags);
     t.not(code, 0);
     t.regex(text, /lost its first entries.*--allow-truncated/);
   }
-  for (const flags of [['--limit', '2'], ['--allow-truncated'], ['--reverse']])
+  for (const flags of [['--allow-truncated'], ['--reverse']])
     t.regex((await cli.run('log', ...flags)).text, /^(\d+\t.*\n)+$/);
   for (const command of [['log'], ['stream', 'list'], ['trim']] as [string, ...string[]][]) {
     const { code, text } = await cli.run(...command, '--prefix', 'a/*');

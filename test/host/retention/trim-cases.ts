@@ -14,6 +14,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import type { ModelJournalEntry } from '../../../src/simulation/models/journal-data.ts';
 import { randomJournalFilter } from '../../../src/simulation/models/journal-generators.ts';
 import { isTrimmed, selectModelEntries } from '../../../src/simulation/models/journal-model.ts';
+import { judgeTruncation } from '../../../src/simulation/models/lost-starts.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { floorAt } from '../../storage/archive/floors.ts';
 import { createServer, open, put, read, readSeqs } from '../core/stream-cases.ts';
@@ -33,7 +34,8 @@ class TrimScenario {
   readonly #random: Random;
   #entries: ModelJournalEntry[] = [];
   readonly #trimmed: ModelJournalEntry[] = [];
-  readonly #truncated = new Set<string | undefined>();
+  /** The trimmed entries of the streams that remain. */
+  #lost: ModelJournalEntry[] = [];
 
   constructor(server: JournalFixture, seed: number) {
     [this.#server, this.#random] = [server, new Random(seed)];
@@ -80,10 +82,9 @@ class TrimScenario {
     this.#server.run(trim);
     this.#trimmed.push(...trimmed);
     this.#entries = this.#entries.filter(entry => !trimmed.includes(entry));
-    for (const { stream } of trimmed)
-      this.#truncated[this.#entries.some(entry => entry.stream === stream) ? 'add' : 'delete'](
-        stream,
-      );
+    this.#lost = [...this.#lost, ...trimmed].filter(({ stream }) =>
+      this.#entries.some(entry => entry.stream === stream),
+    );
   }
 
   async #purge() {
@@ -118,9 +119,8 @@ class TrimScenario {
         .slice(0, request.limit)
         .map(({ seq, text }) => [seq, text]),
     );
-    const streams = stream === undefined ? page.entries.map(entry => entry.stream) : [stream];
-    const isTruncated = streams.some(name => this.#truncated.has(name));
-    assert.equal(page.isTruncated, isTruncated);
+    const { must, may } = judgeTruncation([], this.#lost, request, page);
+    assert.ok(page.isTruncated ? may : !must);
     if (isFiltered(request) || request.isDescending) return;
     // Clients make this check.
     const answer = { ...page, lastSeq, history: undefined, restored: undefined };

@@ -7,6 +7,7 @@ import type { Client } from '../../../src/sdk/client/client.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { JournalFixture } from '../../host/journal/journal-fixture.ts';
 import { connectToFixture } from './journal-server.ts';
+import { selectionCases } from './selection-cases.ts';
 
 type Log = Client['log'];
 const forgotten = { code: 'forgotten' };
@@ -50,6 +51,20 @@ const withStreams = (
 });
 
 export const gapCases: readonly Case[] = [
+  ...selectionCases,
+  withStreams(
+    'the error of a prefix names the stream, and advises no later position',
+    async (server, log) => {
+      trim(server, 'a/2', 3);
+      await assert.rejects(scan(log, { prefix: 'a/' }), {
+        message: /^the stream "a\/2" has lost its first entries[^;]*; pass "allowTruncated"[^"]*$/,
+      });
+      trim(server, 'a/2');
+      await assert.rejects(scan(log, { prefix: 'a/', from: 1 }), {
+        message: /entries of the stream "a\/2" before 6; pass "allowTruncated"\D*"asOf"\D*$/,
+      });
+    },
+  ),
   ...[{}, { prefix: 'a/' }, { stream: 'a/1' }].flatMap(filter => [
     withStreams(
       `a scan of ${JSON.stringify(filter)} fails if its stream is deleted meanwhile`,

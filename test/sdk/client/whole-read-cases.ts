@@ -43,7 +43,7 @@ export const wholeReadCases: readonly Case[] = [
         return store.confirm({ end: next } as Batch<unknown>, new AbortController().signal);
       };
       assert.ok(await load(2));
-      await assert.rejects(load(3), { code: 'restored' });
+      await assert.rejects(load(3), { code: 'restored', message: /^[^;]*; rebuild[^;]*$/ });
     },
   },
 ];

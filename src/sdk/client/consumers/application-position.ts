@@ -136,16 +136,26 @@ export class ApplicationPosition implements PositionStore {
     const { last } = await readPage(this.#session, range).catch((error: unknown) => {
       if (!(error instanceof ClusterError) || !['restored', 'forgotten'].includes(error.code))
         throw error;
-      const { code, message, lastShared, oldest } = error;
+      const { code, lastShared, oldest } = error;
       // The first page finds out whether the loss concerns this consumer.
       if (code === 'forgotten' && !isStrict) return { last: next };
-      throw new ClusterError(code, `${subject}: ${message}; ${remedy}`, { lastShared, oldest });
+      // The remedy in the read's own message is for readers that hold their position themselves.
+      const advice =
+        code === 'restored'
+          ? `${describeRestore(lastShared)}; ${remedy}`
+          : `a trim or retention has removed later entries; ${remedy}, or pass allowTruncated: true to continue without them`;
+      throw new ClusterError(code, `${subject}: ${advice}`, { lastShared, oldest });
     });
     if (next <= last + 1) return;
     const cause = `the journal ends at entry ${last}, so the position belongs to another cluster`;
     throw new ClusterError('restored', `${subject}: ${cause}; ${remedy}`);
   }
 }
+
+const describeRestore = (lastShared: number | undefined): string =>
+  lastShared
+    ? `the cluster was restored, and the entries after ${lastShared} were taken back`
+    : 'it belongs to another cluster, or the cluster was restored to a point before it';
 
 function toPosition(stored: unknown): LoadedPosition {
   if (!isRecord(stored)) reject(resultPath, stored, '{ next, history }, or undefined');

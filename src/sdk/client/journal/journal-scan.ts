@@ -1,5 +1,4 @@
-import { ClusterError } from '../../../common/errors/cluster-error.ts';
-import type { StreamFilter } from '../../../common/journal-filter.ts';
+import { createTruncatedError } from '../../../common/journal-position.ts';
 import type { ClientSession } from '../transport/transport.ts';
 import {
   type LogEntry,
@@ -23,8 +22,6 @@ export type LogScan<Data> = AsyncGenerator<LogEntry<Data>, void> & {
 };
 
 const defaultPageSize = 1000;
-const truncatedRemedy =
-  'pass "after" to continue from a snapshot, or "allowTruncated: true" to read what remains';
 
 /** Implements `client.log.scan`. */
 export function scanEntries<Data>(session: ClientSession, options: LogScanOptions): LogScan<Data> {
@@ -35,7 +32,7 @@ export function scanEntries<Data>(session: ClientSession, options: LogScanOption
   let { history } = options;
   const read = async (start: PageRequest): Promise<LogPage<Data>> => {
     const page = await readPage<Data>(session, { ...selection, ...start, history, limit });
-    if (page.truncated && needsStart) throw createTruncatedError(options, truncatedRemedy);
+    if (page.truncated && needsStart) throw createTruncatedError(options, page);
     history = page.history;
     return page;
   };
@@ -51,16 +48,4 @@ export function scanEntries<Data>(session: ClientSession, options: LogScanOption
   }
 
   return Object.defineProperty(scan(), 'history', { get: () => history });
-}
-
-export function createTruncatedError(
-  { stream, prefix }: StreamFilter,
-  remedy: string,
-): ClusterError {
-  const others = prefix ? `a stream with the prefix "${prefix}"` : 'a stream';
-  const subject = stream === undefined ? others : `the stream "${stream}"`;
-  return new ClusterError(
-    'forgotten',
-    `${subject} has lost its first entries to a trim or to retention; ${remedy}`,
-  );
 }

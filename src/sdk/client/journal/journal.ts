@@ -1,6 +1,7 @@
 import { copyOptions } from '../../../common/copy-arguments.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { guardMethods } from '../../../common/errors/surplus-arguments.ts';
+import { createTruncatedError } from '../../../common/journal-position.ts';
 import {
   type StreamCall,
   type StreamOptions,
@@ -192,8 +193,9 @@ export class Journal {
 
   /**
    * Streams entries as they commit, each once and in order, also across failovers. The loop throws
-   * `forgotten` if an entry was removed before the tail had received it, and `restored` if a
-   * restore has taken back one that it has passed.
+   * `forgotten` if an entry was removed before the tail had received it, or if a stream has lost
+   * first entries that `since` may select. It throws `restored` if a restore has taken back an entry
+   * that it has passed.
    * @example for await (const { seq, data } of client.log.tail({ prefix: 'orders/' })) console.log(seq, data);
    */
   tail<Data = JsonObject>(options: TailOptions = {}): Tail<Data> {
@@ -285,6 +287,8 @@ export class Journal {
       start === undefined ? since !== undefined : (after ?? options.history) !== undefined;
     const range = isSearch ? {} : { from: Number.MAX_SAFE_INTEGER, history: undefined };
     const page = await readPage(this.#session, { ...options, ...call, ...range, limit: 1 });
+    if (isSearch && start === undefined && page.truncated && !options.allowTruncated)
+      throw createTruncatedError(options, page);
     const { entries, last, history } = page;
     const from = start ?? entries[0]?.seq ?? last + 1;
     // A tail that starts at a time accepts the earlier removals. Others need no such number.

@@ -109,7 +109,9 @@ export function addAll(draft: ModelDraft, jobs: readonly NewJob[], firstIndex = 
       field => existing?.[field] !== request[field],
     );
     if (remembered !== undefined && existing === remembered.job && differs)
-      throw new ModelAborted(`idConflict ${index} ${Math.ceil(remembered.endsAtMs - draft.at.nowMs)}`);
+      throw new ModelAborted(
+        `idConflict ${index} ${Math.ceil(remembered.endsAtMs - draft.at.nowMs)}`,
+      );
     if (existing !== undefined && differs) throw new ModelAborted(`idConflict ${index}`);
     const number = existing?.number ?? addJob(draft, request, index);
     const { state = 'ready' } = existing ?? getJobsData(draft).jobs.get(number) ?? {};

@@ -1,0 +1,69 @@
+import type { BatchSelection, JournalFilter } from '../../common/journal-filter.ts';
+import { findShortenedStream, hasLostStart } from '../../machines/journal/losses.ts';
+import type { JournalState } from '../../machines/journal/state.ts';
+import { ifUnreadable, type JournalSources } from './journal-reader.ts';
+import { findEntry } from './journal-selection.ts';
+
+/* Decides whether a page is truncated. "Lost starts" in docs/internals/journal.md has the argument. */
+
+type SeqRange = Pick<BatchSelection, 'firstSeq' | 'lastSeq'>;
+
+export type PageOutline = {
+  /** The streams of the page's entries. */
+  readonly streams: readonly (string | undefined)[];
+  readonly next: number | undefined;
+};
+
+/** Returns a stream whose lost first entries concern a page, if there is one. */
+export async function findTruncatedStream(
+  sources: JournalSources,
+  { journal, firstKept }: { readonly journal: JournalState; readonly firstKept: number },
+  request: Omit<BatchSelection, keyof SeqRange> & { readonly from: number; readonly throughSeq: number },
+  page: PageOutline,
+): Promise<string | undefined> {
+  if (firstKept === 1 && journal.floors.size + journal.groupFloors.length === 0) return undefined;
+  const { stream, from, throughSeq, sinceMs, untilMs } = request;
+  const range = request.isDescending
+    ? { firstSeq: (page.next ?? 0) + 1, lastSeq: from }
+    : { firstSeq: from, lastSeq: throughSeq };
+  const shortened = findShortenedStream(journal, request, range, firstKept);
+  if (sinceMs === undefined && untilMs === undefined)
+    return (
+      shortened ??
+      [...new Set(stream === undefined ? page.streams : [stream])].find(
+        name => name !== undefined && hasLostStart(journal, name, firstKept),
+      )
+    );
+  if (shortened === undefined) return undefined;
+  const period = await findPeriod(sources, request, throughSeq).catch(ifUnreadable(range));
+  const overlap = {
+    firstSeq: Math.max(range.firstSeq, period.firstSeq),
+    lastSeq: Math.min(range.lastSeq, period.lastSeq),
+  };
+  return findShortenedStream(journal, request, overlap, firstKept);
+}
+
+/**
+ * Returns the numbers that a removed entry of a period can have. Its time is gone with it, so the
+ * remaining entries of all streams bound the range.
+ */
+async function findPeriod(
+  sources: JournalSources,
+  { sinceMs, untilMs }: JournalFilter,
+  endSeq: number,
+): Promise<SeqRange> {
+  const find = (selection: Partial<BatchSelection>) =>
+    findEntry(sources, { firstSeq: 1, lastSeq: endSeq, ...selection });
+  let [firstSeq, lastSeq] = [1, endSeq];
+  // Each first search finds the outermost entry of the period, in case a clock was set back.
+  if (sinceMs !== undefined) {
+    const first = (await find({ sinceMs })) ?? endSeq + 1;
+    firstSeq =
+      ((await find({ untilMs: sinceMs, lastSeq: first - 1, isDescending: true })) ?? 0) + 1;
+  }
+  if (untilMs !== undefined) {
+    const last = (await find({ untilMs, isDescending: true })) ?? 0;
+    lastSeq = ((await find({ sinceMs: untilMs, firstSeq: last + 1 })) ?? endSeq + 1) - 1;
+  }
+  return { firstSeq, lastSeq };
+}

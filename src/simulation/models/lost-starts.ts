@@ -1,0 +1,33 @@
+import type { JournalFilter } from '../../common/journal-filter.ts';
+import type { ModelJournalEntry } from './journal-data.ts';
+import { selectModelEntries } from './journal-model.ts';
+
+type Read = JournalFilter & { readonly from: number; readonly isDescending?: boolean | undefined };
+type Page = {
+  readonly entries: readonly { readonly stream?: string | undefined }[];
+  readonly next: number | undefined;
+};
+
+/**
+ * Returns whether a page must be marked as truncated, and whether it may be. `lost` has the removed
+ * entries of the streams that remain, and `all` every entry that was ever appended.
+ */
+export function judgeTruncation(
+  all: readonly ModelJournalEntry[],
+  lost: readonly ModelJournalEntry[],
+  read: Read,
+  page: Page,
+): { readonly must: boolean; readonly may: boolean } {
+  const { stream, prefix, sinceMs = -Infinity, untilMs = Infinity } = read;
+  const own = selectModelEntries(lost, { stream, prefix, from: 1 });
+  // An entry can hide behind one that a clock has dated out of order.
+  const isInOrder = ({ seq }: ModelJournalEntry): boolean =>
+    all.every(other => (other.seq > seq ? other.wallMs >= sinceMs : other.wallMs < untilMs));
+  const isMissing = selectModelEntries(own, read)
+    .filter(({ seq }) => !read.isDescending || seq > (page.next ?? 0))
+    .some(isInOrder);
+  const isShown =
+    (read.sinceMs ?? read.untilMs) === undefined &&
+    own.some(gone => [read, ...page.entries].some(shown => shown.stream === gone.stream));
+  return { must: isMissing || isShown, may: own.length > 0 };
+}
