@@ -114,7 +114,7 @@ test('snapshot --erase removes deleted data from every file, and names a server 
   await until('the kept key', async () => {
     return (await cluster.send('GET', '/v1/kv/kept')).body === 'keep-me';
   });
-  t.like(await cluster.entries(), [{ seq: 2, data: { text: 'keep-me' } }]);
+  t.like(await cluster.entries(undefined, 1, true), [{ seq: 2, data: { text: 'keep-me' } }]);
   t.deepEqual(findSecret(cluster), []);
 });
 
@@ -128,6 +128,6 @@ test('trim removes entries from the log of every server, including one that was 
   await until('the running servers to delete it', () => findSecret(cluster).length === 1);
   cluster.startServer(absent);
   await until('the restarted server to delete it', () => findSecret(cluster).length === 0, 90_000);
-  for (const entries of await cluster.entriesPerServer())
+  for (const entries of await cluster.entriesPerServer(1, true))
     t.like(entries, [{ seq: 2, data: { text: 'keep-me' } }]);
 });

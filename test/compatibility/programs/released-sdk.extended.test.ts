@@ -23,6 +23,13 @@ const entryPoints: Readonly<Record<string, string>> = {
 /** Tests load this file by path instead of importing it. */
 const loadedMachine = 'test/sdk/client/stock-machine.ts';
 
+/** Applies the changelog's upgrade step for a `list` without a limit that exceeds 64 KiB. */
+const applyUpgradeSteps = (source: string): string =>
+  source.replace(
+    'client.transaction({ success: [list] })).results',
+    'client.transaction({ success: [{ ...list, limit: 100 }] })).results',
+  );
+
 const toOutputPath = (file: string): string => join('out', file.replace(/\.ts$/, '.js'));
 
 for (const entryPoint of ['client', 'jobs', 'bullmq']) {
@@ -70,7 +77,7 @@ function redirectImports(project: ReleaseProject): Plugin {
         // A fixture finds a program next to itself, not next to the test that it is bundled into.
         const url = pathToFileURL(join(project.root, toOutputPath(relative(project.root, path))));
         const source = project.read(path).replaceAll('import.meta.url', JSON.stringify(url));
-        return { contents: project.redirect(source), loader: 'ts' };
+        return { contents: project.redirect(applyUpgradeSteps(source)), loader: 'ts' };
       });
     },
   };

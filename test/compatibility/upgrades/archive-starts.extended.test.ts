@@ -47,7 +47,7 @@ testUnless(missingRelease('0.7.0'))(
       cluster.writeConfigFiles(id);
       cluster.startServer(id, [], main);
     }
-    cluster.startGateway();
+    cluster.startGateway(main);
     await awaitGreen(cluster);
     for (let file = 0; file < 5; file += 1) {
       await appendLogs(cluster, 1);
@@ -64,11 +64,12 @@ testUnless(missingRelease('0.7.0'))(
     cluster.writeConfigFiles(...cluster.ids);
     await upgradeStopped(cluster);
     await until('every server to have the entries of n2', async () => {
-      const copies = cluster.ids.map(id => cluster.entries(id).catch(() => []));
+      const copies = cluster.ids.map(id => cluster.entries(id, 1, true).catch(() => []));
       return (await Promise.all(copies)).every(({ length }) => length === entries.length);
     });
     await awaitGreen(cluster);
-    for (const id of [undefined, ...cluster.ids]) t.deepEqual(await cluster.entries(id), entries);
+    for (const id of [undefined, ...cluster.ids])
+      t.deepEqual(await cluster.entries(id, 1, true), entries);
     t.is(await listStarts(), '2049,2049,2049');
     t.deepEqual((await cluster.view()).conditions, []);
   },

@@ -214,7 +214,7 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.button('Browse').click();
     await tab.see('No entries match');
     const { last } = await api<{ last: number }>('POST /put_all?stream=orders/17', [{}]);
-    await api('POST /v1/entries/trim', { stream: 'orders/17', before: last });
+    await api('POST /v1/entries/trim', { stream: 'orders/17', before: last, force: true });
     await tab.follow('Follow');
     await tab.see('has deleted the first entries of this stream');
   });
