@@ -382,7 +382,6 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
 };
 
 /** Identifies a job in a batch by its index, for error messages. */
-export 
 /** Converts the reason a transaction aborted to an API error. `index` is the failed operation. */
 export function abortProblem(reason: string, index?: number): RequestProblem {
   const [name = '', ...argumentWords] = reason.split(' ');

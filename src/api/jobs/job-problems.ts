@@ -1,5 +1,5 @@
-import { formatDuration } from '../../common/format-duration.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { formatDuration } from '../../common/format-duration.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import {
   type AdminAction,

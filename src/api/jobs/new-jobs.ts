@@ -4,7 +4,6 @@ import { mapRows, type Steps } from '../../common/steps.ts';
 import { jobsPerAddMax } from '../../machines/jobs/add.ts';
 import { customIdMaxBytes, parentsMax, payloadMaxBytes } from '../../machines/jobs/job.ts';
 import { isReservedId } from '../../machines/runtime/input-rules.ts';
-import { formatJobIndex } from '../abort-problem.ts';
 import { RequestProblem } from '../core/problem.ts';
 import type { JsonSizeLimit } from '../core/raw-json.ts';
 import { describeTooManyJobs, validateWithJobs } from '../core/validate.ts';
@@ -21,6 +20,7 @@ import {
   queueNameSchema,
 } from './job-fields.ts';
 import { traceSchema } from './job-notes.ts';
+import { formatJobIndex } from './job-problems.ts';
 import { retryPolicyFields, toRetryPolicy } from './retry-policy.ts';
 
 /* Validates new jobs, whether they are added directly, by a schedule or in a transaction. */

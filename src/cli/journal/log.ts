@@ -158,7 +158,7 @@ async function findStart(
   if (history === undefined && Object.values(filter).every(value => value === undefined))
     return Math.max(1, last + 1 - tail);
   let start = last + 1;
-  for (let count = 0; count < tail && start > 1; ) {
+  for (let count = 0; count < tail && start > 1;) {
     const limit = Math.min(pageLimit, tail - count);
     const { entries, next } = await readPage(api, {
       ...filter,

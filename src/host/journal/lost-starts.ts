@@ -18,7 +18,10 @@ export type PageOutline = {
 export async function findTruncatedStream(
   sources: JournalSources,
   { journal, firstKept }: { readonly journal: JournalState; readonly firstKept: number },
-  request: Omit<BatchSelection, keyof SeqRange> & { readonly from: number; readonly throughSeq: number },
+  request: Omit<BatchSelection, keyof SeqRange> & {
+    readonly from: number;
+    readonly throughSeq: number;
+  },
   page: PageOutline,
 ): Promise<string | undefined> {
   if (firstKept === 1 && journal.floors.size + journal.groupFloors.length === 0) return undefined;

@@ -31,7 +31,7 @@ export function findFloor(floors: PersistentMap<Floor>, filter: StreamFilter): n
 /** Returns the rows whose keys are prefixes of a key. */
 export function listCovering<Row extends object>(rows: PersistentMap<Row>, start: string): Row[] {
   const covering: Row[] = [];
-  for (let key = start; ; ) {
+  for (let key = start; ;) {
     // Every stored prefix of the key is also a prefix of the nearest row at or before the key.
     const [nearest] = rows.entriesBefore(`${key}\0`);
     if (nearest === undefined) return covering;

@@ -135,7 +135,7 @@ export class StreamMap {
     const pageRange = { start: this.#findPageKey(range.start), end: range.end };
     for (const keys of this.#pages.keysBelow(byFirstEntry, pageRange, before))
       for (const key of keys)
-        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next(); )
+        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next();)
           if (cursor.first < before && isInRange(cursor.readName(), range))
             return cursor.readName();
     return undefined;

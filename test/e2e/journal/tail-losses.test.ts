@@ -50,8 +50,8 @@ test.serial('a tail that resumes after a trim fails in every interface', async t
   ];
   t.deepEqual(await resume(...starts), ['b c d']);
   await log.trim({ stream, before: 4 });
-  t.deepEqual(await resume(...starts), ['forgotten']);
-  t.deepEqual(await resume({ from: 2, allowTruncated: true }, { since: new Date(0) }), ['d']);
+  t.deepEqual(await resume(...starts, { since: new Date(0) }), ['forgotten']);
+  t.deepEqual(await resume({ from: 2, allowTruncated: true }), ['d']);
   for (const query of ['from=1', 'after=0']) {
     const url = `${cluster.url}/v1/entries/tail?stream=chat&${query}`;
     const response = await fetch(url, { headers: { 'Last-Event-ID': '1' } });

@@ -288,7 +288,7 @@ export const keptCases: readonly Case[] = [
       const oldCount = log.table.size;
       const selector = { queue: 'q', state: 'ready', olderThanMs: 0 } as const;
       let pageCount = 0;
-      for (let from: BulkCursor | undefined = firstBulkPage; from !== undefined; ) {
+      for (let from: BulkCursor | undefined = firstBulkPage; from !== undefined;) {
         const page = log.answer(
           action === 'clean'
             ? { op: 'jobs.cleanEarlier', ...selector, limit: 1000, from }
