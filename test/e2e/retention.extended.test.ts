@@ -28,7 +28,7 @@ async function startWithOldEntry(cluster: TestCluster, ageMs: number): Promise<v
 
 const findSecret = (cluster: TestCluster) => findFilesWith(join(cluster.folder, 'data'), secret);
 const readEntries = (cluster: TestCluster) =>
-  until('a read', () => cluster.entries().catch(() => undefined));
+  until('a read', () => cluster.entries(undefined, 1, true).catch(() => undefined));
 
 test('a server deletes an entry that expired while it was down, without any write', async t => {
   const cluster = await TestCluster.create(t, { count: 1, retention: { entriesMaxHours: 1 } });
