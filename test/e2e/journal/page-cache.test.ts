@@ -20,9 +20,9 @@ test('repeated reads hit the cache, and a trim empties it', async t => {
     t.deepEqual(await readSeqs({ stream: 'a' }), [1, 3]);
     t.deepEqual(await readSeqs({ from: 2, limit: 1 }), [2]);
   }
-  await untilCounted('hit', 4);
+  await untilCounted('hit', 3);
   await log.trim({ stream: 'b', before: 3 });
   t.deepEqual(await readSeqs({ stream: 'a' }), [1, 3]);
   t.deepEqual(await readSeqs({ from: 2, limit: 1 }), [3]);
-  await untilCounted('miss', 4);
+  await untilCounted('miss', 5);
 });

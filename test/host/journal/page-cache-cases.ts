@@ -155,7 +155,7 @@ export const pageCacheCases: readonly Case[] = [
     async run() {
       const server = await createServer(undefined, undefined, undefined);
       server.runAsLeader({ op: 'journal.expire', before: 3 });
-      assert.deepEqual(await readSeqs(server, { limit: 1 }), [1]);
+      for (const from of [1, 2]) assert.deepEqual(await readSeqs(server, { from, limit: 1 }), [from]);
       assert.equal(server.pages.sizeBytes, 0);
     },
   },
@@ -181,12 +181,14 @@ export const pageCacheCases: readonly Case[] = [
     },
   },
   {
-    title: 'a read of one entry caches its block, unless the entries are large',
+    title: 'the second read of one entry caches its block, unless the entries are large',
     async run() {
       const server = await createServer();
       for (let count = 0; count < 64; count += 1)
         server.run(append(server, undefined, 1, count < 32 ? 0 : 10_000));
       for (const from of [5, 40]) await readCached(server, { from, limit: 1 });
+      assert.equal(server.pages.sizeBytes, 0);
+      for (const from of [6, 41]) await readCached(server, { from, limit: 1 });
       const reads = countLogReads(server);
       assert.deepEqual(await readSeqs(server, { from: 31, limit: 2 }), [31, 32]);
       assert.equal(reads.count, 0);
