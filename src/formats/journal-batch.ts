@@ -59,21 +59,31 @@ export function encodeBatchHeader(batch: ArchivedBatch): Buffer {
   return header;
 }
 
-export function decodeBatch(frame: Buffer): ArchivedBatch {
-  const index = frame.readDoubleLE(0);
-  const term = frame.readDoubleLE(8);
-  const wallMs = frame.readDoubleLE(16);
-  const firstSeq = frame.readDoubleLE(24);
-  const count = frame.readDoubleLE(32);
+/** Decodes the batch from `start` to `end`. Its data is a view of `bytes`. */
+export function decodeBatch(bytes: Buffer, start = 0, end = bytes.length): ArchivedBatch {
+  const index = bytes.readDoubleLE(start);
+  const term = bytes.readDoubleLE(start + 8);
+  const wallMs = bytes.readDoubleLE(start + 16);
+  const firstSeq = bytes.readDoubleLE(start + 24);
+  const count = bytes.readDoubleLE(start + 32);
+  const fixedEnd = start + batchHeaderBytes;
   if (term >= 0)
-    return { index, term, wallMs, firstSeq, count, data: frame.subarray(batchHeaderBytes) };
-  const nameEnd = nameOffset + frame.readUInt16LE(batchHeaderBytes);
-  const stream = frame.toString('utf8', nameOffset, nameEnd) || undefined;
-  if (frame[nameEnd] !== traceMarker)
-    return { index, term: -term, wallMs, firstSeq, count, data: frame.subarray(nameEnd), stream };
-  const traceEnd = nameEnd + tracePrefixBytes + frame.readUInt16LE(nameEnd + 1);
-  const trace = frame.toString('utf8', nameEnd + tracePrefixBytes, traceEnd);
-  const data = frame.subarray(traceEnd);
+    return { index, term, wallMs, firstSeq, count, data: bytes.subarray(fixedEnd, end) };
+  const nameEnd = start + nameOffset + bytes.readUInt16LE(fixedEnd);
+  const stream = bytes.toString('utf8', start + nameOffset, nameEnd) || undefined;
+  if (nameEnd === end || bytes[nameEnd] !== traceMarker)
+    return {
+      index,
+      term: -term,
+      wallMs,
+      firstSeq,
+      count,
+      data: bytes.subarray(nameEnd, end),
+      stream,
+    };
+  const traceEnd = nameEnd + tracePrefixBytes + bytes.readUInt16LE(nameEnd + 1);
+  const trace = bytes.toString('utf8', nameEnd + tracePrefixBytes, traceEnd);
+  const data = bytes.subarray(traceEnd, end);
   return { index, term: -term, wallMs, firstSeq, count, data, stream, trace };
 }
 

@@ -150,7 +150,7 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'streams: an indexed read skips the checksum',
-    inFile('storage/fs/frames.ts', 'crc32(payload, previousCrc) === frame.readUInt32LE(4)', 'true'),
+    inFile('storage/fs/frames.ts', 'crc32(payloads, previousCrc) === lastCrc', 'true'),
   ),
   mutant(
     'streams: an index outlives its archive file',

@@ -155,7 +155,8 @@ export const pageCacheCases: readonly Case[] = [
     async run() {
       const server = await createServer(undefined, undefined, undefined);
       server.runAsLeader({ op: 'journal.expire', before: 3 });
-      for (const from of [1, 2]) assert.deepEqual(await readSeqs(server, { from, limit: 1 }), [from]);
+      for (const from of [1, 2])
+        assert.deepEqual(await readSeqs(server, { from, limit: 1 }), [from]);
       assert.equal(server.pages.sizeBytes, 0);
     },
   },
