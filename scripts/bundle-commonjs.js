@@ -1,6 +1,6 @@
 /*
- * Builds the CLI as one CommonJS file, because Node.js 20 lets a program cache bytecode only for
- * CommonJS. src/cli/startup/cached-bundle.ts loads it.
+ * Builds the CLI as one CommonJS file, because our code cache works only for CommonJS.
+ * src/cli/startup/cached-bundle.ts loads it.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';

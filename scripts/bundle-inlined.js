@@ -1,7 +1,7 @@
 /*
  * The project uses one function of @exodus/bytes. Loading the package takes longer than loading the
- * SDK's other packages together, and it declares fewer versions of Node.js than we support. Every
- * build therefore contains a copy of the function, and the package is not installed with ours.
+ * SDK's other packages together. Every build therefore contains a copy of the function, and the
+ * package is not installed with ours.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';

@@ -2,7 +2,7 @@
 
 export const baseOptions = { bundle: true, logLevel: 'warning' };
 
-/** For code that runs in Node.js. The target is the oldest supported version. */
+/** For code that runs in Node.js. */
 export const nodeOptions = { ...baseOptions, platform: 'node', target: 'node26' };
 
 /** Node.js loads these bundles' packages, so esbuild's default `module` condition must not apply. */

@@ -31,7 +31,7 @@ jobs:
           || '["fast","mutants","simulation","cluster","compatibility","containers","package","systems"]') }}
     # The tests need Debian's packages, root, and their own namespaces and containers.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --ulimit nofile=65536
     steps:
       - uses: actions/checkout@v5
@@ -70,7 +70,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: lts/*
+          node-version: 26
       - run: npm ci
       - run: node dist/test/systems/main-job.js "${{ runner.temp }}/main-job"
       - run: npm test

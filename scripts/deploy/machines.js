@@ -26,7 +26,7 @@ async function bundleMachine(path) {
     write: false,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     keepNames: true,
     external: ['gossip-raft'],
     banner: { js: banner },

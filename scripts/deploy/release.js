@@ -28,7 +28,7 @@ export class Release {
     this.#files = [
       ...['package.json', 'package-lock.json', 'LICENSE'],
       ...list('dist', /\.c?js(\.map)?$/),
-      // Node.js 21 to 22.11 cannot run the bundle, and load these files instead.
+      // The library, which a custom state machine may import.
       ...list('dist/src', /\.c?js$/, { recursive: true }),
       ...list('proto', /./),
     ].sort((a, b) => (a < b ? -1 : 1));

@@ -1,19 +1,13 @@
 #!/usr/bin/env node
-import { existsSync } from 'node:fs';
-import { disableDebuggerSignal } from '../common/platform/signals.ts';
-import { runCachedBundle } from './startup/cached-bundle.ts';
+/* This file has no static imports, so that an old Node.js gets as far as the message. */
 
-disableDebuggerSignal();
+const majorVersionMin = 26;
 
-const bundle = new URL('cli.cjs', import.meta.url);
-
-// The bundle calls `require()` on ES modules. Node.js 21 to 22.11 cannot do that, and Yarn's
-// Plug'n'Play cannot resolve the imports of such a module. In those cases, the unbundled files in
-// dist/src/cli run, as they do for the copy of this file in that directory.
-const canRequireModules = process.features.require_module && process.versions['pnp'] === undefined;
-if (canRequireModules && existsSync(bundle)) {
-  await runCachedBundle(bundle);
+if (Number.parseInt(process.versions.node, 10) >= majorVersionMin) {
+  await import('./load-cli.ts');
 } else {
-  const { runCli } = await import('./run-cli.ts');
-  await runCli();
+  process.stderr.write(
+    `gossip-raft: Node.js ${process.versions.node} is too old; install Node.js ${majorVersionMin} or later\n`,
+  );
+  process.exitCode = 1;
 }

@@ -55,7 +55,7 @@ export const matchesFilter = (
   (filter.prefix === undefined || stream?.startsWith(filter.prefix) === true) &&
   overlapsPeriod(filter, wallMs, wallMs);
 
-/** Returns a selection of another range. On Node.js 20, a spread would create a new hidden class. */
+/** Returns a selection of another range. */
 export const withRange = (
   { stream, prefix, sinceMs, untilMs, isDescending }: Omit<BatchSelection, 'firstSeq' | 'lastSeq'>,
   firstSeq: number,

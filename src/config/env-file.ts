@@ -4,10 +4,7 @@ import { decodeText, toLineFeeds } from '../common/platform/decode-text.ts';
 import { mebibyte } from '../common/types.ts';
 import { positionAt } from './json-document.ts';
 
-/*
- * Reads `.env` files. Both `util.parseEnv` and the dotenv package skip what they cannot parse, and
- * `parseEnv` of Node.js 20 also drops the assignment after an indented comment or a line of spaces.
- */
+/* Reads `.env` files. Both `util.parseEnv` and the dotenv package skip what they cannot parse. */
 
 const fileMaxBytes = mebibyte;
 

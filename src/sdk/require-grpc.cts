@@ -12,8 +12,8 @@ module.exports = function requireGrpc(sharedModules: object): unknown {
 };
 
 /**
- * `require()` cannot load ES modules in Jest or before Node.js 22.12, except in 20.19 and later. In
- * Node.js 20 and 22 it also fails while an `import()` of the same module, such as zod, is pending.
+ * `require()` cannot load ES modules in Jest, under Yarn's Plug'n'Play, or with
+ * `--no-require-module`. It can also fail while an `import()` of the same module is pending.
  */
 function requireCommonJsBuild(sharedModules: object, firstError: unknown): unknown {
   // A variable, so that bundlers leave this second copy out. scripts/bundle.js writes the file.

@@ -12,7 +12,7 @@ import { buildRelease } from '../fixtures/release-build.ts';
 
 const rounds = 9;
 const compilerOptions = {
-  target: ts.ScriptTarget.ES2023,
+  target: ts.ScriptTarget.ES2025,
   module: ts.ModuleKind.ESNext,
   verbatimModuleSyntax: true,
   rewriteRelativeImportExtensions: true,

@@ -59,7 +59,7 @@ export function extractTypes(modules: Record<string, string>, types: string[] = 
     strict: true,
     exactOptionalPropertyTypes: true,
     module: ts.ModuleKind.NodeNext,
-    lib: ['lib.es2023.d.ts'],
+    lib: ['lib.es2025.d.ts'],
     types,
   };
   const files = new Map(Object.keys(modules).map((name, i) => [resolve(`entry-${i}.ts`), name]));

@@ -11,8 +11,8 @@ type Example = { readonly path: string; readonly text: string };
 
 const compilerOptions = {
   module: 'NodeNext',
-  target: 'ES2023',
-  lib: ['ES2023'],
+  target: 'ES2025',
+  lib: ['ES2025'],
   types: ['node'],
   typeRoots: [resolve('node_modules/@types')],
   strict: true,

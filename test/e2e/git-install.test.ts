@@ -1,13 +1,12 @@
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { testUnless } from '../fixtures/prerequisites.ts';
+import test from 'ava';
 
 const run = promisify(execFile);
-const newestNode = process.env['NEWEST_NODE'];
 
 const program = `
 import { connect, createClient } from 'gossip-raft/client';
@@ -20,20 +19,15 @@ await client.close();
 `;
 
 // npm builds the last commit, so this test does not see uncommitted changes.
-testUnless(newestNode ? undefined : 'NEWEST_NODE is not set')(
-  'the package builds and works when the newest Node.js installs it from a git URL',
-  async t => {
-    t.timeout(15 * 60_000);
-    const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-git-'));
-    t.teardown(() => rmSync(cwd, { recursive: true }));
-    writeFileSync(join(cwd, 'package.json'), '{}');
-    writeFileSync(join(cwd, 'program.mjs'), program);
-    const commit = (await run('git', ['rev-parse', 'HEAD'])).stdout.trim();
-    const url = `git+${pathToFileURL(process.cwd())}#${commit}`;
-    const path = [dirname(newestNode ?? ''), process.env['PATH']].join(delimiter);
-    const options = { cwd, env: { ...process.env, PATH: path } };
+test('the package builds and works when npm installs it from a git URL', async t => {
+  t.timeout(15 * 60_000);
+  const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-git-'));
+  t.teardown(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(join(cwd, 'package.json'), '{}');
+  writeFileSync(join(cwd, 'program.mjs'), program);
+  const commit = (await run('git', ['rev-parse', 'HEAD'])).stdout.trim();
+  const url = `git+${pathToFileURL(process.cwd())}#${commit}`;
 
-    await run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', url], options);
-    t.deepEqual(await run('node', ['program.mjs'], options), { stdout: '1\n', stderr: '' });
-  },
-);
+  await run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', url], { cwd });
+  t.deepEqual(await run('node', ['program.mjs'], { cwd }), { stdout: '1\n', stderr: '' });
+});

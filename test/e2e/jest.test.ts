@@ -5,7 +5,6 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { InstalledPackage } from '../fixtures/installed-package.ts';
-import { testUnless } from '../fixtures/prerequisites.ts';
 
 const jestVersion = '30.5.2';
 
@@ -23,19 +22,11 @@ const cwd = join(installed.folder, 'app');
 cpSync('test/fixtures/jest', cwd, { recursive: true });
 installed.write('app/package.json', '{}');
 
-for (const [title, node] of [
-  ['this Node.js', process.execPath],
-  ['the newest Node.js', process.env['NEWEST_NODE']],
-] as const) {
-  testUnless(node ? undefined : 'NEWEST_NODE is not set')(
-    `every entry point works under Jest's default configuration on ${title}`,
-    async t => {
-      const [port] = await freePorts(1);
-      const jest = join(installed.folder, 'node_modules/jest/bin/jest.js');
-      const options = { cwd, env: { ...process.env, FREE_PORT: `${port}` }, timeout: 240_000 };
-      const { stderr } = await run(node ?? '', [jest, '--no-colors'], options);
-      t.regex(stderr, /^Tests: +(\d+) passed, \1 total$/m);
-      t.notRegex(stderr, /did not exit/);
-    },
-  );
-}
+test("every entry point works under Jest's default configuration", async t => {
+  const [port] = await freePorts(1);
+  const jest = join(installed.folder, 'node_modules/jest/bin/jest.js');
+  const options = { cwd, env: { ...process.env, FREE_PORT: `${port}` }, timeout: 240_000 };
+  const { stderr } = await run(process.execPath, [jest, '--no-colors'], options);
+  t.regex(stderr, /^Tests: +(\d+) passed, \1 total$/m);
+  t.notRegex(stderr, /did not exit/);
+});

@@ -11,7 +11,6 @@ import { readSources } from '../architecture/sources.ts';
 import { captureAll, pages } from '../docs/pages.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { InstalledPackage } from '../fixtures/installed-package.ts';
-import { testUnless } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';
 
 const program = `
@@ -238,19 +237,9 @@ test.serial(
   },
 );
 
-const newestNode = process.env['NEWEST_NODE'];
-
-for (const [title, node] of [
-  ['this Node.js', process.execPath],
-  ['the newest Node.js', newestNode],
-] as const) {
-  testUnless(node ? undefined : 'NEWEST_NODE is not set')(
-    `the example programs survive a leader failover on ${title}`,
-    async t => {
-      const runProgram = (name: string) => runQuietly(t, folder, node ?? '', name);
-      t.is(await runProgram('check-examples.js'), 'the examples passed\n');
-      const { commands } = JSON.parse(await runProgram('simulate-bank.mjs'));
-      t.true(commands.transfer.succeeded > 0 && commands.transfer.threw > 0);
-    },
-  );
-}
+test('the example programs survive a leader failover', async t => {
+  const runProgram = (name: string) => runQuietly(t, folder, process.execPath, name);
+  t.is(await runProgram('check-examples.js'), 'the examples passed\n');
+  const { commands } = JSON.parse(await runProgram('simulate-bank.mjs'));
+  t.true(commands.transfer.succeeded > 0 && commands.transfer.threw > 0);
+});

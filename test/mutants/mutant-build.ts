@@ -39,7 +39,7 @@ export class MutantBuild {
   /** Runs a script from `test/mutants` inside this build and parses its output. */
   async run<Output>(script: string, args: readonly string[]): Promise<Output> {
     const path = join(this.folder, 'test/mutants', script);
-    // Node.js 22 and later cache bytecode there, and compile a changed file again.
+    // Node.js caches bytecode there, and compiles a changed file again.
     const env = { ...process.env, NODE_COMPILE_CACHE: join(this.folder, 'compile-cache') };
     const { stdout } = await promisify(execFile)(process.execPath, [path, ...args], { env });
     return parseResult(stdout);
@@ -69,7 +69,7 @@ export function applyEdits({ name, edits }: Mutant): ReadonlyMap<string, string>
 const transpile = (source: string): string =>
   ts.transpileModule(source, {
     compilerOptions: {
-      target: ts.ScriptTarget.ES2023,
+      target: ts.ScriptTarget.ES2025,
       module: ts.ModuleKind.ESNext,
       rewriteRelativeImportExtensions: true,
       verbatimModuleSyntax: true,

@@ -66,7 +66,7 @@ async function runFiles(files: readonly string[], ...flags: string[]): Promise<v
 const runUnitFiles = (files: readonly string[]): Promise<void> =>
   record === undefined
     ? runFiles(files, '--concurrency', `${unitConcurrency}`)
-    : run(listFolderSteps(files, 'the default', process.execPath));
+    : run(listFolderSteps(files));
 
 function runStages(selected: readonly Stage[]): Promise<void> {
   const steps = selected.flatMap(listStageSteps);

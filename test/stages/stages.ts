@@ -164,7 +164,7 @@ export const isExclusive = (file: string): boolean => hasPrefix(file, exclusive)
 export const isConcurrent = (file: string): boolean =>
   findStage(file) === 'fast' || hasPrefix(file, concurrent);
 
-export const isPropertyTest = (file: string): boolean => file.endsWith('.property.test.ts');
+const isPropertyTest = (file: string): boolean => file.endsWith('.property.test.ts');
 
 /** Whether `npm test` runs the file. The gate runs the property and system tests too. */
 export const isQuick = (file: string): boolean =>

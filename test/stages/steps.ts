@@ -1,4 +1,3 @@
-import { delimiter, dirname } from 'node:path';
 import { getScope, listSuites } from '../mutants/checkers.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { mutants } from '../mutants/mutants.ts';
@@ -6,14 +5,7 @@ import { groupMutants } from '../mutants/select-mutants.ts';
 import { groupFixedSeeds } from '../simulation/fixed-seeds.ts';
 import { isRecording, readDurations } from './durations.ts';
 import { hashText, SourceHasher } from './source-hash.ts';
-import {
-  findStage,
-  isConcurrent,
-  isExclusive,
-  isPropertyTest,
-  listTestFiles,
-  type Stage,
-} from './stages.ts';
+import { findStage, isConcurrent, isExclusive, listTestFiles, type Stage } from './stages.ts';
 import type { Step } from './step-runner.ts';
 
 /* Turns stages and test files into the steps of the queue. */
@@ -21,9 +13,6 @@ import type { Step } from './step-runner.ts';
 export const ava = 'node_modules/ava/entrypoints/cli.js';
 const mutantsFile = 'test/mutants/mutants.test.ts';
 const seedsFile = 'test/simulation/seeds.extended.test.ts';
-const oldestNode = process.env['OLDEST_NODE'] ?? process.execPath;
-/** The simulator and the mutants need far less CPU time on the newest Node.js than on version 20. */
-const newestNode = process.env['NEWEST_NODE'] ?? process.execPath;
 const freshSeedsPerStep = 50;
 const durations = readDurations();
 const hasher = new SourceHasher();
@@ -39,7 +28,12 @@ const getSeconds = (file: string): number => durations.get(file)?.seconds ?? 0;
 function createFileStep(file: string): Step {
   const [stage, files] = [findStage(file), [toFile(file)]];
   if (stage === 'mutants' || stage === 'simulation')
-    return { name: file, mode: 'idle', command: [newestNode, ava, '--timeout', '12h'], files };
+    return {
+      name: file,
+      mode: 'idle',
+      command: [process.execPath, ava, '--timeout', '12h'],
+      files,
+    };
   // Clusters that start at the same time would use up each other's timeouts.
   const flags = isConcurrent(file) ? [] : ['--serial'];
   const mode = isExclusive(file) ? 'exclusive' : 'shared';
@@ -53,13 +47,7 @@ export function listFileSteps(files: readonly string[]): Step[] {
 
 export function listStageSteps(stage: Stage): Step[] {
   const files = listTestFiles().filter(file => findStage(file) === stage);
-  if (stage !== 'fast' || isRecording) return listFileSteps(files);
-  // What a property test finds does not depend on the version of Node.js.
-  const repeated = files.filter(file => !isPropertyTest(file));
-  return [
-    ...listFolderSteps(files, 'the newest', newestNode),
-    ...(oldestNode === newestNode ? [] : listFolderSteps(repeated, 'the oldest', oldestNode)),
-  ];
+  return stage === 'fast' && !isRecording ? listFolderSteps(files) : listFileSteps(files);
 }
 
 /** Returns the gate's share of the mutants. */
@@ -82,7 +70,11 @@ export const listLenientSteps = (files: readonly string[]): Step[] =>
 export function* generateSeedSteps(firstSeed: number): Generator<Step, never> {
   for (let from = firstSeed; ; from += freshSeedsPerStep) {
     const args = ['simulate', '--from', `${from}`, '--seeds', `${freshSeedsPerStep}`];
-    yield { name: args.join(' '), mode: 'idle', command: [newestNode, 'dist/main.js', ...args] };
+    yield {
+      name: args.join(' '),
+      mode: 'idle',
+      command: [process.execPath, 'dist/main.js', ...args],
+    };
   }
 }
 
@@ -113,15 +105,12 @@ function hashMutants(group: readonly Mutant[]): string {
 }
 
 /** One AVA process for a folder is faster than one for each file, but cannot record durations. */
-export function listFolderSteps(files: readonly string[], version: string, node: string): Step[] {
+export function listFolderSteps(files: readonly string[]): Step[] {
   const folders = new Set(files.map(file => file.replace(/^(test\/[^/]+\/).*/, '$1')));
   return [...folders].map(folder => ({
-    name: `${folder} on ${version} Node.js`,
+    name: folder,
     mode: 'shared',
-    command: [node, ava],
-    files: files
-      .filter(file => file.startsWith(folder))
-      .map(file => toFile(file, `on ${version} Node.js`)),
-    env: { PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` },
+    command: [process.execPath, ava],
+    files: files.filter(file => file.startsWith(folder)).map(file => toFile(file)),
   }));
 }

@@ -3,7 +3,7 @@ import type { Item } from '../../machines/kv/item.ts';
 
 /** Builds the JSON body of a key-value item. Bytes that are not valid UTF-8 are sent as base64. */
 export const toItemBody = (item: Item) =>
-  // A literal that starts with a spread is many times slower on Node.js 20.
+  // A literal that starts with a spread is slower.
   Object.assign(
     toKeyField(item.key) as object,
     item.value === undefined ? {} : (toValueField(item.value) as object),

@@ -1,6 +1,5 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { createClusterClient } from '../../client/create-client.ts';
-import { groupBy } from '../../common/collections/group-by.ts';
 import { hasCompleted } from '../../common/service-states.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
@@ -43,7 +42,7 @@ export class RestartProbe {
   async countHealthy(): Promise<HealthyCounts> {
     const isExpected = (instance: Instance): boolean =>
       countRecentFailures(instance, Date.now()) === 0;
-    const units = [...groupBy(await this.#listInstances(), unitKey)];
+    const units = [...Map.groupBy(await this.#listInstances(), unitKey)];
     return Object.fromEntries(units.map(([key, own]) => [key, countSettled(own, isExpected)]));
   }
 
@@ -57,7 +56,7 @@ export class RestartProbe {
   /** Lists what is not back yet, and the drivers that the server cannot use. */
   async check(before: HealthyCounts): Promise<{ pending: string[]; warnings: string[] }> {
     const { isReady, warnings } = await this.#checkAgent();
-    const units = [...groupBy(await this.#listInstances(), unitKey)];
+    const units = [...Map.groupBy(await this.#listInstances(), unitKey)];
     const services = units.flatMap(([key, own]) => {
       // The service may have been scaled down meanwhile.
       const expected = Math.min(before[key] ?? 0, new Set(own.map(({ replica }) => replica)).size);

@@ -8,8 +8,8 @@ import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { withDefaultFlags } from './v8-flags.ts';
 
 /*
- * Caches V8's bytecode for a CommonJS file and its dependencies. Node's own compile cache needs
- * version 22 and is written only at exit.
+ * Caches V8's bytecode for a CommonJS file and its dependencies. Node's own compile cache keeps a
+ * file for each module, and loads the servers' code more slowly.
  */
 
 /** Bytecode by source checksum and path. V8 itself compares only the length of the source. */

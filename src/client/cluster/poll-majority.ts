@@ -15,10 +15,7 @@ export async function pollMajority(
   graceMs: number,
 ): Promise<void> {
   const responders = new Set<NodeId>();
-  let onMajority = (): void => undefined;
-  const majority = new Promise<void>(resolve => {
-    onMajority = resolve;
-  });
+  const { promise: majority, resolve: onMajority } = Promise.withResolvers<void>();
   const all = Promise.all(
     requests.map(async request => {
       try {

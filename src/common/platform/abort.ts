@@ -1,7 +1,5 @@
 import { system, type Timer } from './system.ts';
 
-/* AbortSignal helpers. `AbortSignal.any` is avoided: in Node.js 20, it leaks on long-lived signals. */
-
 /** What can cancel a piece of work. Both kinds have `aborted` and `reason`. */
 export type AbortSource = AbortSignal | AbortScope;
 
@@ -31,8 +29,8 @@ function createListeners(signal: AbortSignal): Set<() => void> {
 }
 
 /**
- * An AbortController that also aborts with any of its parents. Abort or detach it after use. It
- * creates its signal on demand, because Node.js is slow at that.
+ * An AbortController that also aborts with any of its parents. Abort or detach it after use. Unlike
+ * `AbortSignal.any`, it creates its signal on demand, because Node.js is slow at that.
  */
 export class AbortScope {
   /** Use `onAbort` to add one. */

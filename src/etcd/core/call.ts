@@ -51,7 +51,7 @@ export class ResponseStream {
   readonly #outbox: Outbox;
   readonly #gate: BufferGate;
   readonly #format: StreamFormat;
-  #resolveClosed = (): void => undefined;
+  readonly #closing = Promise.withResolvers<void>();
   #drainListeners: (() => void)[] = [];
   #isClosed = false;
   #isEnded = false;
@@ -60,9 +60,7 @@ export class ResponseStream {
     this.#outbox = new Outbox(output, budget.open(owner, 'response'));
     this.#gate = new BufferGate(budget.open(owner, 'response'), () => this.#notifyIfDrained());
     this.#format = format;
-    this.closed = new Promise(resolve => {
-      this.#resolveClosed = resolve;
-    });
+    this.closed = this.#closing.promise;
     if (output.destroyed) this.#close();
     else output.once('close', () => this.#close());
   }
@@ -127,7 +125,7 @@ export class ResponseStream {
   #close(): void {
     this.#isClosed = true;
     this.#gate.close();
-    this.#resolveClosed();
+    this.#closing.resolve();
     this.#notifyIfDrained();
   }
 

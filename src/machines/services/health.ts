@@ -1,6 +1,5 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
-import { groupBy } from '../../common/collections/group-by.ts';
 import { hasCompleted, type ServiceState, serviceStates } from '../../common/service-states.ts';
 import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { type QueryContext, stepwiseQuery } from '../contract/machine.ts';
@@ -48,7 +47,7 @@ export function* assessUnits(
   names?: readonly string[],
 ): Steps<UnitHealth[]> {
   const isStepOver = createRowCounter();
-  const instancesByUnit = groupBy(instances.values(), unitKey);
+  const instancesByUnit = Map.groupBy(instances.values(), unitKey);
   const selected = names && new Set(names);
   const units: UnitHealth[] = [];
   for (const [deployment, { plan }] of deployments.entries()) {
@@ -71,7 +70,7 @@ function assessUnit(
   update: UnitUpdate | undefined,
   wallMs: number,
 ): Pick<UnitHealth, 'state' | 'ready'> {
-  const byReplica = groupBy(instances, ({ replica }) => replica);
+  const byReplica = Map.groupBy(instances, ({ replica }) => replica);
   const states: ServiceState[] = [];
   let ready = 0;
   for (let replica = 0; replica < replicas; replica += 1) {

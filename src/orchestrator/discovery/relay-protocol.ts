@@ -44,7 +44,7 @@ export function readLine(stream: Readable): Promise<string> {
       reject(new Error('the peer sent no complete line'));
     };
     const read = (): void => {
-      // From Node.js 26 on, `read()` without a size returns only the first chunk.
+      // `read()` without a size returns only the first chunk.
       received = Buffer.concat([received, stream.read(stream.readableLength) ?? Buffer.alloc(0)]);
       const end = received.indexOf('\n');
       if (end === -1) {

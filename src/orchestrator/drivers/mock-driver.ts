@@ -26,10 +26,7 @@ export class MockDriver implements Driver {
     const { startMs, endsAfterMs, failingPhase } = parseFaults(content);
     await wait(startMs, undefined, { signal });
     if (failingPhase === 'start') throw new Error('simulated start failure');
-    let resolveExit = (_: ExitResult): void => undefined;
-    const ended = new Promise<ExitResult>(resolve => {
-      resolveExit = resolve;
-    });
+    const { promise: ended, resolve: resolveExit } = Promise.withResolvers<ExitResult>();
     const stop = (): void => resolveExit({ isSuccess: true, message: 'stopped on request' });
     if (endsAfterMs > 0) {
       setTimeout(

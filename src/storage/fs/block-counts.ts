@@ -1,7 +1,7 @@
 import type { StatsFs } from 'node:fs';
 import { bindLibcFunction } from '../../common/platform/libc.ts';
 
-/** Older versions of Node.js omit `frsize`. */
+/** Early releases of Node.js 26 may omit `frsize`. */
 type BlockCounts = Pick<StatsFs, 'bavail' | 'blocks' | 'bsize'> & { readonly frsize?: number };
 
 /** More than the size of `struct statvfs` in any C library. */

@@ -93,7 +93,7 @@ class ConnectionStreams {
 
   /** The setting never shrinks, because the client may have relied on it already. */
   #growIfNeeded(): void {
-    // Each call gets room for a successor. Newer versions of node:http2 count a cancelled stream
+    // Each call gets room for a successor. node:http2 counts a cancelled stream
     // until the event loop turns, and would refuse a client that replaces all its watches at once.
     const needed = 2 * this.#total + shortCallsMin;
     if (needed <= this.#setting || this.#isGrowing || this.#session.destroyed) return;

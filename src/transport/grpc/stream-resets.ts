@@ -11,16 +11,8 @@ import {
  * bucket is too small for a client that cancels all its watches.
  */
 
-type ResetLimit = { readonly streamResetBurst: number; readonly streamResetRate: number };
-
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-/** Node.js has the options since 22.10. */
-const canRaiseResetLimit = major > 22 || (major === 22 && minor >= 10);
-
-/** The options of a server session, and the limit in effect. The rate is per second. */
-export const resetLimit: ResetLimit = canRaiseResetLimit
-  ? { streamResetBurst: 40_000, streamResetRate: 2000 }
-  : { streamResetBurst: 1000, streamResetRate: 33 };
+/** The options of a server session. The rate is per second. */
+export const resetLimit = { streamResetBurst: 40_000, streamResetRate: 2000 } as const;
 
 /** Leaves a margin for the resets of streams that have already closed, which cause no event. */
 const usableFraction = 0.8;

@@ -91,8 +91,8 @@ export class PeerConnection {
 
   close(): void {
     this.#isClosed = true;
-    // Open streams end at the next keepalive ping. Do not cancel them here: cancelling from within
-    // a stream's end callback can abort Node.js 20 (`std::bad_alloc`).
+    // Open streams end at the next keepalive ping. Cancelling them here could re-enter node:http2,
+    // because a stream's end callback may be the caller.
     this.#client.close();
     this.#pullClient?.close();
   }

@@ -13,7 +13,7 @@ import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 
 /*
- * Node.js 21 to 22.11 cannot `require()` ES modules, so there the CLI runs from dist/src. These tests
+ * Where `require()` cannot load ES modules, the CLI runs from dist/src. These tests
  * use the archive from which scripts/deploy and the image install. One host of
  * test/e2e/discovery/three-hosts.test.ts runs relays in the same way.
  */
@@ -29,8 +29,7 @@ test.before(async () => {
   await run('tar', ['-xzf', archive, '-C', root]);
   writeFileSync(join(root, 'dist/cli.cjs'), "throw new Error('the bundle was loaded');");
   // Unlike a flag, the variable also reaches the agent and the watchdog.
-  if (process.features.require_module)
-    process.env['NODE_OPTIONS'] = '--no-experimental-require-module';
+  process.env['NODE_OPTIONS'] = '--no-experimental-require-module';
 });
 test.after.always(() => rmSync(root, { recursive: true }));
 

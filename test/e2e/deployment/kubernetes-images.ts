@@ -1,5 +1,5 @@
 import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { Podman } from '../../fixtures/podman.ts';
 import type { ReleaseBuild } from '../../fixtures/release-build.ts';
 import { createMachineModule } from './every-kind.ts';
@@ -12,8 +12,8 @@ export const releasedImage = 'localhost/gossip-raft:released';
 export const machineFlag = '--machine=/counter.mjs';
 
 /**
- * Builds the images for a node, and returns their archive. They run `NEWEST_NODE`, if that is set.
- * With `release`, the archive also has `releasedImage`.
+ * Builds the images for a node, and returns their archive. With `release`, the archive also has
+ * `releasedImage`.
  */
 export async function buildImages(release?: ReleaseBuild): Promise<string> {
   const [podman, directory] = [new Podman(), createDirectory()];
@@ -24,9 +24,7 @@ export async function buildImages(release?: ReleaseBuild): Promise<string> {
   await podman.open();
   await podman.stop();
   await podman.derive(pauseImage, 'CMD ["sleep", "86400"]');
-  const { NEWEST_NODE: node = process.execPath, PATH } = process.env;
-  const variables = [`RAFT_ENGINE=${podman.createCommand()}`, `PATH=${dirname(node)}:${PATH}`];
-  await run('env', ...variables, 'scripts/build_image.sh', 'local');
+  await run('env', `RAFT_ENGINE=${podman.createCommand()}`, 'scripts/build_image.sh', 'local');
   writeFileSync(join(directory, 'counter.mjs'), createMachineModule('/app'));
   await derive(currentImage, 'COPY counter.mjs /');
   if (release !== undefined) {

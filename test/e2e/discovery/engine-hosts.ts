@@ -104,7 +104,7 @@ export class EngineHosts {
   startServer(host: Host): void {
     const [program, ...args] = host.launcher;
     const command = [process.execPath, ...nodeFlags, main, 'server', host.name];
-    // One host runs the unbundled CLI, as Node.js 21 to 22.11 do.
+    // One host runs the unbundled CLI.
     const fallback = host.name === 'n2' && { NODE_OPTIONS: '--no-experimental-require-module' };
     host.server = spawn(program, [...args, ...command, `--config=${this.#config}`], {
       cwd: this.folder,

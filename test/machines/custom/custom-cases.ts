@@ -146,8 +146,7 @@ export const customCases: readonly Case[] = [
       assert.match(log.query('run') ?? '', /the query modified the state/);
       assert.equal(log.json, JSON.stringify(initial));
       const printed = withCommand(state => inspect(state)).query('run');
-      // Node.js 26 labels proxies.
-      assert.match(printed ?? '', /^"\{ count: 0, list: (\[\]|Proxy\(\[\]\)) \}"$/);
+      assert.match(printed ?? '', /^"\{ count: 0, list: Proxy\(\[\]\) \}"$/);
     },
   },
   {

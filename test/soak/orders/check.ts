@@ -28,14 +28,8 @@ const expectations: Readonly<Record<OrderKind, { outcome: string; steps: readonl
   fatal: { outcome: 'JobEnded', steps: ['ship', ...undoSteps] },
 };
 
-function groupBy<Item>(items: readonly Item[], getKey: (item: Item) => string) {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) groups.set(getKey(item), [...(groups.get(getKey(item)) ?? []), item]);
-  return groups;
-}
-
 const groupSteps = (lines: readonly LedgerLine[]): Map<string, StepLine[]> =>
-  groupBy(
+  Map.groupBy(
     lines.filter(line => 'step' in line),
     ({ id, step }) => `${id} ${step}`,
   );
@@ -57,13 +51,13 @@ function* expectEqual(what: string, actual: unknown, expected: unknown): Generat
 
 /** Yields a description of each violated guarantee. */
 export function* findProblems({ orders, ledger, results, counters }: Evidence): Generator<string> {
-  const linesByOrder = groupBy(ledger, ({ id }) => id);
+  const linesByOrder = Map.groupBy(ledger, ({ id }) => id);
   for (const [id, order] of orders)
     yield* checkOrder(id, order, linesByOrder.get(id) ?? [], results.get(id));
   for (const [name, lines] of groupSteps(ledger)) yield* checkStep(name, lines);
 
   const entries = ledger.filter(line => line.event === 'entered');
-  for (const [key, lines] of groupBy(entries, ({ idempotencyKey }) => idempotencyKey))
+  for (const [key, lines] of Map.groupBy(entries, ({ idempotencyKey }) => idempotencyKey))
     yield* expectEqual(`steps with the idempotency key ${key}`, groupSteps(lines).size, 1);
 
   const all = [...orders.values()];

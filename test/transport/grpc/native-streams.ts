@@ -14,13 +14,10 @@ function echo(call: ServerDuplexStream<object, object>): void {
 }
 
 /**
- * A client that cancels ends its requests first, so `echo` makes its resets arrive late. From nghttp2
- * 1.67 on, a client fails its own connection on over 1,000 responses to streams that it has reset.
+ * Never ends its response. A client that cancels ends its requests first, and fails its own
+ * connection on over 1,000 responses to streams that it has reset.
  */
-const Heartbeat: typeof echo =
-  Number(process.versions['nghttp2']?.split('.')[1]) < 67
-    ? echo
-    : call => void call.on('data', () => call.write({}));
+const Heartbeat: typeof echo = call => void call.on('data', () => call.write({}));
 
 /** Starts our gRPC server with handlers that respond to each request, and connects to it. */
 export async function startNativeSubject(t: ExecutionContext) {

@@ -15,18 +15,23 @@ export type StreamSubject = {
 };
 
 const waitMs = 120_000;
+/** A Node.js client fails its own connection once it has queued more than 5,000 frames. */
+const unansweredMax = 4000;
 
 /** Opens calls, and resolves once each has a response or an error. */
 export async function openStreams(subject: StreamSubject, count: number) {
   const served: Stream[] = [];
   const errorCodes: status[] = [];
+  const awaitAnswers = (total: number) =>
+    until('the calls', () => served.length + errorCodes.length === total, waitMs);
   for (let index = 0; index < count; index += 1) {
+    if (index % unansweredMax === 0) await awaitAnswers(index);
     const stream = subject.open();
     const record = ({ code }: { code: status }): void => void errorCodes.push(code);
     stream.on('error', () => undefined).once('error', record);
     stream.once('data', () => served.push(stream.off('error', record))).write(subject.request);
   }
-  await until('all calls', () => served.length + errorCodes.length === count, waitMs);
+  await awaitAnswers(count);
   return { served, errorCodes };
 }
 

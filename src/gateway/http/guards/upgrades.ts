@@ -1,27 +1,13 @@
-import { IncomingMessage, type Server, ServerResponse } from 'node:http';
+import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { socketMethod, socketPath } from '../../../api/core/call-frames.ts';
 import type { LastResponses } from './pipelining.ts';
 
 /**
- * An `upgrade` listener would receive every offer to upgrade, also the `h2c` of Java and of
- * `curl --http2`. Node.js 20 has no `shouldUpgradeCallback`, so the request itself declines those.
+ * Whether a request that offers an upgrade asks for the SDK's socket. One with a body carries calls.
+ * The server declines other offers, such as the `h2c` of Java and of `curl --http2`.
  */
-export class GatewayMessage extends IncomingMessage {
-  declare offersUpgrade: boolean;
-
-  get upgrade(): boolean {
-    if (!this.offersUpgrade || this.method === 'CONNECT') return this.offersUpgrade;
-    return isHandshake(this);
-  }
-
-  set upgrade(offersUpgrade: boolean) {
-    this.offersUpgrade = offersUpgrade;
-  }
-}
-
-/** Whether a request that offers an upgrade asks for the SDK's socket. One with a body carries calls. */
-const isHandshake = ({ method, url, headers }: IncomingMessage): boolean =>
+export const isHandshake = ({ method, url, headers }: IncomingMessage): boolean =>
   method === socketMethod &&
   url === socketPath &&
   headers.upgrade?.toLowerCase() === 'websocket' &&
@@ -29,8 +15,7 @@ const isHandshake = ({ method, url, headers }: IncomingMessage): boolean =>
 
 const shutdowns = new WeakMap<IncomingMessage, AbortController>();
 
-export const isUpgrade = (request: IncomingMessage): boolean =>
-  request instanceof GatewayMessage && request.upgrade;
+export const isUpgrade = (request: IncomingMessage): boolean => shutdowns.has(request);
 
 /** Calls `drain` when the server of an upgrade closes, or at once if it has. */
 export function onShutdown(request: IncomingMessage, drain: () => void): void {

@@ -61,7 +61,7 @@ function admitBody({ state }: Exchange, bytes: Buffer, limit: BodyLimit): Buffer
 /** Returns the body synchronously if it is already fully buffered, which is the common case. */
 function readBuffered(request: IncomingMessage, maxBytes: number): Buffer | undefined {
   if (!request.complete || request.destroyed || request.readableLength > maxBytes) return undefined;
-  // From Node.js 26 on, `read()` without a size returns only the first chunk.
+  // `read()` without a size returns only the first chunk.
   return request.read(request.readableLength) ?? Buffer.alloc(0);
 }
 

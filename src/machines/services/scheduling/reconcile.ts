@@ -1,5 +1,4 @@
 import { decodeUtf8 } from '../../../common/codec/byte-string.ts';
-import { groupBy } from '../../../common/collections/group-by.ts';
 import { createRowCounter, type RowCounter, type Steps } from '../../../common/steps.ts';
 import { desiredUnitKey, type Fleet, type PlacementHints } from '../fleet.ts';
 import { type DesiredUnit, getDesiredUnit } from '../fleet-view.ts';
@@ -57,7 +56,7 @@ function* reconcileInstances(fleet: Fleet): Steps<void> {
     if (isStepOver()) yield;
   }
   if (dirtyDeployments.size === 0) return;
-  const instancesByUnit = groupBy(
+  const instancesByUnit = Map.groupBy(
     instances.filter(instance => dirtyDeployments.has(instance.deployment)),
     unitKey,
   );
@@ -98,7 +97,7 @@ function* reconcileUnit(
   isStepOver: RowCounter,
 ): Steps<void> {
   const { replicas } = desiredUnit.unit;
-  const instancesByReplica = groupBy(instances, ({ replica }) => replica);
+  const instancesByReplica = Map.groupBy(instances, ({ replica }) => replica);
   const rolloutBudget = new RolloutBudget(fleet, desiredUnit, instances);
   const rejections = new RejectionMemo(fleet);
   for (let replica = 0; replica < replicas; replica += 1) {

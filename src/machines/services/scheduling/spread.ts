@@ -1,4 +1,3 @@
-import { groupBy } from '../../../common/collections/group-by.ts';
 import { featureLevels } from '../../../common/feature-levels.ts';
 import { createRowCounter, type Steps } from '../../../common/steps.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit } from '../fleet-view.ts';
@@ -127,4 +126,4 @@ function countByNode(instances: readonly Instance[]): ReadonlyMap<string, number
   return counts;
 }
 
-const groupByUnit = (instances: readonly Instance[]) => groupBy(instances, unitKey);
+const groupByUnit = (instances: readonly Instance[]) => Map.groupBy(instances, unitKey);

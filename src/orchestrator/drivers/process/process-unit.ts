@@ -30,7 +30,7 @@ export class ProcessUnit implements RunId, RunningInstance {
   #startupPromise: Promise<void> = Promise.resolve();
   #isStopping = false;
   readonly #logTimer = setInterval(() => maintainLog(this.#logFile), logIntervalMs);
-  #resolveExit: (end: ExitResult) => void = () => undefined;
+  readonly #firstExit = Promise.withResolvers<ExitResult>();
 
   constructor(
     { instance, epoch }: RunId,
@@ -49,10 +49,7 @@ export class ProcessUnit implements RunId, RunningInstance {
     this.#mainServices = fields.mainServices;
     this.#logFile = fields.logFile;
     this.#resolveCommand = fields.resolveCommand;
-    const firstExit = new Promise<ExitResult>(resolve => {
-      this.#resolveExit = resolve;
-    });
-    this.ended = this.#waitForExit(firstExit);
+    this.ended = this.#waitForExit(this.#firstExit.promise);
   }
 
   add(process: ServiceProcess): void {
@@ -63,7 +60,10 @@ export class ProcessUnit implements RunId, RunningInstance {
         // A one-off init service is expected to exit successfully, so keep the instance running.
         if (exitResult.isSuccess && !this.#mainServices.includes(service)) return;
         const messagePrefix = this.#mainServices.length > 1 ? `${service}: ` : '';
-        this.#resolveExit({ ...exitResult, message: `${messagePrefix}${exitResult.message}` });
+        this.#firstExit.resolve({
+          ...exitResult,
+          message: `${messagePrefix}${exitResult.message}`,
+        });
       })
       .catch((error: Error) => this.fail(error.message));
   }
@@ -87,7 +87,7 @@ export class ProcessUnit implements RunId, RunningInstance {
   }
 
   fail(message: string): void {
-    this.#resolveExit({ isSuccess: false, message });
+    this.#firstExit.resolve({ isSuccess: false, message });
   }
 
   stop(): void {

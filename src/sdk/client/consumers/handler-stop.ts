@@ -31,8 +31,7 @@ export async function runToCompletion(
   };
   cleanUps.push(onAbort(signal, onStop));
   try {
-    // Before Node.js 24, an asynchronous context slows down every promise of the process.
-    await (stopSignal === undefined ? handler() : currentCall.run(call, handler));
+    await currentCall.run(call, handler);
     return !isInterrupted;
   } finally {
     for (const cleanUp of cleanUps) cleanUp();

@@ -34,11 +34,9 @@ export class LeaseRenewerHandle {
   #restartDelayMs = restartDelayMinMs;
   #endedTokens: number[] = [];
   #isClosed = false;
-  #markStarted = (): void => undefined;
+  readonly #start = Promise.withResolvers<void>();
   /** Resolves once the thread runs or has failed, or the handle is closed. */
-  readonly started = new Promise<void>(resolve => {
-    this.#markStarted = resolve;
-  });
+  readonly started = this.#start.promise;
 
   constructor(backend: JobBackend, listener: RenewalListener) {
     this.#backend = backend;
@@ -67,7 +65,7 @@ export class LeaseRenewerHandle {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#markStarted();
+    this.#start.resolve();
     this.#fallbackRenewer?.close();
     await this.#channel?.close();
   }
@@ -86,7 +84,7 @@ export class LeaseRenewerHandle {
   }
 
   #fallBack(cause: unknown): void {
-    this.#markStarted();
+    this.#start.resolve();
     if (this.#isClosed) return;
     system.setTimeout(() => this.#startThread(), this.#restartDelayMs).unref();
     this.#restartDelayMs = Math.min(restartDelayMaxMs, 2 * this.#restartDelayMs);
@@ -111,7 +109,7 @@ export class LeaseRenewerHandle {
 
   #receive(message: RenewerMessage): void {
     if (message === 'ready') {
-      this.#markStarted();
+      this.#start.resolve();
       if (this.#fallbackRenewer !== undefined) this.#switchRenewer(undefined);
     } else if ('standing' in message) {
       if (message.standing !== 'unconfirmed') this.#jobs.delete(message.token);

@@ -57,7 +57,7 @@ async function closeChannel(running: Running, channel: number): Promise<void> {
   if (listeners.size > 0)
     return thread.postMessage({ channel, type: 'close' } satisfies ThreadRequest);
   if (shared === running) shared = undefined;
-  // Node.js 20 can abort the whole process if a thread is terminated while it requires an ES module.
+  // The thread ends itself, because `terminate()` could interrupt it while it loads a module.
   await new Promise(resolve => {
     thread.once('exit', resolve);
     thread.postMessage({ channel, type: 'exit' } satisfies ThreadRequest);

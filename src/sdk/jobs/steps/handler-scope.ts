@@ -10,8 +10,8 @@ registerLockOwners(() => {
 });
 
 /**
- * Whether a handler can reach its second argument. Others run outside a scope, because before
- * Node.js 24 an asynchronous context slows down every promise of the process.
+ * Whether a handler can reach its second argument. Others are never replayed, so they need neither a
+ * scope nor a record of the order in which their calls settle.
  */
 export const canUseSteps = (handler: (...args: never[]) => unknown): boolean =>
   handler.length > 1 || /^[^)>]*(?:\.\.\.|,)|\barguments\b|\[native code\]/.test(String(handler));
