@@ -25,7 +25,7 @@ const cases: readonly Case[] = [
   ['POST', '/v1/txn', json, '{"then":[{"op":"incr","key":"a"}]}', /before retrying/],
   ['PUT', '/v1/members/n3', json, '{"address":"localhost:1"}', /"changes".*safe to retry/],
   ['POST', '/v1/leader/transfer', json, undefined, /Check the current leader/],
-  ['POST', '/v1/locks/l/acquire', json, '{"holder":"me","ttl":10}', /a retry returns its token/],
+  ['POST', '/v1/locks/l/acquire', json, '{"holder":"me","ttl":10}', /Idempotency-Key.*a retry returns its token/],
   ['POST', '/v1/leases/keepalive', json, '{"leases":[1]}', /keep-alive is safe to retry/],
   ['POST', '/v1/leases/1/keepalive', csrf, undefined, /keep-alive is safe to retry/],
   ['POST', '/v1/leases', json, '{"ttlMs":10000}', /expires on its own/],
@@ -53,7 +53,7 @@ test('when a write times out and may have committed, the 504 response gives rout
     t.regex(responseHeaders.get('content-type') ?? '', /^application\/problem\+json/);
     t.like(problem, { code: 'outcomeUnknown', outcome: 'unknown' });
     t.regex(problem.hint, hint, path);
-    if (!path.startsWith('/put_')) t.notRegex(problem.hint, /Idempotency-Key/, path);
+    if (!hint.source.includes('Idempotency-Key')) t.notRegex(problem.hint, /Idempotency-Key/, path);
   }
 });
 

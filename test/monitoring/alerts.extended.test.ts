@@ -108,6 +108,14 @@ const scenarios: Readonly<
     { 'condition{code="consumerOvertaken",server="",severity="warning"}': constant(1) },
     { ConsumerOvertaken: [{}] },
   ],
+  'finished jobs that fill the quota': [
+    { 'condition{code="keptJobsLarge",server="",severity="warning"}': constant(1) },
+    { KeptJobsLarge: [{}] },
+  ],
+  'a dead job that holds its group': [
+    { 'condition{code="groupHeld",server="",severity="warning"}': constant(1) },
+    { GroupHeld: [{}] },
+  ],
   'a size limit that overrides a rule': [
     { 'condition{code="retentionSizeLimit",server="",severity="warning"}': constant(1) },
     { RetentionSizeLimit: [{}] },
