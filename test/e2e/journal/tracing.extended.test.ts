@@ -246,7 +246,13 @@ test.serial('traces survive the archive, a trim, a join, backups and a copy', as
     (await runCli(['log', '--from', String(last), '--url', cluster.url])).stdout,
     `${last}\t{"n":2}\n`,
   );
-  const { stdout: input } = await runCli(['log', '--json', '--allow-truncated', '--url', cluster.url]);
+  const { stdout: input } = await runCli([
+    'log',
+    '--json',
+    '--allow-truncated',
+    '--url',
+    cluster.url,
+  ]);
   t.like(await runCli(['put', '--from-log', '--url', target.url], { input }), { code: 0 });
   t.is(await readTraces(target), expected);
   t.like(await target.get('/v1/entries?stream=b'), {
