@@ -33,7 +33,7 @@ export const writeBullmq = (cluster: TestCluster, name: string): Promise<void> =
     await (await addAndTake('dead')).moveToFailed(createError('no paint'), token, false);
     const retrying = await addAndTake('retrying', { attempts: 3, backoff: centuryMs });
     await retrying.moveToFailed(createError('too cold'), token, false);
-    const active = await addAndTake('active', { jobId: 'running' });
+    const active = await addAndTake('active', { jobId: 'active-job' });
     await active.updateProgress({ percent: 40 });
     await active.log('started');
     await active.log('halfway');
@@ -46,7 +46,7 @@ export const writeBullmq = (cluster: TestCluster, name: string): Promise<void> =
     await add('urgent', { priority: 2 });
     await add('plain', { deduplication: { id: 'once' } });
     await add('first', { lifo: true });
-    await add('delayed', { delay: centuryMs });
+    await add('delayed', { jobId: 'delayed-job', delay: centuryMs });
     await (await add('removed')).remove();
     await queue.upsertJobScheduler(
       'yearly',
@@ -75,16 +75,15 @@ export async function probeBullmq(cluster: TestCluster): Promise<Exchange[]> {
 
 type Recorder = (call: string, result: unknown) => void;
 
-/** Recorded releases have a job with the ID `active`, which BullMQ now refuses for new jobs. */
-const findActiveId = async (queue: Queue): Promise<string> =>
-  (await queue.getJob('active')) === undefined ? 'running' : 'active';
+/** Recorded releases have the IDs `active` and `delayed`, which BullMQ now refuses for new jobs. */
+const findId = async (queue: Queue, id: string): Promise<string> =>
+  (await queue.getJob(id)) === undefined ? `${id}-job` : id;
 
 async function readQueue(queue: Queue, record: Recorder): Promise<void> {
   record('getJobCounts', await queue.getJobCounts());
-  const activeId = await findActiveId(queue);
   for (const id of jobIds.split(' '))
-    record(`getJob ${id}`, await describeJob(queue, id === 'active' ? activeId : id));
-  record('getJobLogs', await queue.getJobLogs(activeId));
+    record(`getJob ${id}`, await describeJob(queue, await findId(queue, id)));
+  record('getJobLogs', await queue.getJobLogs(await findId(queue, 'active')));
   record('getDependencies', await (await requireJob(queue, 'parent')).getDependencies());
   record('getJobSchedulers', await queue.getJobSchedulers());
   record('getDeduplicationJobId', await queue.getDeduplicationJobId('once'));
@@ -93,7 +92,7 @@ async function readQueue(queue: Queue, record: Recorder): Promise<void> {
 
 async function processQueue({ queue, take }: BullQueue, record: Recorder): Promise<void> {
   record('add duplicate', (await queue.add('again', {}, { deduplication: { id: 'once' } })).id);
-  const active = await requireJob(queue, await findActiveId(queue));
+  const active = await requireJob(queue, await findId(queue, 'active'));
   record('log', await active.log('resumed'));
   await active.moveToCompleted('with the recorded lock', token, false);
   await (await requireJob(queue, 'dead')).retry();
