@@ -60,7 +60,8 @@ export const socketCases: readonly Case[] = [
         await timedOut;
         controller.abort();
         await assert.rejects(aborted, { code: 'outcomeUnknown', message: /aborted/ });
-        assert.deepEqual(paths, []);
+        await client.kv.get('a');
+        assert.deepEqual(paths, ['/v1/kv']);
         await until('the socket that timed out is closed', () => upgrades[0]?.destroyed);
       }),
   },
@@ -136,16 +137,16 @@ export const socketCases: readonly Case[] = [
       'a gateway that shuts down finishes the running calls of a socket, and rejects later ones',
     run: () =>
       withGateway(async ({ client, server, upgrades: [socket], release }) => {
-        const running = client.kv.increment('slow');
+        const running = client.kv.increment('slow', 1, { timeoutMs: 10_000 }).catch(error => error);
         await client.kv.put('a', '');
         const closed = once(server.close(), 'close');
         server.closeIdleConnections();
         const bytesRead = socket?.bytesRead;
-        const late = client.kv.put('b', '', { timeoutMs: 2000 });
+        const late = client.kv.put('b', '', { timeoutMs: 2000 }).catch(error => error);
         await until('the late call arrives', () => socket?.bytesRead !== bytesRead);
         release();
         assert.equal(await running, 1);
-        await assert.rejects(late, { outcome: 'rejected' });
+        assert.equal((await late).outcome, 'rejected');
         await closed;
       }),
   },
