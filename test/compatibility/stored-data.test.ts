@@ -146,7 +146,11 @@ for (const release of listRecordedReleases()) {
         t.deepEqual(missingMetrics, []);
       }
 
-      const [expected] = release.readJsonLines('database.jsonl');
+      // The scenario's new jobs avoid the IDs that BullMQ now reserves.
+      const [recorded = ''] = release.readLines('database.jsonl');
+      const expected: unknown = JSON.parse(
+        recorded.replaceAll(/"(new-bull:(?:active|delayed))"/g, '"$1-job"'),
+      );
       const compare = async () => findMismatches(expected, await readDatabase(cluster));
       await until('raft.db catches up', async () => (await compare()).length === 0).catch(t.log);
       t.deepEqual(await compare(), []);

@@ -84,8 +84,8 @@ export const lossMutants: readonly Mutant[] = [
   ),
   lossMutant(
     'a scan without a filter passes a lost start',
-    'host/journal/journal-page.ts',
-    'request.stream === undefined ? streams',
-    'request.prefix !== undefined ? streams',
+    'host/journal/lost-starts.ts',
+    'if (firstKept === 1 &&',
+    'if ((request.stream ?? request.prefix) === undefined || firstKept === 1 &&',
   ),
 ];
