@@ -3,10 +3,10 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
 import {
   type ArchiveFile,
-  type BatchListener,
   listArchiveFiles,
   parseRange,
   readArchiveFile,
+  type ScanOptions,
   withoutReplacedFiles,
 } from './archive-file.ts';
 import type { ArchiveOptions } from './archive-options.ts';
@@ -40,7 +40,7 @@ export class ArchiveFileSet {
     this.#duplicates = found.filter(file => !kept.has(file));
     const files: IndexedFiles = {
       ...options,
-      scan: (file, onBatch) => this.read(file, fileSystem, onBatch),
+      scan: (file, onBatch) => this.read(file, fileSystem, { onBatch }),
       list: () => this.#readable,
     };
     this.index = new ArchiveIndex(fileSystem, directory, files, options);
@@ -59,10 +59,10 @@ export class ArchiveFileSet {
   async *read(
     file: ArchiveFile,
     fileSystem: Pick<FileSystem, 'openToRead'> = this.#fileSystem,
-    onBatch?: BatchListener,
+    options?: ScanOptions,
   ): AsyncGenerator<ArchivedBatch> {
     try {
-      yield* readArchiveFile(fileSystem, file, onBatch);
+      yield* readArchiveFile(fileSystem, file, options);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (!(error instanceof CorruptFileError) && code !== 'ENOENT') throw error;
@@ -80,7 +80,7 @@ export class ArchiveFileSet {
     fileSystem?: Pick<FileSystem, 'openToRead'>,
   ): Promise<string | undefined> {
     try {
-      for await (const _ of this.read(file, fileSystem));
+      for await (const _ of this.read(file, fileSystem, { onlyVerifies: true }));
     } catch (error) {
       if (error instanceof CorruptFileError) return error.message;
       // Retention has deleted the file meanwhile.

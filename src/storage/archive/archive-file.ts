@@ -78,11 +78,17 @@ export function requireFile(files: readonly ArchiveFile[], seq: number): Archive
 /** Receives a batch, and the position after it in its file. */
 export type BatchListener = (batch: ArchivedBatch, end: FramePosition) => void;
 
+export type ScanOptions = {
+  readonly onBatch?: BatchListener;
+  /** Checks the batches without yielding them, which would cost more than the check. */
+  readonly onlyVerifies?: boolean;
+};
+
 /** Yields a file's batches. Throws a CorruptFileError unless they cover the range in its name. */
 export async function* readArchiveFile(
   fileSystem: Pick<FileSystem, 'openToRead'>,
   file: ArchiveFile,
-  onBatch?: BatchListener,
+  { onBatch, onlyVerifies = false }: ScanOptions = {},
 ): AsyncGenerator<ArchivedBatch> {
   const { path, firstSeq, lastSeq } = file;
   const openedFile = await fileSystem.openToRead(path);
@@ -90,14 +96,16 @@ export async function* readArchiveFile(
     const reader = new FrameReader(openedFile, path);
     await reader.readMagic(archiveMagic, 'journal archive file');
     let nextSeq = firstSeq;
-    for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
+    for (;;) {
+      const frame = reader.nextBuffered() ?? (await reader.next());
+      if (frame === undefined) break;
       const batch = decodeBatch(frame);
       if (batch.firstSeq !== nextSeq)
         throw new CorruptFileError(
           `${path} has unexpected sequence numbers: expected entry ${nextSeq}, found ${batch.firstSeq}`,
         );
       onBatch?.(batch, reader.position);
-      yield batch;
+      if (!onlyVerifies) yield batch;
       nextSeq += batch.count;
     }
     // Only this check detects a truncation that falls exactly between two frames.
