@@ -69,7 +69,9 @@ const clientCommands = [
 
 /** Reformats a commander error as one line, like all other CLI errors. */
 function formatUsageError(text: string): string {
-  const lines = redactTokens(text).trim().split('\n');
+  // Commander lists surplus arguments, of which one may be a password.
+  const withoutArguments = text.replace(/^(error: too many arguments.*? but got \d+): .*/s, '$1');
+  const lines = redactTokens(withoutArguments).trim().split('\n');
   const [firstLine = '', ...otherLines] = lines.map(line =>
     line.replace(/^error: /, '').replace(/\.$/, ''),
   );

@@ -64,7 +64,7 @@ test.serial(
       [/unknown command 'sever' \(Did you mean server\?\)/, 'sever', 'n0'],
       [/unknown option '--nope'/, 'server', 'n0', '--nope'],
       [/missing server name; for example: gossip-raft server n0/, 'server', ...flags],
-      [/too many arguments/, 'server', 'n0', 'n1', ...flags],
+      [/too many arguments.* but got 2$/m, 'server', 'n0', 'n1', ...flags],
       [/no server "n7" in .*; it lists n0/, 'server', 'n7', ...flags],
       [/no server "constructor" in/, 'server', 'constructor', ...flags],
       [/no server "__proto__" in/, 'server', '__proto__', ...flags],
