@@ -55,7 +55,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
   ],
   jobNotHeld: [
     'staleToken',
-    'the token does not hold the job: the attempt has ended or its lease has expired',
+    'the token does not hold the job: the job was cancelled, the attempt has ended or its lease has expired',
     'Nothing was changed. Stop working on this job and claim another.',
   ],
   stepNotRunning: [

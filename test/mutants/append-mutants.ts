@@ -31,7 +31,31 @@ export const appendMutants: readonly Mutant[] = [
   ),
   mutant(
     'appends: a call loses its fence in a group',
-    inFile('sdk/client/journal/appends/append-group.ts', 'call.guard === first.guard', 'true'),
+    inFile(
+      'sdk/client/journal/appends/append-group.ts',
+      'call => call.guard',
+      '() => this.calls[0].guard',
+    ),
+  ),
+  mutant(
+    'appends: a cancelled job still appends',
+    inFile(
+      'machines/jobs/operations/worker-operations.ts',
+      'requireHeldJob(draft, id, token);',
+      '',
+    ),
+  ),
+  mutant(
+    'appends: every call of a group gets the lost fence of one',
+    inFile(
+      'sdk/client/journal/appends/group-sender.ts',
+      "'staleToken' && hasOneFence",
+      "'staleToken'",
+    ),
+  ),
+  mutant(
+    'appends: a lost fence leaves a retried group in doubt',
+    inFile('sdk/client/journal/appends/group-sender.ts', "error.code === 'staleToken'", 'false'),
   ),
   mutant(
     'appends: a stored write is rejected because its retry is unsupported',

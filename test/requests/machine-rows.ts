@@ -227,6 +227,7 @@ export const operationRows: OperationRows = {
     consumes,
   ),
   'jobs.finish': load('claimedJobs', firstClaim, like('jobs.settle')),
+  'jobs.guard': load('claimedJobs', firstClaim, constant),
   'jobs.reportSteps': load('claimedJobs', ({ claims }) => ({
     reports: claims.map(claim => ({ type: 'receive', ...claim, name: 'other' })),
   })),

@@ -239,6 +239,12 @@ function parseOperation(body: Exclude<OperationBody, RawJsonOperation>): Operati
       return { op: 'jobs.change', action: 'cancel', id: body.job };
     case 'promote_job':
       return { op: 'jobs.change', action: 'promote', id: body.job };
+    case 'guard': {
+      const { lock = '', job, token } = body;
+      return job === undefined
+        ? { op: 'keys.guard', lock, token }
+        : { op: 'jobs.guard', id: job, token };
+    }
     default:
       return parseLockOperation(body);
   }
@@ -251,7 +257,7 @@ function parsePut(body: Extract<OperationBody, { op: 'put' }>): Operation {
   return { op: 'keys.put', key: parseKey(body.key), value, type, ttlMs, lease, wantsPrevious };
 }
 
-type LockOperation = Extract<OperationBody, { op: 'acquire' | 'renew' | 'release' | 'guard' }>;
+type LockOperation = Extract<OperationBody, { op: 'acquire' | 'renew' | 'release' }>;
 
 function parseLockOperation(body: LockOperation): Operation {
   const { lock } = body;
@@ -265,7 +271,5 @@ function parseLockOperation(body: LockOperation): Operation {
       return { op: 'keys.renew', lock, token: body.token, ttlMs: secondsToMs(body.ttl) };
     case 'release':
       return { op: 'keys.release', lock, token: body.token };
-    case 'guard':
-      return { op: 'keys.guard', lock, token: body.token };
   }
 }

@@ -206,7 +206,16 @@ const operationSchema = z.discriminatedUnion('op', [
     .superRefine(refineField('ttl', validateTtlOrLease)),
   z.strictObject({ op: z.literal('renew'), lock, token, ttl: lockTtl }),
   z.strictObject({ op: z.literal('release'), lock, token }),
-  z.strictObject({ op: z.literal('guard'), lock, token }),
+  z
+    .strictObject({
+      op: z.literal('guard'),
+      lock: lock.optional(),
+      job: existingJobIdSchema.optional(),
+      token: nonNegativeInt,
+    })
+    .refine(body => (body.lock === undefined) !== (body.job === undefined), {
+      error: 'expected either a "lock" or a "job"',
+    }),
   z.strictObject({ op: z.literal('add_jobs'), jobs: newJobsSchema }),
   z.strictObject({
     op: z.literal('complete_job'),

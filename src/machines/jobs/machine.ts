@@ -46,6 +46,7 @@ import {
   claimHeldCondition,
   claimOperation,
   finishOperation,
+  guardOperation,
   settleOperation,
 } from './operations/worker-operations.ts';
 import { activity, queuePage, workerPage } from './overview-queries.ts';
@@ -120,6 +121,7 @@ export const jobs = machine(jobsSlot, {
     steerStep,
     steerEarlier: manageEarlierJobs,
     cleanEarlier: cleanEarlierJobs,
+    guard: guardOperation,
   },
   conditions: { holds: claimHeldCondition },
   queries: {

@@ -36,6 +36,7 @@ export type {
   Services,
 } from './services.ts';
 export type { KeyTest, TxnComparison } from './transactions/comparisons.ts';
+export type { Fence, JobFence } from './transactions/fence.ts';
 export type {
   AppendResult,
   MachineOperation,

@@ -151,6 +151,7 @@ export async function tourMachinesAndTransactions(api: CheckedGateway): Promise<
     { op: 'renew', ...lock, ttl: 600 },
     { op: 'release', ...lock },
     { op: 'revoke', leases: [results[1]?.lease] },
+    { op: 'guard', job, token },
     { op: 'send', job, name: 'a' },
     { op: 'complete_step', job, token, name: 'a' },
     { op: 'complete_job', job, token },

@@ -56,7 +56,7 @@ export const queueStatusNames = [
   'jobs.holds jobs.held jobs.countMany jobs.queues jobs.queuePage jobs.workers jobs.workerPage',
   'jobs.activity jobs.groupRules bullmq.state bullmq.queue bullmq.priorities bullmq.delayed',
   'bullmq.range bullmq.ranges bullmq.metrics bullmq.clients bullmq.key bullmq.schedulers',
-  'bullmq.schedulerPage jobs.groupHolders jobs.owner schedules.owner',
+  'bullmq.schedulerPage jobs.groupHolders jobs.owner schedules.owner jobs.guard',
 ].flatMap(names => names.split(' '));
 
 export const permissionTable = {
@@ -116,6 +116,7 @@ export const permissionTable = {
     row('jobs.addDeduplicated jobs.addTraced', writers, ['queues:submit:app/']),
     row('jobs.delete jobs.clean jobs.releaseDeduplication', writers, ['queues:manage:app/']),
     row('jobs.reportSteps jobs.finishStep', writers, ['queues:work:app/']),
+    row('jobs.guard', readers, ['queues:read:app/']),
     row('jobs.send', writers, ['queues:submit:app/']),
     row('jobs.steerEarlier jobs.cleanEarlier', writers, ['queues:manage:app/']),
     row('jobs.change', writers, ['queues:manage:app/']),

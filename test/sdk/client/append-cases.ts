@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expectResult } from '../../../src/api/core/operation-result.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import type { JobFence } from '../../../src/sdk/client/transactions/fence.ts';
+import type { TxnOperation } from '../../../src/sdk/client/transactions/operations.ts';
+import {
+  prepareTransaction,
+  runTransaction,
+} from '../../../src/sdk/client/transactions/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { InMemoryGateway } from '../../gateway/in-memory-gateway.ts';
 import { AppendCluster } from './append-cluster.ts';
@@ -30,6 +38,25 @@ function createHeldCluster() {
   });
   return { cluster: new AppendCluster(apply => released.then(apply)), release };
 }
+
+const transact = ({ session }: AppendCluster, ...success: TxnOperation[]) =>
+  runTransaction(session, prepareTransaction('test', { success }), {});
+
+/** Adds and claims the jobs `0`, `1` and so on, and returns their fences. */
+async function claimJobs(cluster: AppendCluster, count: number): Promise<JobFence[]> {
+  const jobs = range(count).map(n => ({ id: `${n}`, queue: 'q', payload: n }));
+  await transact(cluster, { op: 'addJobs', jobs });
+  const takers = [{ id: 'c', worker: 'w', queues: ['q'], max: count, leaseMs: undefined }];
+  const claim = singleOperation({ op: 'jobs.claim', takers });
+  const { result } = await cluster.transact(claim, { timeoutMs: 1000 });
+  assert.ok(result.type === 'done');
+  cluster.requests.length = 0;
+  const { tokens } = expectResult('jobs.claim', result.answers[0]);
+  return tokens.map((token, n) => ({ job: `${n}`, token }));
+}
+
+const appendFenced = ({ log }: AppendCluster, fences: readonly JobFence[]): Promise<string[]> =>
+  outcomes(fences.map((fence, n) => log.append([{ n }], { stream: `s${n}`, fence })));
 
 export const appendCases: readonly Case[] = [
   {
@@ -151,6 +178,44 @@ export const appendCases: readonly Case[] = [
         log.append([{}], options),
       );
       assert.deepEqual(await outcomes(calls), ['stored', 'staleToken', 'stored']);
+    },
+  },
+  {
+    title: 'appends with different fences share one transaction',
+    async run() {
+      const cluster = new AppendCluster();
+      await appendFenced(cluster, await claimJobs(cluster, 200));
+      assert.deepEqual(cluster.numbers, range(200));
+      assert.equal(cluster.requests.length, 1);
+    },
+  },
+  {
+    title: 'a cancelled job and an earlier attempt cannot append, and the rest of their group can',
+    async run() {
+      const cluster = new AppendCluster();
+      const fences = await claimJobs(cluster, 8);
+      await transact(cluster, { op: 'cancelJob', id: '5' });
+      const earlier = { job: '7', token: 1 };
+      const expected = [...range(8).map(n => (n === 5 ? 'staleToken' : 'stored')), 'staleToken'];
+      assert.deepEqual(await appendFenced(cluster, [...fences, earlier]), expected);
+      assert.deepEqual(new Set(cluster.numbers), new Set([0, 1, 2, 3, 4, 6, 7]));
+    },
+  },
+  {
+    title: 'a lost fence after a lost response leaves no append of its group in doubt',
+    async run() {
+      let losesResponse = false;
+      const cluster = new AppendCluster(async apply => {
+        const response = apply();
+        if (!losesResponse) return response;
+        losesResponse = false;
+        throw lost;
+      });
+      const fences = await claimJobs(cluster, 2);
+      await transact(cluster, { op: 'cancelJob', id: '0' });
+      losesResponse = true;
+      assert.deepEqual(await appendFenced(cluster, fences), ['staleToken', 'stored']);
+      assert.deepEqual(cluster.numbers, [1]);
     },
   },
   {

@@ -52,6 +52,12 @@ test('invalid arguments are rejected with their path and a hint, before anything
       [() => kv.put('a', '', bad({ ttl: 5 })), /did you mean "ttlMs"/],
       [() => kv.put('a', '', { ttlMs: 5, lease: 1 }), /at most one of ttlMs, lease/],
       [() => kv.put('a', '', bad({ fence: 9 })), /held lock/],
+      [() => kv.put('a', '', bad({ fence: { job: 7, token: 1 } })), /fence\.job is 7/],
+      [() => kv.put('a', '', bad({ fence: { job: 'j', name: 'l', token: 1 } })), /unknown option/],
+      [
+        () => kv.put('a', '', bad({ fence: { id: 'j', queue: 'q', name: 'n', token: 1 } })),
+        /fence is a job/,
+      ],
       [() => kv.compareAndSet('a', bad({}), ''), /exactly one of exists/],
       [() => kv.increment('a', 0.5), /expected an integer/],
       [() => kv.list(bad({})), /exactly one of prefix, start/],

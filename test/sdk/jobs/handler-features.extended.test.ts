@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import test from 'ava';
 import { type Client, createClient } from '../../../src/sdk/client.ts';
-import { PostponeError, type Worker } from '../../../src/sdk/jobs/index.ts';
+import { PostponeError, type Processor, type Worker } from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
-import { type QueueFixture, testBothBackends } from './queue-fixture.ts';
+import { createGate, type QueueFixture, testBothBackends } from './queue-fixture.ts';
 
 const testBackends = testBothBackends(test);
 
@@ -56,6 +56,59 @@ testBackends('complete commits the result with keys and next jobs', async (t, fi
   t.like(await queue.get(id), { state: 'done', result: 'shipped' });
   t.is((await getClient(fixture).kv.get(key))?.value, '1');
   t.like(await next.counts(), { ready: 1 });
+});
+
+testBackends(
+  "the handler's fence stops its writes once the job is cancelled",
+  async (t, fixture) => {
+    const { queue } = fixture;
+    const [client, key] = [getClient(fixture), queue.name];
+    const started = Promise.withResolvers<Parameters<Processor<unknown, unknown>>>();
+    const finished = createGate();
+    t.teardown(finished.open);
+    fixture.work((...args) => {
+      started.resolve(args);
+      return finished.opened;
+    });
+    await queue.add('a', 1);
+    const [job, { fence }] = await started.promise;
+    const success = [{ op: 'append', stream: key, entries: [{}] }] as const;
+    const writes = [
+      () => client.log.append([{}], { stream: key, fence }),
+      () => client.kv.increment(key, 1, { fence }),
+      () => client.transaction({ success }, { fence }),
+      () => client.transaction({ compare: [{ key, exists: false }], failure: success }, { fence }),
+    ];
+    const compare = async () => (await client.transaction({ compare: [fence], success })).succeeded;
+    for (const write of writes) await write();
+    t.true(await compare());
+    await t.throwsAsync(client.log.append([{}], { fence: job as never }), { message: /is a job/ });
+    await queue.cancel(job.id);
+    for (const write of writes) await t.throwsAsync(write(), { code: 'staleToken' });
+    t.false(await compare());
+    t.is((await client.log.read({ stream: key })).entries.length, 4);
+    t.is((await client.kv.get(key))?.value, '1');
+  },
+);
+
+testBackends('a transaction that ends a job can have its fence', async (t, fixture) => {
+  const { queue } = fixture;
+  const increment = { op: 'increment', key: queue.name } as const;
+  const results: unknown[] = [];
+  fixture.work(async ({ id, type }, { fence, complete }) => {
+    const response = await (type === 'complete'
+      ? complete('own', { success: [increment] }, { fence })
+      : getClient(fixture).transaction(
+          { success: [{ op: 'cancelJob', id }, increment] },
+          { fence },
+        ));
+    results.push(response.results.at(-1));
+  });
+  const run = async (type: string) => queue.finished((await queue.add(type, 1)).id);
+  t.like(await run('complete'), { state: 'done', result: 'own' });
+  t.like(await run('cancel'), { state: 'cancelled' });
+  await until('both responses', () => results.length === 2);
+  t.deepEqual(results, [1, 2]);
 });
 
 testBackends('the worker waits for an unawaited complete, which decides', async (t, fixture) => {

@@ -24,7 +24,7 @@ import {
   unitCost,
 } from '../../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../../contract/memory-estimate.ts';
-import { remedy } from '../../contract/when-full.ts';
+import { remedy, remedyWithReserve } from '../../contract/when-full.ts';
 import { failIfDeferred, promoteDueJobs } from '../bull/bull-lifecycle.ts';
 import { getClaimCapacity, getQueueSettings } from '../configure.ts';
 import { getGroupLimit } from '../groups.ts';
@@ -306,6 +306,31 @@ export const claimHeldCondition = condition({
   holds: (draft, { id, token }) => isHeldUnder(draft.get(jobsSlot).table.find(id), token),
 });
 
+function requireHeldJob(draft: Draft, id: string, token: number): JobRecord {
+  const job = draft.get(jobsSlot).table.find(id);
+  if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');
+  return job;
+}
+
+/** Aborts the transaction unless the job is claimed under this token. */
+export const guardOperation = operation({
+  code: 23,
+  since: featureLevels.jobFences,
+  input: claimRefFields,
+  output: {},
+  permission: ({ id }, states) => needsJobStatus([id], states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
+  cost: unitCost,
+  apply: (draft, { id, token }) => {
+    requireHeldJob(draft, id, token);
+    return {};
+  },
+  text: ({ id, token }) => `JOBS GUARD ${quoteToken(id)} ${token}`,
+});
+
 /** Completes a job or aborts the transaction, so its other writes take effect exactly once. */
 export const finishOperation = operation({
   code: 8,
@@ -324,9 +349,7 @@ export const finishOperation = operation({
   resultBytes: noResultBytes,
   cost: unitCost,
   apply: (draft, { id, token, result }) => {
-    const job = draft.get(jobsSlot).table.find(id);
-    if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');
-    completeJob(draft, job, result);
+    completeJob(draft, requireHeldJob(draft, id, token), result);
     return {};
   },
   text: ({ id, token }) => `JOBS FINISH ${quoteToken(id)} ${token}`,

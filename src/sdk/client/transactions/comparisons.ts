@@ -15,6 +15,7 @@ import {
 } from '../arguments/checks.ts';
 import { hasKeyOrRange, type KeyRange, rangeFields, selectRange } from '../keys/key-range.ts';
 import { automaticFormat, type Value, type ValueFormat } from '../keys/values.ts';
+import { checkIfJobFence, type JobFence } from './fence.ts';
 
 /** A property of a key. A missing key has the revisions and version 0, and equals no value. */
 export type KeyTest<Type = Value> =
@@ -24,7 +25,7 @@ export type KeyTest<Type = Value> =
   | { readonly createRevision: number }
   | { readonly version: number };
 
-/** A test of one key, of every key in a range, or of a lock's fencing token. */
+/** A test of one key, of every key in a range, or of the fencing token of a lock or a job. */
 export type TxnComparison =
   | (({ readonly key: string } | KeyRange) &
       KeyTest & {
@@ -34,7 +35,8 @@ export type TxnComparison =
          */
         readonly is?: '=' | '!=' | '<' | '>' | undefined;
       })
-  | LockComparison;
+  | LockComparison
+  | JobFence;
 
 type LockComparison = { readonly lock: string; readonly token: number };
 
@@ -59,7 +61,7 @@ const hasOrderedValue: Check = (comparison, path) => {
 };
 
 const checkKeyComparison = all(
-  object<Exclude<TxnComparison, LockComparison>>({
+  object<Exclude<TxnComparison, LockComparison | JobFence>>({
     key: exactOptional(nonEmptyText),
     ...rangeFields,
     ...keyTestFields(automaticFormat),
@@ -71,8 +73,10 @@ const checkKeyComparison = all(
 );
 const checkLockComparison = object<LockComparison>({ lock: nonEmptyText, token: integer(0) });
 
-export const checkComparison: Check = (value, path) =>
+export const checkComparison: Check = (value, path) => {
+  if (checkIfJobFence(value, path)) return;
   (isRecord(value) && 'lock' in value ? checkLockComparison : checkKeyComparison)(value, path);
+};
 
 export function encodeKeyTest<Type>(test: KeyTest<Type>, format: ValueFormat<Type>): object {
   const { exists, value, revision, createRevision, version } = test as Record<string, unknown>;
@@ -84,7 +88,7 @@ export function encodeKeyTest<Type>(test: KeyTest<Type>, format: ValueFormat<Typ
 }
 
 export function encodeComparison(comparison: TxnComparison): object {
-  if ('lock' in comparison) return comparison;
+  if ('lock' in comparison || 'job' in comparison) return comparison;
   const { key, value } = comparison as { readonly key?: string; readonly value?: unknown };
   const keys = key === undefined ? selectRange(comparison as KeyRange) : { key };
   const { is } = comparison;

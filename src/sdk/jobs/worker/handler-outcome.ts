@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { RequestProblem } from '../../../api/core/problem.ts';
 import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import type { ErrorDetails } from '../../../api/jobs/job-notes.ts';
 import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
@@ -97,6 +98,10 @@ export function markAsFinal(error: Error): Error {
   finalErrors.add(error);
   return error;
 }
+
+/** Whether a value exceeds its limit. */
+export const isUnstorable = (error: unknown): error is Error =>
+  error instanceof RequestProblem && error.code === 'tooLarge';
 
 export function outcomeFromError(thrownValue: unknown): FailedOutcome {
   try {

@@ -1,3 +1,4 @@
+import type { JobFence } from '../../client/transactions/fence.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import type { Untyped } from '../../untyped.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
@@ -20,6 +21,11 @@ export type Handler<Data, Result> = (
 
 export type ProcessorContext = HandlerContext &
   DurableFunctions & {
+    /**
+     * Pass it as the `fence` of a write, which is then rejected with `staleToken` once the job is
+     * cancelled or this attempt has ended. `signal` can abort up to a second later.
+     */
+    readonly fence: JobFence;
     /**
      * Appends a line to the job's log and resolves with its number. A line is cut at 4 KiB, and the
      * log keeps its newest 1,000 lines, up to 64 KiB. Awaiting it is optional.

@@ -148,6 +148,7 @@ export function randomOperation(random: Random, context: GeneratorContext): Oper
     const claim = { id, worker: context.holder, queues: queueNames, max: 1 + random.below(3) };
     return { op: 'jobs.claim', takers: [{ ...claim, leaseMs: undefined }] };
   }
+  if (randomFraction < 0.61) return { op: 'jobs.guard', ...randomJob(random, context) };
   if (randomFraction < 0.63)
     return { op: 'jobs.finish', ...randomJob(random, context), result: undefined };
   if (randomFraction < 0.67) return randomSettings(random, context);

@@ -286,11 +286,12 @@ export const jobsModel: MachineModel<'jobs'> = {
     }),
     'jobs.steerMany': steerMany,
     'jobs.steerEarlier': steerMany,
+    'jobs.guard': (draft, { id, token }) => {
+      requireHeldJob(draft, id, token);
+      return {};
+    },
     'jobs.finish': (draft, { id, token, result }) => {
-      const job = findJob(draft, id);
-      if (job?.run.claim === undefined || job.run.token !== token) {
-        throw new ModelAborted('jobNotHeld');
-      }
+      const job = requireHeldJob(draft, id, token);
       transitionJob(draft, job, {
         state: 'done',
         run: { ...endAttempt(draft, job, 'done'), result },
@@ -346,3 +347,9 @@ export const jobsModel: MachineModel<'jobs'> = {
       ? { name: 'jobs.workers', query: {} }
       : { name: 'jobs.get', query: { id: randomJob(random, context).id } },
 };
+
+function requireHeldJob(draft: ModelDraft, id: string, token: number): JobRecord {
+  const job = findJob(draft, id);
+  if (job?.run.claim === undefined || job.run.token !== token) throw new ModelAborted('jobNotHeld');
+  return job;
+}

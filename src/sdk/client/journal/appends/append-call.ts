@@ -3,8 +3,9 @@ import { system } from '../../../../common/platform/system.ts';
 import { isError } from '../../../is-error.ts';
 import { withCause } from '../../../session/retry.ts';
 import { captureEntryTrace } from '../../../trace-context.ts';
+import { encodeFence } from '../../transactions/fence.ts';
 import type { AppendResult, AppendTarget } from '../../transactions/operations.ts';
-import { encodeFence, type FencedWriteOptions } from '../../transactions/transaction.ts';
+import type { FencedWriteOptions } from '../../transactions/transaction.ts';
 
 export type AppendOptions = AppendTarget & FencedWriteOptions;
 
