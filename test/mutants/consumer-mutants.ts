@@ -3,6 +3,8 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 const pages = 'sdk/client/consumers/consumer-pages.ts';
 const consumers = 'machines/journal/consumers.ts';
 const overtaking = 'machines/journal/overtaking.ts';
+const deletion = 'machines/journal/delete-stream.ts';
+const removal = 'machines/journal/begin-removal.ts';
 const search = 'host/consumers/unread-entries.ts';
 const trim = 'requests/journal-trim.ts';
 
@@ -74,10 +76,22 @@ const rows: readonly (readonly [name: string, file: string, from: string, to: st
   ['an old consumer stops at an earlier floor', search, 'isExempt || isConcerned', 'isConcerned'],
   [
     'an old consumer passes later losses',
-    'machines/journal/removals.ts',
-    'journal.removalCount === 0 &&',
-    'false &&',
+    removal,
+    'consumerStarts.size === journal.consumers.size',
+    'true',
   ],
+  ['a deletion ends the exemption of an old consumer', removal, '.filter(mayLose)', ''],
+  ['merged marks overtake an idle consumer', removal, 'removalsPerRenewal === 0', '1 === 1'],
+  ['a renewal hides a loss', removal, ' && !isOvertakenIn(journal, consumer)', ''],
+  ['a deletion takes the last entry from a consumer', deletion, 'next <= last', 'next < last'],
+  ['a deletion keeps the last entry', deletion, 'last + 1', 'last'],
+  [
+    'a prefix grant forces past any consumer',
+    deletion,
+    'force ? listReaders',
+    'false ? listReaders',
+  ],
+  ['a deletion ends at its plan', trim, 'stream === undefined || request.dryRun === true', 'true'],
 ];
 
 /** Mutants of the rules that keep a consumer from passing a removed entry. */

@@ -5,10 +5,13 @@ const [cache, run] = ['host/journal/page-cache.ts', 'host/journal/entry-run.ts']
 
 /** Mutants of the cache of journal pages. */
 export const pageCacheMutants: readonly Mutant[] = [
-  mutant('page cache: a trim leaves its entries in memory', inFile(cache, '    this.reset();', '')),
+  mutant(
+    'page cache: a trim leaves its entries in memory',
+    inFile(cache, 'this.reset();', 'return;'),
+  ),
   mutant(
     'page cache: an erasure leaves the names of streams in memory',
-    inFile(cache, 'journal.trims === known.trims &&', ''),
+    inFile(cache, 'journal.trims === known.trims ?', 'true ?'),
   ),
   mutant(
     'page cache: a restore keeps the pages',
@@ -16,7 +19,15 @@ export const pageCacheMutants: readonly Mutant[] = [
   ),
   mutant(
     'page cache: a read that began before a trim stores its entries',
-    inFile(cache, 'runs === this.#runs ?', 'runs ?'),
+    inFile(cache, ' && generation === this.#generation', ''),
+  ),
+  mutant(
+    'page cache: a deletion leaves the blocks of its stream',
+    inFile(cache, ', ...blocks]', ']'),
+  ),
+  mutant(
+    'page cache: a deletion leaves the grouped run of its stream',
+    inFile(cache, 'toStreamKey(stream, true), ', ''),
   ),
   mutant(
     'page cache: expired entries are cached',

@@ -292,6 +292,11 @@ export const operationRows: OperationRows = {
   }),
   'journal.trim': load('streams', { before: 2 }),
   'journal.trimStreams': load('streams', { name: 'large', isPrefix: false, before: 2 }),
+  'journal.deleteStream': load(
+    'streams',
+    { stream: 'large', force: true },
+    { ...constant, ...consumes },
+  ),
   'journal.setRule': load('streams', { prefix: 'logs/', maxAgeMs: 1e9 }, constant),
   'journal.setSizedRule': load(
     'streams',

@@ -176,12 +176,12 @@ export const journalGroup = {
       id: 'trimEntries',
       summary: 'Delete streams or the oldest entries on every server',
       isEssential: true,
-      permission: 'cluster:admin',
+      permission: 'journal:delete',
       body: jsonBody(trimSchema, '{"before":1}'),
       isWrite: true,
       retryHint: 'A trim is safe to retry.',
       description:
-        "If a consumer has not processed one of the entries, the trim waits for it until the request's deadline.",
+        "With `stream` and no bound, it deletes that stream whole. Any other trim needs `cluster:admin`. If a consumer has not processed one of the entries, the trim waits for it until the request's deadline.",
       errors: ['consumerBehind'],
       inputs: {
         force: 'Do not wait for consumers. One that loses an entry is overtaken.',

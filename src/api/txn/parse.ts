@@ -223,6 +223,10 @@ function parseOperation(body: Exclude<OperationBody, RawJsonOperation>): Operati
       return { op: 'leases.grant', ttlMs: body.ttlMs };
     case 'revoke':
       return { op: 'leases.revoke', leases: body.leases };
+    case 'delete_stream': {
+      const { stream, after, history, force = false } = body;
+      return { op: 'journal.deleteStream', stream, after, history, force };
+    }
     case 'open_consumer': {
       const { name, stream, prefix, next } = body;
       return { op: 'journal.openConsumer', name, stream, prefix, next };

@@ -66,6 +66,8 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
       const { batchId: batch, first, last } = expectAppendResult(result);
       return { batch, first, last };
     }
+    case 'delete_stream':
+      return { deleted: expectResult('journal.deleteStream', result).existed };
     case 'open_consumer':
       return { next: expectResult('journal.openConsumer', result).next };
     case 'grant': {

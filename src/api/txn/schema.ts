@@ -169,6 +169,15 @@ const operationSchema = z.discriminatedUnion('op', [
     .superRefine(checkAppendTarget),
   z
     .strictObject({
+      op: z.literal('delete_stream'),
+      stream: streamName,
+      after: nonNegativeInt.optional(),
+      history: historyName.optional(),
+      force: booleanSchema.optional(),
+    })
+    .superRefine(checkAppendTarget),
+  z
+    .strictObject({
       op: z.literal('open_consumer'),
       name: consumerName,
       ...streamFilterFields,

@@ -26,6 +26,7 @@ export const grantCodec: Codec<Grant> = fields({
     'admin',
     'backup',
     'exec',
+    'delete',
   ),
   prefix: text({ max: prefixMaxBytes }),
 });
@@ -35,6 +36,7 @@ export const supportsPrefix = (resource: string): boolean =>
 
 /** Returns the feature level that a server needs to decode the grants. */
 export function getGrantsLevel(grants: readonly Grant[]): number {
+  if (grants.some(({ action }) => action === 'delete')) return featureLevels.streamDeletion;
   if (grants.some(({ action }) => action === 'exec')) return featureLevels.serviceExec;
   if (grants.some(({ action }) => action === 'backup')) return featureLevels.backupGrant;
   return grants.some(({ resource }) => resource === 'machines') ? featureLevels.customMachines : 0;

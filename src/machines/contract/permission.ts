@@ -4,7 +4,7 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 export const actionsByResource = {
   keys: ['read', 'write'],
   locks: ['read', 'write'],
-  journal: ['read', 'write'],
+  journal: ['read', 'write', 'delete'],
   queues: ['read', 'submit', 'work', 'manage'],
   services: ['read', 'deploy', 'exec'],
   cluster: ['monitor', 'backup', 'admin'],

@@ -21,7 +21,7 @@ const checksumStepBytes = 256 * 1024;
 
 export const batchId = identifier({ max: batchIdMaxBytes });
 const batchInput = { batchId, count: count({ min: 1 }), data: bytes() };
-const conditionInput = { after: optional(count()), history: optional(historyCodec) };
+export const conditionInput = { after: optional(count()), history: optional(historyCodec) };
 const output = { batchId, first: count(), last: count() };
 
 type Batch = ValuesOf<typeof batchInput> & { readonly trace?: string };
@@ -143,18 +143,27 @@ function formatAppend({
   return `PUT_STREAM ${quoteToken(stream)} ${entries}${after === undefined ? '' : ` AFTER ${after}`}`;
 }
 
-function* appendIfCurrent(
+/** Aborts unless `after` is the stream's last entry. An empty stream has a `last` of 0. */
+export function requireStreamEnd(
   draft: Draft,
-  input: Batch & Condition,
   stream: string,
-): Steps<ValuesOf<typeof output>> {
-  const { after, history } = input;
+  { after, history }: Condition,
+): { readonly first: number; readonly last: number } {
   const before = draft.get(journalSlot);
   const { first = before.lastSeq + 1, last = 0 } = before.streams.get(stream) ?? {};
   if (after !== undefined) {
     draft.require(!findDivergence(before, history, after), `streamRestored ${last}`);
     draft.require(after === last, `streamConflict ${last}`);
   }
+  return { first, last };
+}
+
+function* appendIfCurrent(
+  draft: Draft,
+  input: Batch & Condition,
+  stream: string,
+): Steps<ValuesOf<typeof output>> {
+  const { first } = requireStreamEnd(draft, stream, input);
   const batch = yield* appendBatch(draft, input, stream);
   const state = getOwnState(draft);
   state.streams = state.streams.with({ name: stream, first, last: batch.last });

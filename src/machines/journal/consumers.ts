@@ -42,7 +42,7 @@ export const consumerCodec = fields(consumerFields);
 const error = text({ max: 3 * consumerErrorMaxLength });
 export const consumerErrorCodec = fields({ name, error });
 
-const needsConsumer = ({ name }: Pick<Consumer, 'name'>): Permission =>
+export const needsConsumer = ({ name }: Pick<Consumer, 'name'>): Permission =>
   needs.lock('write', toConsumerLock(name));
 
 const commonRules = {

@@ -112,6 +112,7 @@ function* listRemoved(
 }
 
 const byHighestMark = new MinimumSearch<DeletionMark>(({ last }) => -last);
+const byLatestMark = new MinimumSearch<DeletionMark>(({ removal }) => -removal);
 
 /** Yields the scopes of a reader in which a deleted stream may have reached its position. */
 export function* listDeleted(
@@ -123,7 +124,9 @@ export function* listDeleted(
   const isNew = ({ removal }: DeletionMark): boolean => removal > (asOf ?? 0);
   for (const mark of listCovering(marks, key))
     if (mark.last >= from && isNew(mark)) yield { key, last: mark.last };
-  for (const keys of marks.keysBelow(byHighestMark, toNameRange({ prefix: key }), 1 - from))
+  // The first position excludes no mark, so a search by it would visit all at each removal.
+  const [search, limit] = from > 1 ? [byHighestMark, 1 - from] : [byLatestMark, -(asOf ?? 0)];
+  for (const keys of marks.keysBelow(search, toNameRange({ prefix: key }), limit))
     yield* keys.flatMap(inner => marks.get(inner) ?? []).filter(isNew);
   if (asOf !== undefined && (journal.removalCount > 0 || reader.needsStarts)) return;
   const last = findHighestGroupFloor(getUnmarkedFloors(journal), reader) - 1;

@@ -1,10 +1,12 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { getState } from '../contract/draft.ts';
 import { stepwiseOperation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { needs } from '../contract/permission.ts';
+import { remedy } from '../contract/when-full.ts';
 import { getStart } from './consumer-starts.ts';
 import { findLoss } from './losses.ts';
 import { type Consumer, type JournalState, journalSlot } from './state.ts';
-import { adminRules } from './trims.ts';
 
 /** Whether a consumer may lack an entry. `firstKept` is the oldest entry that the server retains. */
 export function isOvertaken(journal: JournalState, consumer: Consumer, firstKept: number): boolean {
@@ -16,6 +18,10 @@ export function isOvertaken(journal: JournalState, consumer: Consumer, firstKept
   const reader = { stream, prefix, from, asOf, needsStarts: true };
   return findLoss(journal, reader, firstKept) !== undefined;
 }
+
+/** Like `isOvertaken`, on a server that has dropped all that the state allows it to. */
+export const isOvertakenIn = (journal: JournalState, consumer: Consumer): boolean =>
+  isOvertaken(journal, consumer, Math.max(journal.firstSeq, journal.expiredBefore));
 
 /** Returns the consumer's position, or the end of the range in which the leader has found no entry for it. */
 export function skipQuietRange(
@@ -33,19 +39,20 @@ export function skipQuietRange(
  * states, so it guards any operation that removes entries.
  */
 export const spareConsumers = stepwiseOperation({
-  ...adminRules,
   code: 43,
   since: featureLevels.sparedConsumers,
   input: {},
   output: {},
+  permission: needs.admin,
+  proposedBy: 'client',
   isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   cost: (_, states) => 1 + getState(states, journalSlot).consumers.size,
   *apply(draft) {
     const [earlier, later] = [draft.before(journalSlot), draft.get(journalSlot)];
     for (const consumer of later.consumers.values()) {
-      const isOvertakenIn = (journal: JournalState): boolean =>
-        isOvertaken(journal, consumer, Math.max(journal.firstSeq, journal.expiredBefore));
-      const isSpared = !isOvertakenIn(later) || isOvertakenIn(earlier);
+      const isSpared = !isOvertakenIn(later, consumer) || isOvertakenIn(earlier, consumer);
       draft.require(isSpared, `consumerBehind ${consumer.name}`);
       yield;
     }

@@ -1,13 +1,11 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import type { Draft } from '../contract/draft.ts';
 import type { CounterRule } from '../contract/machine.ts';
-import { recordStarts } from './consumer-starts.ts';
 import { addMark, type DeletionMarks } from './deletion-marks.ts';
 import { toFloorKey } from './floors.ts';
 import { findGroupFloor, type GroupFloor, listPrefixes } from './groups.ts';
 import { countTrims, type StreamTrim } from './retention-state.ts';
-import { type JournalState, journalSlot } from './state.ts';
+import type { JournalState } from './state.ts';
 
 /*
  * A removal is a trim, or a step of a rule or a limit. Removals are numbered, so that a reader can
@@ -15,15 +13,8 @@ import { type JournalState, journalSlot } from './state.ts';
  * `deletionMarks`, only the listed trims are numbered, and the deleted streams are estimated.
  */
 
-export const countRemovals = (journal: JournalState): number =>
+export const countRemovals = (journal: Pick<JournalState, 'removalCount' | 'trims'>): number =>
   journal.removalCount || countTrims(journal);
-
-/** Returns the state on which an operation that removes entries must build. */
-export function beginRemoval(draft: Draft): JournalState {
-  const journal = draft.get(journalSlot);
-  if (draft.level < featureLevels.deletionMarks) return journal;
-  return advanceRemovals(journal, countRemovals(journal) + 1);
-}
 
 /** A restore moves the count ahead, so that no `asOf` of the lost cluster covers a later removal. */
 export const removalCounter: CounterRule<JournalState> = {
@@ -38,7 +29,6 @@ export function advanceRemovals(journal: JournalState, count: number): JournalSt
     removalCount: Math.max(countRemovals(journal), count),
     deletionMarks: getDeletionMarks(journal),
     unmarkedFloors: getUnmarkedFloors(journal),
-    ...(journal.removalCount === 0 && { consumerStarts: recordStarts(journal) }),
   };
 }
 

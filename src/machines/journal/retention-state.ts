@@ -119,7 +119,8 @@ export const retentionSections = {
 export const hasHoles = ({ trims, groupFloors }: RetentionState): boolean =>
   trims.length > 0 || groupFloors.length > 0;
 
-export const countTrims = ({ trims }: RetentionState): number => trims.at(-1)?.number ?? 0;
+export const countTrims = ({ trims }: Pick<RetentionState, 'trims'>): number =>
+  trims.at(-1)?.number ?? 0;
 
 /** Returns `from` if a reader misses nothing between there and `firstKept`, and else `firstKept`. */
 export function findFirstKeptFor(

@@ -3,16 +3,17 @@ import { nodeEntriesMax } from '../../common/collections/btree-node.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { consumerNameMaxLength, type StreamFilter } from '../../common/journal-filter.ts';
+import type { Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { getState, type States } from '../contract/draft.ts';
 import { query, stepwiseOperation } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
+import { beginRemoval } from './begin-removal.ts';
 import { eraseMarks } from './deletion-marks.ts';
 import { findFloor, fromFloorKey, toFloorKey } from './floors.ts';
 import { countUsed, findSkipped, skipUnused } from './histories.ts';
-import { beginRemoval } from './removals.ts';
 import { countTrims, quietRangeCodec } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
@@ -91,29 +92,38 @@ export const trimStreams = stepwiseOperation({
   output: {},
   cost: (target, states) => estimateTrim({ ...toFilter(target), before: target.before }, states),
   *apply(draft, { before, ...target }) {
-    const [state, filter] = [beginRemoval(draft), toFilter(target)];
+    const state = beginRemoval(draft);
     draft.require(before <= state.lastSeq + 1, `futureEntry ${state.lastSeq + 1}`);
-    const first = Math.max(state.firstSeq, findStreamStart(state, filter));
-    if (before <= first) return {};
-    const table = yield* trimTable(state, before, filter);
-    const key = toFloorKey(filter);
-    const floors = hasStreams(table, filter)
-      ? table.floors.with(key, { key, before })
-      : table.floors;
-    const last = (target.isPrefix ? undefined : state.streams.get(target.name)?.last) ?? before;
-    const listed = {
-      number: countTrims(state) + 1,
-      ...filter,
-      first,
-      before: Math.min(before, last + 1),
-    };
-    const trims = [...state.trims.slice(1 - listedTrimsMax), listed];
-    draft.set(journalSlot, { ...state, ...table, floors, trims });
+    const trimmed = yield* trimByName(state, target, before);
+    if (trimmed !== state) draft.set(journalSlot, trimmed);
     return {};
   },
   text: ({ name, isPrefix, before }) =>
     `${isPrefix ? 'TRIM_PREFIX' : 'TRIM_STREAM'} ${quoteToken(name)} ${before}`,
 });
+
+/** Hides the entries, and lists the trim for the purge. Returns `state` if nothing is left to hide. */
+export function* trimByName(
+  state: JournalState,
+  target: TrimTarget,
+  before: number,
+): Steps<JournalState> {
+  const filter = toFilter(target);
+  const first = Math.max(state.firstSeq, findStreamStart(state, filter));
+  if (before <= first) return state;
+  const table = yield* trimTable(state, before, filter);
+  const key = toFloorKey(filter);
+  const floors = hasStreams(table, filter) ? table.floors.with(key, { key, before }) : table.floors;
+  const last = (target.isPrefix ? undefined : state.streams.get(target.name)?.last) ?? before;
+  const listed = {
+    number: countTrims(state) + 1,
+    ...filter,
+    first,
+    before: Math.min(before, last + 1),
+  };
+  const trims = [...state.trims.slice(1 - listedTrimsMax), listed];
+  return { ...state, ...table, floors, trims };
+}
 
 /** Returns the number before which the streams of a filter have only entries that were trimmed by name. */
 export function findStreamStart(journal: JournalState, filter: StreamFilter): number {
@@ -132,6 +142,17 @@ export const eraseJournalCopies = (journal: JournalState): JournalState => ({
   trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
 });
 
+type TrimRange = StreamFilter & {
+  readonly [Bound in 'before' | 'olderThanMs']?: number | undefined;
+};
+
+/** Returns the stream of a trim that has no bound, and so deletes it. */
+export const findDeletedStream = ({
+  stream,
+  before,
+  olderThanMs,
+}: TrimRange): string | undefined => ((before ?? olderThanMs) === undefined ? stream : undefined);
+
 /** Describes what a trim would remove. The server reads its files, so there is no `execute`. */
 export const planTrimQuery = query({
   input: { ...streamFilterFields, before: optional(count()), olderThanMs: optional(count()) },
@@ -149,6 +170,9 @@ export const planTrimQuery = query({
     firstSeq: count(),
     lastSeq: count(),
   },
-  permission: needs.admin,
+  permission: range => {
+    const stream = findDeletedStream(range);
+    return stream === undefined ? needs.admin() : needs.stream('delete', stream);
+  },
   cost: () => fileReadRows,
 });

@@ -3,7 +3,7 @@ import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { openClient } from '../../sdk/client/conformance.ts';
 
-test('repeated reads hit the cache, and a trim empties it', async t => {
+test('repeated reads hit the cache, and the first trim empties it', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const client = openClient(cluster, 'http');
   t.teardown(() => client.close());

@@ -27,6 +27,10 @@ export const put = (stream: string | undefined, fields: object = {}) =>
   }) as Operation;
 export const open = (fields = {}) =>
   ({ op: 'journal.openConsumer', name: 'c', next: 0, ...fields }) as Operation;
+export const deleteStream = (stream: string, fields = {}): Operation => ({
+  op: 'journal.deleteStream',
+  ...{ stream, after: undefined, history: undefined, force: false, ...fields },
+});
 const move = (fields: object) =>
   ({ op: 'journal.moveConsumer', name: 'c', ...fields }) as Operation;
 

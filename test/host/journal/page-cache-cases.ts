@@ -9,7 +9,7 @@ import { PageCache } from '../../../src/host/journal/page-cache.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { createServer, put, read } from '../core/stream-cases.ts';
+import { createServer, deleteStream, put, read } from '../core/stream-cases.ts';
 import type { JournalFixture } from './journal-fixture.ts';
 
 const streams = ['a/1', 'a/2', 'b'] as const;
@@ -43,6 +43,7 @@ const trimStream = (name: string, before: number, isPrefix = false): Operation =
 const removals: Readonly<Record<string, (server: JournalFixture, before: number) => unknown>> = {
   'a trim': (server, before) => server.trim(before),
   'a trim of a stream': (server, before) => server.run(trimStream('a/1', before)),
+  'a deletion': server => server.run(deleteStream('a/1')),
   'a trim of a prefix': (server, before) => server.run(trimStream('a/', before, true)),
   'an expiry': (server, before) => server.runAsLeader({ op: 'journal.expire', before }),
   'a step of a limit': (server, before) =>
@@ -151,6 +152,27 @@ export const pageCacheCases: readonly Case[] = [
       assert.equal(server.pages.sizeBytes, 0);
     },
   })),
+  {
+    title: 'a later deletion drops only the runs and blocks that can hold its stream',
+    async run() {
+      const server = await createServer('first');
+      server.run(deleteStream('first'), append(server, 'b', 40), append(server, 'a/1'));
+      const readAll = async (requests: readonly Partial<PageRequest>[]): Promise<number> => {
+        for (const request of [...requests, ...requests]) await readCached(server, request);
+        return server.pages.sizeBytes;
+      };
+      const keptBytes = await readAll([{ stream: 'b' }, { from: 2, limit: 1 }]);
+      const own = [{ stream: 'a/1' }, { stream: 'a/1', isGrouped: true }, { from: 42, limit: 1 }];
+      assert.ok(keptBytes > 0 && (await readAll(own)) > keptBytes);
+      server.run(append(server, 'a/1'));
+      const earlier = readCached(server, { stream: 'a/1' });
+      server.run(deleteStream('a/1'));
+      await earlier;
+      assert.equal(server.pages.sizeBytes, keptBytes);
+      server.run(trimStream('b', 5, true));
+      assert.equal(server.pages.sizeBytes, 0);
+    },
+  },
   {
     title: 'expired entries that a server still serves are not cached',
     async run() {

@@ -45,7 +45,7 @@ const callers: Record<string, Principal | undefined> = {
 
 function createLog(): SecuredLog {
   const log = new SecuredLog();
-  log.run({ type: 'raiseLevel', level: featureLevels.journalStreams });
+  log.run({ type: 'raiseLevel', level: featureLevels.streamDeletion });
   for (const name of [...builtInRoles.keys()].filter(role => role !== 'admin')) {
     log.expect('done', admin, { op: 'auth.addUser', name, roles: [name] }, createToken(name, name));
   }

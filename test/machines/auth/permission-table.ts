@@ -102,6 +102,7 @@ export const permissionTable = {
       prefix: 'app/',
     }),
     row('journal.endGroup', writers),
+    row('journal.deleteStream', admins, ['journal:delete:app/'], { stream: 'app/s' }),
     row(
       'journal.moveConsumer journal.failConsumer journal.removeConsumer journal.acceptLoss',
       writers,
@@ -247,6 +248,7 @@ export const permissionTable = {
     row('journal.batch', readers),
     row('journal.usage', `${admins} monitor server`),
     row('journal.planTrim', admins, ['cluster:admin']),
+    row('journal.planTrim', admins, ['journal:delete:app/'], { stream: 'app/s' }),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
     row('schedules.get schedules.owner jobs.owner', readers, ['queues:read:app/']),
     row('jobs.list schedules.list', readers, ['queues:read'], allQueues),

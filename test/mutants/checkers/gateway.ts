@@ -82,6 +82,10 @@ export const checkers: readonly Checker[] = [
     'overtaken consumers',
     async () => (await import('../../sdk/client/overtaking-cases.ts')).overtakingCases,
   ),
+  fromCases(
+    'deleted streams',
+    async () => (await import('../../sdk/client/delete-stream-cases.ts')).deleteStreamCases,
+  ),
   fromCases('lost entries', async () => (await import('../../sdk/client/loss-cases.ts')).lossCases),
   fromCases('accounts', async () => {
     const { runAccounts } = await import('../../sdk/client/accounts-scenario.ts');

@@ -192,6 +192,8 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
         history: undefined,
       };
     }
+    case 'DELETE_STREAM':
+      return parseDeletion(firstArgument, tokens.slice(1));
     case 'CONSUMER':
       return JSON.parse(firstArgument);
     case 'SKIP':
@@ -271,3 +273,11 @@ const parseRule = (prefix: string, maxAgeMs: number, maxBytes: number): Operatio
   maxBytes > 0
     ? { op: 'journal.setSizedRule', prefix, maxAgeMs, maxBytes }
     : { op: 'journal.setRule', prefix, maxAgeMs: maxAgeMs || undefined };
+
+const parseDeletion = (stream: string, options: readonly string[]): Operation => ({
+  op: 'journal.deleteStream',
+  stream,
+  after: options[0] === 'AFTER' ? Number(options[1]) : undefined,
+  history: undefined,
+  force: options.includes('FORCE'),
+});

@@ -32,9 +32,11 @@ const notPattern: Check = (prefix, path) => {
     throw new InvalidArgumentError(`${path} is ${describeValue(prefix)}, but ${wildcardWarning}`);
 };
 
-const stream = exactOptional(
-  expect(streamNameRule, name => typeof name === 'string' && isStreamName(name)),
+export const checkStreamName = expect(
+  streamNameRule,
+  name => typeof name === 'string' && isStreamName(name),
 );
+const stream = exactOptional(checkStreamName);
 export const checkHistory = optional(nonEmptyText);
 export const checkConsumerName = expect(
   consumerNameRule,

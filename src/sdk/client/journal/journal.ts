@@ -249,8 +249,8 @@ export class Journal {
   }
 
   /**
-   * Deletes a stream, the streams with a prefix, or the oldest entries. Needs `cluster:admin`. It
-   * waits for the consumers that have yet to process them.
+   * Deletes a stream, the streams with a prefix, or the oldest entries. It waits for the consumers
+   * that have yet to process them. One whole stream needs `journal:delete`, and the rest `cluster:admin`.
    * @example await client.log.trim({ stream: 'customers/17' });
    */
   async trim(options: TrimOptions): Promise<TrimResult> {

@@ -2,6 +2,7 @@ import type { JobState } from '../../../machines/jobs/job.ts';
 import {
   all,
   arrayOf,
+  boolean,
   type Check,
   exactOptional,
   exclusive,
@@ -17,7 +18,12 @@ import {
   reject,
 } from '../arguments/checks.ts';
 import { json } from '../arguments/json-checks.ts';
-import { appendTargetFields, checkConsumerName, checkHistory } from '../journal/journal-checks.ts';
+import {
+  appendTargetFields,
+  checkConsumerName,
+  checkHistory,
+  checkStreamName,
+} from '../journal/journal-checks.ts';
 import {
   hasDeletableRange,
   hasRange,
@@ -74,6 +80,17 @@ export type AppendTarget = {
   readonly trace?: Readonly<Record<string, string>> | undefined;
 };
 
+type StreamDeletion = Pick<AppendTarget, 'history'> & {
+  readonly stream: string;
+  /** Deletes only if this is the stream's last entry. Otherwise the call rejects with `streamConflict`. */
+  readonly after?: number;
+  /**
+   * Deletes entries that a consumer has not processed, which stops that consumer. By default, the
+   * call then rejects with `consumerBehind`.
+   */
+  readonly force?: boolean | undefined;
+};
+
 type OperationTypes = {
   put: { input: { key: string; value: Value } & StoreOptions; result: PutResult };
   get: { input: { key: string }; result: KeyItem | undefined };
@@ -86,6 +103,8 @@ type OperationTypes = {
   /** Returns the new value. `by` defaults to 1. */
   increment: { input: { key: string; by?: number | undefined }; result: number };
   append: { input: { entries: readonly object[] } & AppendTarget; result: AppendResult };
+  /** Returns whether the stream existed. Needs the grant `journal:delete`. */
+  deleteStream: { input: StreamDeletion; result: boolean };
   /** Sets the next entry of a consumer; 0 is the oldest. With `from`, only if that is its position. */
   moveConsumer: {
     input: { name: string; next: number; from?: number; history?: string | undefined };
@@ -226,6 +245,16 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
       trace,
     }),
     decode: ({ first, last }: AppendResult) => ({ first, last }),
+  },
+  deleteStream: {
+    fields: {
+      stream: checkStreamName,
+      after: appendTargetFields.after,
+      history: checkHistory,
+      force: optional(boolean),
+    },
+    encode: input => ({ ...input, op: 'delete_stream' }),
+    decode: ({ deleted }: { deleted: boolean }) => deleted,
   },
   moveConsumer: {
     fields: {
