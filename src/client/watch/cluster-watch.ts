@@ -1,22 +1,23 @@
 import { encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
-import { WatchMultiplexer } from './watch-multiplexer.ts';
+import { type ListGrants, WatchMultiplexer } from './watch-multiplexer.ts';
 import { GrpcWatchStream, type WatchControl, type WatchSpec } from './watch-stream.ts';
 
 export type WatchOptions<Name extends WatchName> = WatchSpec<Name> & {
   readonly directory: ServerDirectory;
+  readonly listGrants?: ListGrants;
 };
 
 /** A watch that delivers each change once and in order, and fails over between servers. */
 export class ClusterWatch<Name extends WatchName> {
   readonly #control: WatchControl;
 
-  constructor({ directory, ...spec }: WatchOptions<Name>) {
+  constructor({ directory, listGrants, ...spec }: WatchOptions<Name>) {
     // Encode the filter only to validate it. A watch on a shared stream never sends its filter to
     // the server.
     encodeFilter(spec.machine, spec.filter);
-    this.#control = getMultiplexer(directory).open(spec);
+    this.#control = getMultiplexer(directory).open(spec, listGrants);
   }
 
   close(): void {

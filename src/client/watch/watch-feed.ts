@@ -28,8 +28,9 @@ const progressBatchMax = 1000;
 export class WatchFeed {
   readonly #routing: WatchRouting<WatchName>;
   readonly #bufferMaxBytes: number;
-  /** Ordered by their last progress report, oldest first. */
   readonly #subscribers = new Set<FeedSubscriber>();
+  /** The subscribers that are due a progress report. The first has waited for longest. */
+  readonly #unreported = new Set<FeedSubscriber>();
   readonly #subscribersByPrefix = new PrefixIndex<FeedSubscriber>();
   #buffer: AnyChange[] = [];
   #bufferBytes = 0;
@@ -38,9 +39,12 @@ export class WatchFeed {
   #publishedRevision: number;
   /** The latest removal of journal entries that the stream has reported, or that preceded it. */
   #asOf: number;
+  /** The value of `#asOf` when all tails were last due a progress report. */
+  #reportedAsOf: number;
 
   constructor(routing: WatchRouting<WatchName>, after: number, bufferMaxBytes: number, asOf = 0) {
     this.#asOf = asOf;
+    this.#reportedAsOf = asOf;
     this.#routing = routing;
     this.#bufferMaxBytes = bufferMaxBytes;
     this.#bufferStartRevision = after;
@@ -81,6 +85,7 @@ export class WatchFeed {
   /** Adds the subscriber and delivers the buffered changes it missed. Requires `canJoin`. */
   join(subscriber: FeedSubscriber): void {
     this.#subscribers.add(subscriber);
+    this.#unreported.add(subscriber);
     this.#subscribersByPrefix.add(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
     const lastSeenIndex = this.#buffer.findLastIndex(
       change => !this.#isUnseenChange(subscriber, change),
@@ -93,6 +98,7 @@ export class WatchFeed {
 
   leave(subscriber: FeedSubscriber): void {
     if (!this.#subscribers.delete(subscriber)) return;
+    this.#unreported.delete(subscriber);
     this.#subscribersByPrefix.delete(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
     // Otherwise an idle subscriber could resume at a revision that is already compacted.
     subscriber.through = Math.max(subscriber.through, this.#publishedRevision);
@@ -109,11 +115,19 @@ export class WatchFeed {
     this.#append(changes);
   }
 
-  /** Reports the current revision to the next batch of subscribers. */
+  /**
+   * Reports the current revision to the next batch of subscribers. A tail of one stream gets one report
+   * after it has joined. Without `after`, it also gets one after removals, because the merged marks of
+   * other streams could refuse its old position.
+   */
   reportProgress(): void {
-    for (const subscriber of [...this.#subscribers].slice(0, progressBatchMax)) {
-      if (!this.#subscribers.delete(subscriber)) continue;
-      this.#subscribers.add(subscriber);
+    if (this.#reportedAsOf !== this.#asOf)
+      for (const subscriber of this.#subscribers)
+        if (subscriber.spec.reader?.beganAfter === undefined) this.#unreported.add(subscriber);
+    this.#reportedAsOf = this.#asOf;
+    for (const subscriber of this.#unreported.values().take(progressBatchMax).toArray()) {
+      if (!this.#unreported.delete(subscriber)) continue;
+      if (!this.#routing.keepsPosition?.(subscriber.spec.filter)) this.#unreported.add(subscriber);
       deliverChanges(subscriber, [], this.#publishedRevision);
     }
   }

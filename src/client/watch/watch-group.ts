@@ -15,7 +15,7 @@ export type WatchGroupLimits = {
   readonly catchUpStallMs: number;
 };
 
-type StreamSource = Pick<WatchSpec<WatchName>, 'machine' | 'filter' | 'token'>;
+export type StreamSource = Pick<WatchSpec<WatchName>, 'machine' | 'filter' | 'token'>;
 
 const progressIntervalMs = 1000;
 
@@ -28,6 +28,7 @@ export class WatchGroup {
   readonly #openStream: OpenWatchStream;
   readonly #source: StreamSource;
   readonly #limits: WatchGroupLimits;
+  readonly #onStart: () => void;
   readonly #subscribers = new Set<FeedSubscriber>();
   readonly #catchUpStreams = new Map<FeedSubscriber, WatchControl>();
   readonly #catchUpQueue = new Set<FeedSubscriber>();
@@ -37,7 +38,14 @@ export class WatchGroup {
   #progressTimer: Timer | undefined;
   #stallTimer: Timer | undefined;
 
-  constructor(openStream: OpenWatchStream, source: StreamSource, limits: WatchGroupLimits) {
+  /** `onStart` is called whenever a server has accepted the shared stream. */
+  constructor(
+    openStream: OpenWatchStream,
+    source: StreamSource,
+    limits: WatchGroupLimits,
+    onStart: () => void,
+  ) {
+    this.#onStart = onStart;
     this.#openStream = openStream;
     this.#source = source;
     this.#limits = limits;
@@ -83,6 +91,7 @@ export class WatchGroup {
       .setInterval(() => feed.reportProgress(), progressIntervalMs)
       .unref();
     for (const subscriber of [...this.#subscribers]) this.#attachToFeed(subscriber);
+    this.#onStart();
   }
 
   #stop(): void {

@@ -1,11 +1,13 @@
-import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { type ByteString, encodeUtf8, endOfPrefix } from '../../common/codec/byte-string.ts';
 import { matchesFilter } from '../../common/journal-filter.ts';
+import type { Grant } from '../../machines/auth/grant.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import {
   firstUserKey,
   isKeyInRange,
   isReservedKey,
   type KeyBounds,
+  lockKey,
   toKeyRange,
 } from '../../machines/kv/reserved.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
@@ -14,6 +16,10 @@ import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime
 export type WatchRouting<Name extends WatchName> = {
   /** Returns the filter of the shared stream that can serve this filter. */
   widen(filter: WatchFilter<Name>): WatchFilter<Name>;
+  /** Like `widen`, for a caller who may read only a part. Undefined if no grant covers the filter. */
+  widenWithin?(filter: WatchFilter<Name>, grants: readonly Grant[]): WatchFilter<Name> | undefined;
+  /** Whether a watch can resume at its last change however old that is, unless entries are removed. */
+  keepsPosition?(filter: WatchFilter<Name>): boolean;
   /**
    * Returns the routing key prefix of a filter. Every change that matches the filter has a routing
    * key (see `topics`) with this prefix.
@@ -38,8 +44,22 @@ const userKeys: KeyBounds = { ...allKeys, start: firstUserKey };
 const measureEntry = ({ data, trace = '' }: { data: Uint8Array; trace?: string }): number =>
   changeOverheadBytes + data.length + trace.length;
 
+const findShortest = <Text extends string>(texts: readonly Text[]): Text | undefined =>
+  texts.toSorted((a, b) => a.length - b.length)[0];
+
+/** Any grant on locks allows reading their keys. */
+const toReadableKeyPrefixes = ({ resource, action, prefix }: Grant): ByteString[] => {
+  if (resource === 'locks') return [lockKey(prefix)];
+  return resource === 'keys' && action === 'read' && prefix !== '' ? [encodeUtf8(prefix)] : [];
+};
+
+const isWithin = ({ start, end }: KeyBounds, prefix: ByteString): boolean =>
+  start.startsWith(prefix) && end !== '' && end <= endOfPrefix(prefix);
+
 const jobRouting: WatchRouting<'jobs'> = {
   widen: () => ({ queue: undefined, id: undefined }),
+  // A filter of jobs has no prefix, so the watches of one queue share.
+  widenWithin: ({ queue }) => (queue === undefined ? undefined : { queue, id: undefined }),
   topicPrefix: ({ queue = '', id }) => (id === undefined ? `queue:${queue}` : `id:${id}`),
   topics: job => [`queue:${job.queue}`, `id:${getJobId(job)}`],
   matches: ({ queue, id }, job) =>
@@ -57,6 +77,13 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
       deletes: true,
       withPrevious,
     }),
+    widenWithin: (filter, grants) => {
+      const start = findShortest(
+        grants.flatMap(toReadableKeyPrefixes).filter(prefix => isWithin(filter, prefix)),
+      );
+      const events = { puts: true, deletes: true, withPrevious: filter.withPrevious };
+      return start === undefined ? undefined : { start, end: endOfPrefix(start), ...events };
+    },
     topicPrefix: findCommonPrefix,
     topics: ({ key }) => [key],
     matches: (filter, { key, item }) =>
@@ -73,6 +100,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
   },
   bullmq: {
     widen: () => ({ queue: undefined }),
+    widenWithin: ({ queue }) => (queue === undefined ? undefined : { queue }),
     topicPrefix: ({ queue = '' }) => queue,
     topics: ({ queue }) => [queue],
     matches: ({ queue }, event) => queue === undefined || queue === event.queue,
@@ -90,6 +118,15 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
   },
   'journal.select': {
     widen: ({ history }) => ({ stream: undefined, prefix: undefined, sinceMs: undefined, history }),
+    widenWithin: ({ stream, prefix: own, history }, grants) => {
+      const readable = grants.filter(
+        ({ resource, action, prefix }) =>
+          resource === 'journal' && action === 'read' && (stream ?? own)?.startsWith(prefix),
+      );
+      const prefix = findShortest(readable.map(grant => grant.prefix));
+      return prefix ? { stream: undefined, prefix, sinceMs: undefined, history } : undefined;
+    },
+    keepsPosition: ({ stream }) => stream !== undefined,
     topicPrefix: ({ stream, prefix }) => stream ?? prefix ?? '',
     topics: ({ stream = '' }) => [stream],
     matches: matchesFilter,

@@ -77,15 +77,21 @@ function describeRemoval(reader: JournalReader, { key, last }: RemovedScope): st
 export const findStreamOrigin = ({ streams, lastSeq }: JournalState, stream: string): number =>
   (streams.get(stream)?.first ?? lastSeq + 1) - 1;
 
-/** Lists the scopes in which a removal after `asOf` may concern a tail that has reached `from`. */
-export const listNewRemovals = (
+/**
+ * Lists the scopes in which a removal after `asOf` may concern a tail that has reached `from`. They
+ * name no stream outside the reader's filter, because its grant may end there.
+ */
+export function listNewRemovals(
   journal: JournalState,
-  { from, asOf }: Pick<JournalReader, 'from' | 'asOf'>,
-): RemovedScope[] => [
-  ...listDeleted(journal, { from: 1, asOf }),
-  ...listShortened(journal, { from }, journal.firstSeq),
-  ...listExpired(journal, { from }),
-];
+  { from, asOf, stream, prefix = stream }: JournalReader,
+): RemovedScope[] {
+  const position = { prefix, from };
+  return [
+    ...listDeleted(journal, { prefix, from: 1, asOf }),
+    ...listShortened(journal, position, journal.firstSeq),
+    ...listExpired(journal, position),
+  ];
+}
 
 const byHighestFloor = new MinimumSearch<Floor>(({ before }) => -before);
 

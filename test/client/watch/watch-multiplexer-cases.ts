@@ -12,6 +12,7 @@ import type { Operation, WatchFilter } from '../../../src/machines/runtime/regis
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { LogHarness } from '../../machines/runtime/log-harness.ts';
+import { sharedGrantCases } from './shared-grant-cases.ts';
 
 type Filter = WatchFilter<'keys'>;
 type Stream = { readonly spec: WatchStreamSpec<'keys'>; through: number | undefined };
@@ -152,6 +153,23 @@ const matchesServerFiltering = fc.property(fc.array(step, { minLength: 60 }), as
 });
 
 export const watchMultiplexerCases: readonly Case[] = [
+  ...sharedGrantCases,
+  {
+    title: 'a watch that moves from its own stream to a shared one receives each change once',
+    async run() {
+      const harness = new Harness({ dedicatedMax: 1 });
+      const first = harness.watch(allKeysFilter, 0);
+      harness.write(put('a'));
+      await harness.drain();
+      harness.watch(allKeysFilter, 1);
+      for (const name of ['b', 'c']) {
+        harness.write(put(name));
+        await harness.drain();
+        await harness.drain();
+      }
+      assert.deepEqual([first.received, harness.streams.size], [first.expected(), 1]);
+    },
+  },
   {
     title: 'a watch on a shared stream receives the same changes as a watch on a dedicated stream',
     async run() {

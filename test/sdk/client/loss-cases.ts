@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { startContinuation } from '../../../src/host/journal/previous-release.ts';
+import { listNewRemovals } from '../../../src/machines/journal/losses.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { createServer, put } from '../../host/core/stream-cases.ts';
 import type { JournalFixture } from '../../host/journal/journal-fixture.ts';
@@ -37,6 +39,18 @@ export const lossCases: readonly Case[] = [
         code: 'forgotten',
         message: /ends at entry 1/,
       });
+    },
+  },
+  {
+    title: 'the removals that a shared tail is told name no stream outside its prefix',
+    async run() {
+      const server = await createServer('a/gone', 'b/gone', 'a/cut', 'b/cut', 'a/cut', 'b/cut');
+      for (const name of ['a/gone', 'b/gone', 'a/cut', 'b/cut']) trim(server, name, 5);
+      const journal = getJournalState(server.sources.state);
+      const keys = listNewRemovals(journal, { prefix: 'a/', from: 1, asOf: 0 }).map(
+        ({ key }) => key,
+      );
+      assert.deepEqual(new Set(keys), new Set(['a/gone\0', 'a/cut\0']));
     },
   },
   {
