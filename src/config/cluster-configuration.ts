@@ -229,7 +229,7 @@ const limitsSchema = z.strictObject(
       .optional(),
     /** Maximum concurrent connections per gateway, not counting streams. Defaults to 8192. */
     httpConnectionsMax: positiveInteger('connections').default(8192),
-    /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
+    /** Open streams per gateway. Defaults to 20,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positiveInteger('streams').optional(),
     /** Gateways log HTTP requests that take at least this long. Defaults to 1000. */
     slowRequestMs: positiveInteger('milliseconds').optional(),

@@ -14,7 +14,7 @@ import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
 import { createTempDirectory, readCpuTimeUs } from './queue-targets.ts';
 import { deadlineHeaders } from './target.ts';
 
-/* The servers under the BullMQ, steps, events, client and wide benchmarks. */
+/* The servers under the BullMQ, steps, events, client, followers and wide benchmarks. */
 
 type ServerOptions = {
   /** Requires TLS and tokens, and creates a token with these grants. */
@@ -52,6 +52,7 @@ export async function startServers(
     assert.ok(response.ok, await response.text());
   };
   return {
+    cluster,
     url: endpoints[leaderIndex] as string,
     etcdEndpoint: `127.0.0.1:${etcdPorts[leaderIndex]}`,
     endpoints,

@@ -42,7 +42,11 @@ const waitForAll = (streams: readonly { text: string }[], part: string) =>
 testWithManyFiles(
   'one server delivers changes to 10,000 watches on different keys, both before and after it restarts',
   async t => {
-    const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
+    const cluster = await TestCluster.start(t, {
+      count: 1,
+      timing: 'default',
+      limits: { httpStreamsMax: 10_000 },
+    });
     const watches: Awaited<ReturnType<typeof openStreams>> = [];
     while (watches.length < 10_000) {
       const paths = sequence(1000, index => `/v1/watch?key=w${watches.length + index}`);

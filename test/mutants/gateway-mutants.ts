@@ -1,4 +1,5 @@
 import { clientMutants } from './client-mutants.ts';
+import { followerMutants } from './follower-mutants.ts';
 import { httpAccessMutants } from './http-access-mutants.ts';
 import { inFile, type Mutant, withFocus } from './mutant.ts';
 
@@ -15,6 +16,7 @@ const idempotency = 'gateway/http/request/idempotency.ts';
 
 /** Mutants of the gateway and the client library. */
 export const gatewayMutants: readonly Mutant[] = [
+  ...followerMutants,
   ...httpAccessMutants,
   ...clientMutants,
   gatewayMutant(

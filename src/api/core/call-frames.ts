@@ -6,6 +6,7 @@ import { sharedCallsMax } from './shared-calls.ts';
  * - `calls`: the length of a header (32 bits, little-endian), the header, and the bodies of the calls.
  *   The header is a JSON array with `callFieldCount` items for each call.
  * - `results`: a JSON array with the gateway's role, and then the ID, status and body of each result.
+ * - `chunks` and `credits` carry event streams; see `stream-frames.ts`.
  */
 
 /**
@@ -15,7 +16,7 @@ import { sharedCallsMax } from './shared-calls.ts';
 export const [socketMethod, socketPath] = ['POST', '/v1/calls'] as const;
 /** The subprotocol. Once released, it needs a new name for further routes or kinds of frames. */
 export const socketProtocol = 'gossip-raft.1';
-export const frameKinds = { calls: 1, results: 2 } as const;
+export const frameKinds = { calls: 1, results: 2, chunks: 3, credits: 4 } as const;
 /** A read with a longer response must be repeated in a request of its own. */
 export const socketReadMaxLength = 512 * 1024;
 /**

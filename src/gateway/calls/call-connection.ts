@@ -2,10 +2,12 @@ import type { IncomingMessage } from 'node:http';
 import {
   decodeCalls,
   drainedCloseCode,
+  frameKinds,
   type ResultsEncoder,
   socketPath,
   socketReadMaxLength,
 } from '../../api/core/call-frames.ts';
+import { decodeCredits } from '../../api/core/stream-frames.ts';
 import { type BufferHolder, uncountedMaxBytes } from '../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../common/memory/outbox.ts';
 import { system } from '../../common/platform/system.ts';
@@ -18,6 +20,7 @@ import { formatOwnRole } from '../http/role-header.ts';
 import { ResultFrames } from './result-frames.ts';
 import type { Call, Carrier, RunCalls } from './run-calls.ts';
 import { repeatAlone } from './shared-reads.ts';
+import { StreamChannel } from './stream-channel.ts';
 
 /** The part of a WebSocket that a connection uses. */
 export type FrameSocket = {
@@ -51,6 +54,8 @@ export class CallConnection {
   /** Writes that commit together share a frame, so that their callers write together again. */
   readonly #writeResults: ResultFrames;
   readonly #waiting: Frame[] = [];
+  /** Created for the first event stream. */
+  #streams: StreamChannel | undefined;
   #partialBytes = 0;
   /** The calls that have left `#waiting`, until their results are sent. */
   #runningCount = 0;
@@ -71,6 +76,10 @@ export class CallConnection {
   }
 
   receive(bytes: Buffer): void {
+    if (bytes[0] === frameKinds.credits) {
+      this.#addCredits(bytes);
+      return;
+    }
     if (this.#closure !== undefined || !this.#reserve(bytes.length + frameOverheadBytes)) return;
     this.#waiting.push({ bytes, arrivedAtMs: system.now() });
     this.#advance();
@@ -92,6 +101,21 @@ export class CallConnection {
     for (const { bytes } of this.#waiting.splice(0))
       this.#input.add(-bytes.length - frameOverheadBytes);
     this.#advance();
+  }
+
+  #addCredits(frame: Buffer): void {
+    try {
+      this.#streams?.addCredits(decodeCredits(frame));
+    } catch {
+      this.drain('a frame is malformed', protocolErrorCloseCode);
+    }
+  }
+
+  #createStreams(): StreamChannel {
+    const streams = new StreamChannel(this.#sendFrame, this.#context);
+    this.#upgrade.res.once('close', () => streams.close());
+    if (this.#upgrade.res.destroyed) streams.close();
+    return streams;
   }
 
   /** Without room, the client must use plain requests, which wait for memory in turns. */
@@ -148,6 +172,10 @@ export class CallConnection {
       res,
       requestId: system.randomUUID(),
       readMaxLength: socketReadMaxLength,
+      openStream: id => {
+        this.#streams ??= this.#createStreams();
+        return this.#streams.open(id);
+      },
       onStart: (id, isWrite) => {
         const results = isWrite ? this.#writeResults : readResults;
         results.expect();
@@ -171,15 +199,19 @@ export class CallConnection {
 
   readonly #send = (results: ResultsEncoder, count: number): void => {
     if (this.#output.isClosed) return;
-    const frame = results.finish(formatOwnRole(this.#context));
+    this.#sendFrame(results.finish(formatOwnRole(this.#context)));
+    this.#runningCount -= count;
+    this.#advance();
+  };
+
+  readonly #sendFrame = (frame: Buffer, onFlushed?: () => void): void => {
     const heldBytes = frame.length + frameOverheadBytes;
     this.#output.add(heldBytes);
     this.#socket.send(frame, () => {
       this.#output.setState('awaitsClient');
       this.#output.add(-heldBytes);
       this.#advance();
+      onFlushed?.();
     });
-    this.#runningCount -= count;
-    this.#advance();
   };
 }

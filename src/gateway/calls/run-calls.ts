@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { shareableRoutes } from '../../api/core/shared-calls.ts';
+import { streamRoutes } from '../../api/core/stream-frames.ts';
 import type { GatewayContext } from '../http/context.ts';
 import { FastExchange } from '../http/fast-exchange.ts';
 import { inheritSchedule, requeue } from '../http/guards/request-scheduler.ts';
@@ -8,6 +9,7 @@ import type { Route } from '../http/route.ts';
 import { serveRequest } from '../http/serve-request.ts';
 import { ReadWindow } from './read-window.ts';
 import { type CallResponse, getSharedReads } from './shared-reads.ts';
+import type { SocketResponse } from './stream-channel.ts';
 
 export type Call = {
   readonly id: number;
@@ -27,6 +29,8 @@ export type Carrier = {
   readonly requestId: string;
   /** A read with a longer response must be repeated alone. */
   readonly readMaxLength: number;
+  /** Creates the response of a call that opens an event stream. Only a socket carries those. */
+  openStream?(id: number): SocketResponse;
   /** Reports that a call starts. Returns the function that receives its response. */
   onStart(id: number, isWrite: boolean): (response: CallResponse) => void;
 };
@@ -38,9 +42,11 @@ type RouteMatch = { readonly route: Route | undefined; readonly captures: readon
 
 /** The bytes of the calls that start together. */
 const turnMaxBytes = 32 * 1024;
+const noBody = Buffer.alloc(0);
 
 export function createCallRunner(routes: readonly Route[]): RunCalls {
   const matchRoute = createMatcher(routes.filter(({ key }) => shareableRoutes.includes(key)));
+  const matchStream = createMatcher(routes.filter(({ key }) => streamRoutes.includes(key)));
   return (calls, carrier, context) => {
     const reads = getSharedReads(context);
     const window = new ReadWindow();
@@ -50,6 +56,13 @@ export function createCallRunner(routes: readonly Route[]): RunCalls {
     };
     const start = (call: Call): void => {
       const { route, captures } = matchRoute(call);
+      const stream = route === undefined && carrier.openStream && matchStream(call);
+      if (stream && stream.route !== undefined) {
+        startStream(call, carrier, context, stream)
+          .then(carrier.onStart(call.id, true))
+          .catch(fail);
+        return;
+      }
       const exchange = new CallExchange(call, carrier, captures);
       const run = () => runCall(exchange, context, route);
       const isRead = route?.isWrite === false;
@@ -59,6 +72,23 @@ export function createCallRunner(routes: readonly Route[]): RunCalls {
     };
     startInTurns(carrier, calls.values(), start);
   };
+}
+
+/** Runs a stream's route. The call has its result once the stream has started or was refused. */
+async function startStream(
+  call: Call,
+  carrier: Carrier,
+  context: GatewayContext,
+  { route, captures }: RouteMatch,
+): Promise<CallResponse> {
+  const stream = carrier.openStream?.(call.id) as SocketResponse;
+  const own = { ...carrier, res: stream as unknown as ServerResponse };
+  const exchange = new CallExchange({ ...call, body: noBody }, own, captures);
+  if (call.body.length > 0) exchange.req.headers['last-event-id'] = call.body.toString();
+  const response = await runCall(exchange, context, route);
+  if (response.status === 200) return { status: 200, json: 'null' };
+  stream.close();
+  return response;
 }
 
 /** Calls that start in one turn share a log entry, so only long requests take several turns. */

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
+import { system } from '../../common/platform/system.ts';
 import type { WatchReader } from '../watch/shared-watch.ts';
 
 /** How long a slow client has to read the `end` event before it is disconnected. */
@@ -37,19 +38,14 @@ export class SseResponse implements WatchReader {
     if (!this.#isEnded) this.#outbox.write(typeof bytes === 'string' ? Buffer.from(bytes) : bytes);
   }
 
-  /** Sends a comment to keep an idle stream alive. */
-  ping(): void {
-    this.write(':\n\n');
-  }
-
   end(code: string, detail: string, extra: object = {}): void {
     const response = this.#response;
     if (this.#isEnded) return;
     this.write(formatEndEvent(code, detail, extra));
     this.#isEnded = true;
     this.#outbox.end(() => response.end());
-    const timer = setTimeout(() => response.destroy(), closeGraceMs);
-    response.once('close', () => clearTimeout(timer));
+    const timer = system.setTimeout(() => response.destroy(), closeGraceMs);
+    response.once('close', () => system.clearTimeout(timer));
   }
 
   onceDrained(run: () => void): void {

@@ -1,4 +1,3 @@
-import { noLeaderComment } from '../../api/core/problem.ts';
 import { formatEvent, formatProgress } from '../../api/watch-events.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
@@ -11,15 +10,9 @@ import { retryField } from './event-source.ts';
 import type { Exchange } from './exchange.ts';
 import { holdForRequest } from './request-buffers.ts';
 import { SseResponse } from './sse-response.ts';
+import { keepStreamAlive } from './stream-keep-alive.ts';
 
 const leaderCheckTimeoutMs = 1000;
-/** Longer than an ordinary election, so that two checks in a row do not fall into one. */
-const noLeaderIntervalMs = 2000;
-/**
- * Keep-alive interval of event streams. It is well below the idle timeout of common proxies (60 s
- * in nginx).
- */
-export const pingIntervalMs = 10_000;
 /** Without X-Accel-Buffering, nginx holds a response back until its buffer is full. */
 export const streamHeaders = { 'X-Accel-Buffering': 'no' } as const;
 
@@ -47,10 +40,11 @@ export type AccessProbe = (
 /** Streams server-sent events until the connection closes. */
 export async function streamEvents<Name extends WatchName>(
   ctx: Exchange,
-  { watches, client, gatewayClient }: GatewayContext,
+  context: GatewayContext,
   { subject, after, sendsProgress, startFields, initialEvents = '' }: EventStream<Name>,
 ): Promise<SseResponse> {
   ctx.respond = false;
+  ctx.status = 200;
   const { res } = ctx;
   res.writeHead(200, { 'Content-Type': 'text/event-stream', ...streamHeaders });
   const reader = new SseResponse(res, after, holdForRequest(ctx, 'response'));
@@ -62,30 +56,17 @@ export async function streamEvents<Name extends WatchName>(
   reader.write(
     `${retryField}${formatEvent('start', after, { after, ...startFields })}${initialEvents}`,
   );
-  const pingTimer = setInterval(() => {
-    if (sendsProgress) reader.write(formatProgress(reader.seen));
-    else reader.ping();
-  }, pingIntervalMs);
-  const leaderTimer = reportMissingLeader(reader, gatewayClient);
-  // The client may disconnect before `join` resolves.
-  let unsubscribe: (() => void) | undefined;
-  res.once('close', () => {
-    clearInterval(pingTimer);
-    clearInterval(leaderTimer);
-    unsubscribe?.();
-  });
-  unsubscribe = await watches.join(client, subject, reader);
+  const formatPing = sendsProgress ? () => formatProgress(reader.seen) : undefined;
+  // A socket sends the comments once for all its streams.
+  if (ctx.state.callBody === undefined)
+    res.once(
+      'close',
+      keepStreamAlive(context, text => reader.write(text), formatPing),
+    );
+  const unsubscribe = await context.watches.join(context.client, subject, reader);
   if (res.closed) unsubscribe();
+  else res.once('close', unsubscribe);
   return reader;
-}
-
-/** Tells the client while this gateway may be cut off from the cluster, so that it tries another. */
-function reportMissingLeader(reader: SseResponse, client: ClusterClient): NodeJS.Timeout {
-  let missCount = 0;
-  return setInterval(() => {
-    missCount = client.leader === undefined ? missCount + 1 : 0;
-    if (missCount > 1) reader.write(`:${noLeaderComment}\n\n`);
-  }, noLeaderIntervalMs);
 }
 
 /** Streams the events after revision `seen`, or after the current revision if it is undefined. */
@@ -95,11 +76,17 @@ export async function streamEventsFrom<Name extends WatchName>(
   { probe, ...stream }: Omit<EventStream<Name>, 'after'> & { readonly probe: AccessProbe },
   { seen, deadlineMs }: { readonly seen: number | undefined; readonly deadlineMs: number },
 ): Promise<void> {
+  // The read that has found a tail's bounds needs the same permission, and has told the end.
+  const lastSeq = stream.subject.bounds?.lastSeq;
   // Check the caller's permission first. The servers also authorize the watch, but by then the HTTP
   // status and buffered events would have been sent.
-  await confirmAccess(context, caller => runAccessProbe(caller, probe, deadlineMs));
+  if (lastSeq === undefined)
+    await confirmAccess(context, caller => runAccessProbe(caller, probe, deadlineMs));
   context.streams.admit(ctx);
-  const newestRevision = context.watches.newestRevision(context.client, stream.subject, deadlineMs);
+  const newestRevision =
+    lastSeq === undefined
+      ? context.watches.newestRevision(context.client, stream.subject, deadlineMs)
+      : Promise.resolve(lastSeq);
   // A resuming client does not need the current revision, so it can reconnect without a leader.
   const optionalNewestRevision = newestRevision.catch(() => undefined);
   const startRevision = seen ?? (await newestRevision);

@@ -1,7 +1,7 @@
 import { finished, type Readable, Transform } from 'node:stream';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { pingIntervalMs } from '../http/sse.ts';
 import { formatEndEvent } from '../http/sse-response.ts';
+import { pingIntervalMs } from '../http/stream-keep-alive.ts';
 
 /**
  * Converts log lines to server-sent events. Unlike plain text, this format has room for the

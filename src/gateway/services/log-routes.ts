@@ -4,7 +4,8 @@ import { getDefaultTail } from '../../api/services/log-period.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { acceptsEvents } from '../http/event-source.ts';
 import { gatewayRoute, type Route } from '../http/route.ts';
-import { pingIntervalMs, streamHeaders } from '../http/sse.ts';
+import { streamHeaders } from '../http/sse.ts';
+import { pingIntervalMs } from '../http/stream-keep-alive.ts';
 import { toLogEvents } from './log-events.ts';
 
 /** The route that reads service logs from all nodes. */

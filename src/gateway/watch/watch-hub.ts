@@ -56,7 +56,8 @@ export class WatchHub {
     const watchKey = JSON.stringify([caller.token, machine, filter, history, subject.reader]);
     const canJoin = (): boolean => this.#watches.get(watchKey)?.isSuspended === false;
     if (!canJoin()) {
-      const after = await this.#getStartRevision(caller, subject, reader.seen);
+      const after =
+        subject.bounds?.lastSeq ?? (await this.#getStartRevision(caller, subject, reader.seen));
       // Another request may have opened the watch during the await.
       if (!canJoin()) this.#openShared(caller, watchKey, { subject, after, owner: reader.owner });
     }

@@ -7,8 +7,14 @@ import { toError } from './http-error.ts';
 /** The gateway sends a keep-alive comment every 10 s. */
 const defaultIdleTimeoutMs = 25_000;
 
+export type StreamResponse = Omit<Awaited<ReturnType<GatewayFetch>>, 'headers'> & {
+  /** Whether the stream shares a connection, which detects silence itself. */
+  readonly isMonitored?: boolean;
+};
+export type StreamFetch = (...request: Parameters<GatewayFetch>) => Promise<StreamResponse>;
+
 export type EventStreamOptions = {
-  readonly send: GatewayFetch;
+  readonly send: StreamFetch;
   readonly signal: AbortSignal;
   /** The stream resumes after this event. */
   readonly lastEventId?: string | undefined;
@@ -57,7 +63,7 @@ export async function* readEventStream(
       options.onData?.();
       parser.feed(decoder.decode(chunk, { stream: true }));
       yield* events.splice(0);
-      stopIdleTimer = startIdleTimer(idleTimeoutMs);
+      if (!response.isMonitored) stopIdleTimer = startIdleTimer(idleTimeoutMs);
     }
   } finally {
     stopIdleTimer();

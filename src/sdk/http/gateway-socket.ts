@@ -7,6 +7,7 @@ import { followCaFile } from '../../security/ca-file.ts';
 import { withGlobalRequire } from '../lend-require.ts';
 import requireWs from '../require-ws.cts';
 import type { Access } from './access-options.ts';
+import type { GatewayFetch } from './gateway-fetch.ts';
 
 export type SocketListener = {
   onOpen(): void;
@@ -19,6 +20,9 @@ export type GatewaySocket = { send(frame: Buffer): void; terminate(): void };
 
 /** Starts to open the socket of the gateway at a base URL. It keeps no process alive. */
 export type OpenSocket = (url: string, listener: SocketListener) => GatewaySocket;
+
+/** The two ways to a gateway, which the simulator replaces. */
+export type GatewayNetwork = { readonly send: GatewayFetch; readonly openSocket: OpenSocket };
 
 let loaded: typeof WebSocket | undefined;
 

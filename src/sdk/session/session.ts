@@ -7,6 +7,7 @@ import type { Endpoints } from './attempt.ts';
 import type { CallOptions } from './call-options.ts';
 import { CallSlots } from './call-slots.ts';
 import { ClientClosedError } from './client-closed-error.ts';
+import { FirstReads } from './first-reads.ts';
 import { ReconnectPolicy } from './reconnect-policy.ts';
 import {
   type Call,
@@ -51,6 +52,7 @@ export class Session<Transport extends Endpoints = Endpoints> {
   readonly #options: SessionOptions;
   readonly #permits: Semaphore;
   readonly #slots = new CallSlots();
+  readonly #firstReads = new FirstReads();
   readonly #closing = new AbortController();
   readonly #closed = new AbortController();
   readonly #cleanUps = new Set<Promise<unknown>>();
@@ -149,6 +151,14 @@ export class Session<Transport extends Endpoints = Endpoints> {
   #reportRetry(error: ClusterError, request: Pick<RequestOptions, 'onRetry'>): void {
     // An exception in a callback must not change the outcome of the request.
     for (const { onRetry } of [this.#options, request]) queueMicrotask(() => onRetry?.(error));
+  }
+
+  /** Runs the read that fixes the start of a stream, in turn with those of other streams. */
+  readStart<Result>(
+    { signal, timeoutMs = this.timeoutMs }: CallOptions & { readonly signal: AbortSignal },
+    read: () => Promise<Result>,
+  ): Promise<Result> {
+    return this.#firstReads.run(read, timeoutMs, signal);
   }
 
   /**

@@ -4,7 +4,7 @@ import type { OpenSocket } from '../http/gateway-socket.ts';
 import { CallSocket, type SocketOwner, socketIdleMs } from './call-socket.ts';
 
 /** Limits the attempts at a proxy or a gateway that refuses the upgrade. */
-const refusalBackoff: BackoffLimits = { firstMs: 1000, maxMs: 60_000 };
+export const refusalBackoff: BackoffLimits = { firstMs: 1000, maxMs: 60_000 };
 
 /**
  * Keeps the socket of one endpoint. It connects when a call follows soon after a plain response, so

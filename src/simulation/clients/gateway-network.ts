@@ -2,8 +2,12 @@ import { gatewayRoleHeader } from '../../api/core/gateway-role.ts';
 import { onAbort } from '../../common/platform/abort.ts';
 import { wait } from '../../common/platform/system.ts';
 import type { GatewayFetch } from '../../sdk/http/gateway-fetch.ts';
-import type { GatewaySocket, SocketListener } from '../../sdk/http/gateway-socket.ts';
-import type { GatewayNetwork } from '../../sdk/session/gateway-pool.ts';
+import type {
+  GatewayNetwork,
+  GatewaySocket,
+  SocketListener,
+} from '../../sdk/http/gateway-socket.ts';
+import { StreamSocket } from '../../sdk/session/stream-socket.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';
 import type { SimulatedGateway } from './gateway.ts';
@@ -26,7 +30,20 @@ export class SimulatedGatewayNetwork implements GatewayNetwork {
     this.#random = random;
   }
 
-  readonly send: GatewayFetch = (address, { method = 'GET', headers, body, signal }) =>
+  readonly send: GatewayFetch = (address, request) =>
+    (address.includes('/tail?') ? this.#openStream : this.#exchange)(address, request);
+
+  /** A socket with one stream stands in for the connection of a plain stream. */
+  readonly #openStream: GatewayFetch = async (address, { signal }) => {
+    const { origin } = new URL(address);
+    const owner = { onNoLeader: () => undefined, onClosed: () => undefined };
+    const socket = new StreamSocket(origin, this.openSocket, owner);
+    const response = await socket.request(address.slice(origin.length), undefined, signal);
+    if (response === undefined) throw new Error('the connection was refused');
+    return { ...response, headers: {} };
+  };
+
+  readonly #exchange: GatewayFetch = (address, { method = 'GET', headers, body, signal }) =>
     new Promise((resolve, reject) => {
       const unsubscribe = onAbort(signal, () => reject(signal.reason));
       const { origin, pathname, search } = new URL(address);

@@ -12,12 +12,20 @@ import { ConcurrencyLimiter } from '../../gateway/http/guards/concurrency-limite
 import { scheduleRequests } from '../../gateway/http/guards/request-scheduler.ts';
 import { formatOwnRole } from '../../gateway/http/role-header.ts';
 import { entriesRoutes } from '../../gateway/journal/entry-routes.ts';
+import { tailRoutes } from '../../gateway/journal/tail-routes.ts';
 import { keyRangeRoutes } from '../../gateway/kv/range-routes.ts';
 import { transactionRoutes } from '../../gateway/txn/routes.ts';
+import { StreamLimiter } from '../../gateway/watch/stream-limiter.ts';
+import { WatchHub } from '../../gateway/watch/watch-hub.ts';
 import { AppendMerger } from '../../requests/append-merger.ts';
 import type { Environment } from '../cluster/environment.ts';
 
-const runCalls = createCallRunner([...transactionRoutes, ...keyRangeRoutes, ...entriesRoutes]);
+const runCalls = createCallRunner([
+  ...transactionRoutes,
+  ...keyRangeRoutes,
+  ...entriesRoutes,
+  ...tailRoutes,
+]);
 const ignore = (): void => undefined;
 
 /** The shipped scheduler, limiter, socket connection and handlers of a gateway, without HTTP. */
@@ -30,11 +38,14 @@ export class SimulatedGateway {
   /** The gateway reports the leader's role while its client takes `ownServer` for the leader. */
   constructor(client: ClusterClient, ownServer: NodeId | undefined, { fail }: Environment) {
     const hasLeader = (): boolean => client.leader !== undefined;
+    const streams = new StreamLimiter(1024);
     this.#context = {
       client,
       gatewayClient: client,
       appends: new AppendMerger(),
       limiter: new ConcurrencyLimiter({ writesMax: 1024, bytesMax: mebibyte, hasLeader }),
+      streams,
+      watches: new WatchHub(streams),
       bodyMaxBytes: mebibyte,
       isLeader: () => client.leader === ownServer,
       metrics: { requests: { record: ignore } },

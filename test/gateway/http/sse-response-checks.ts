@@ -24,7 +24,7 @@ export function checkSseResponse(): string | undefined {
   if (holder.bytes !== 200) return `the backlog is ${holder.bytes} bytes, not 200`;
   reader.end('lagging', 'too slow');
   if (response.destroyed) return 'the stream closed before the client could read the end event';
-  reader.ping();
+  reader.write(':\n\n');
   reader.end('again', 'by another timer');
   reader.write('late');
   const isOpen = !response.destroyed;

@@ -24,12 +24,12 @@ test('ping() and end() do not throw on an event stream that has ended while its 
   reader.write('x'.repeat(8 * 1024 * 1024));
   reader.end('lagging', 'too slow');
   t.notThrows(() => {
-    reader.ping();
+    reader.write(':\n\n');
     reader.end('lagging', 'by an old timer');
   });
   const closed = once(response, 'close');
   socket.destroy();
   await closed;
-  reader.ping();
+  reader.write(':\n\n');
   t.pass();
 });

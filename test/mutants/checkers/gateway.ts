@@ -139,6 +139,10 @@ export const checkers: readonly Checker[] = [
     async () => (await import('../../gateway/auth/access-cases.ts')).gatewayAccessCases,
   ),
   fromCases(
+    'streams on a socket',
+    async () => (await import('../../sdk/client/stream-socket-cases.ts')).streamSocketCases,
+  ),
+  fromCases(
     'backup ranges',
     async () => (await import('../../server/rpc/backup-cases.ts')).backupRangeCases,
   ),

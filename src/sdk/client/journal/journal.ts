@@ -203,7 +203,10 @@ export class Journal {
     const { stream, prefix, since, allowTruncated } = options;
     let position: TailPosition | undefined;
     const subscription = subscribe(this.#session, options, async call => {
-      const { last, ...start } = await this.#findTailStart(copyOptions(options), call);
+      const ownOptions = copyOptions(options);
+      const { last, ...start } = await this.#session.readStart(call, () =>
+        this.#findTailStart(ownOptions, call),
+      );
       position = start;
       const filter = { stream, prefix, since: formatTime(since), allowTruncated };
       const backlog = readBacklog<Data>(

@@ -83,7 +83,9 @@ export function watchKeys<Type>(
   const filter = { ...(key === undefined ? range : { key }), prev };
 
   return subscribe(session, options, async call => {
-    const first = await readKeyPage(session, { ...range, count_only: !includeExisting }, call);
+    const first = await session.readStart(call, () =>
+      readKeyPage(session, { ...range, count_only: !includeExisting }, call),
+    );
     if (after !== undefined && after > first.revision) {
       const message = `revision ${after} does not exist yet; the latest is ${first.revision}`;
       throw new ClusterError('future', message);

@@ -1,0 +1,36 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const gatewayMutant = withFocus('gateway');
+const channel = 'gateway/calls/stream-channel.ts';
+
+/** Mutants of the streams on a socket, and of the streams that watches share. */
+export const followerMutants: readonly Mutant[] = [
+  gatewayMutant(
+    'socket streams: the gateway sends without credit',
+    inFile(channel, 'this.#creditBytes -= bytes.length;', ''),
+  ),
+  gatewayMutant(
+    'socket streams: a chunk that exceeds the credit loses its rest',
+    inFile(channel, 'bytes.length === write.bytes.length', 'bytes.length > 0'),
+  ),
+  gatewayMutant(
+    'socket streams: the streams of a closed socket stay open',
+    inFile(channel, 'for (const stream of this.#streams.values()) stream.close();', ''),
+  ),
+  gatewayMutant(
+    'socket streams: the position of a resumed stream is ignored',
+    inFile('gateway/calls/run-calls.ts', 'call.body.length > 0', 'false'),
+  ),
+  gatewayMutant(
+    'shared watches: a removal report names streams outside the grant',
+    inFile('machines/journal/losses.ts', '{ prefix, from: 1, asOf }', '{ from: 1, asOf }'),
+  ),
+  gatewayMutant(
+    'shared watches: a range that exceeds a grant shares its stream',
+    inFile('client/watch/watch-routing.ts', ' && end <= endOfPrefix(prefix)', ''),
+  ),
+  gatewayMutant(
+    'shared watches: a watch that leaves its own stream repeats its changes',
+    inFile('client/watch/watch-multiplexer.ts', 'watch.through = through;', ''),
+  ),
+];
