@@ -53,13 +53,13 @@ export async function startGossipRaft(scope: TeardownScope): Promise<[BullSystem
 type RedisLibrary = { readonly Redis: new (options: object) => { disconnect(): void } };
 
 /** Starts one Redis that syncs every write before it replies. */
-export async function startRedis(scope: TeardownScope): Promise<BullSystem> {
+/** Starts a server that syncs every write. */
+export async function startRedisServer(scope: TeardownScope, extraFlags: readonly string[] = []) {
   const program = findProgram('redis-server', 'redis-server');
-  const { Redis } = installLibrary<RedisLibrary>('ioredis', 5);
   const [port = 0] = await freePorts(1);
   const flags = ['--bind', '127.0.0.1', '--port', String(port), '--save', ''];
   const durabilityFlags = ['--appendonly', 'yes', '--appendfsync', 'always'];
-  const server = spawn(program, [...flags, ...durabilityFlags], {
+  const server = spawn(program, [...flags, ...durabilityFlags, ...extraFlags], {
     cwd: createTempDirectory(scope),
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -69,6 +69,12 @@ export async function startRedis(scope: TeardownScope): Promise<BullSystem> {
     output += text;
   });
   await until('Redis to start', () => output.includes('Ready to accept connections'));
+  return { server, port };
+}
+
+export async function startRedis(scope: TeardownScope): Promise<BullSystem> {
+  const { Redis } = installLibrary<RedisLibrary>('ioredis', 5);
+  const { server, port } = await startRedisServer(scope);
   const open = (): BullClient => {
     const client = new Redis({ host: '127.0.0.1', port, maxRetriesPerRequest: null });
     scope.teardown(() => client.disconnect());

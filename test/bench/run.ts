@@ -17,6 +17,7 @@ await runNamed('bench', {
     ),
   events: async args => (await import('./events.ts')).benchEvents(...args),
   failover: async args => (await import('./failover.ts')).benchFailover(...args),
+  followers: async args => (await import('./followers.ts')).benchFollowers(...args),
   hash: () => import('./state-hash.ts'),
   import: () => import('./import-cost.ts'),
   jobs: async () => (await import('./jobs.ts')).benchJobs(),

@@ -21,7 +21,10 @@ type Transport = {
 };
 type Consumer = { consume(options: object): Promise<AsyncIterable<Message>> };
 type JetStream = {
-  jetstream(connection: Connection): {
+  jetstream(
+    connection: Connection,
+    options?: object,
+  ): {
     publish(subject: string, data: string): Promise<{ readonly seq: number }>;
     readonly consumers: { get(stream: string, options: object): Promise<Consumer> };
   };
