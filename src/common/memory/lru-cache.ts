@@ -3,7 +3,7 @@ import { LRUCache } from 'lru-cache';
 /** A map that drops its least recently used values beyond a size. It reads no clock. */
 export type LruCache<Key extends {}, Value extends {}> = Pick<
   LRUCache<Key, Value>,
-  'get' | 'set' | 'delete' | 'keys' | 'size' | 'calculatedSize'
+  'get' | 'set' | 'delete' | 'keys' | 'entries' | 'size' | 'calculatedSize'
 >;
 
 /** A value is measured when it is added, so one that grows must be deleted and added again. */

@@ -72,6 +72,11 @@ export class EntryRun {
     this.#json[end - 1] = comma;
   }
 
+  /** Lists the first number of each item, with its stream unless the run is of one stream. */
+  listItems(): Pick<PageItem, 'seq' | 'stream'>[] {
+    return this.#seqs.map((seq, item) => ({ seq, stream: this.#streams?.[item] }));
+  }
+
   /** Counts the run's entries from `seq` on. */
   countFrom(seq: number): number {
     return at(this.#counts, this.#seqs.length) - at(this.#counts, countBelow(this.#seqs, seq));
