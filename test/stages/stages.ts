@@ -43,6 +43,7 @@ const exclusive = [
   'cli/startup/unbundled-cli.',
   'compatibility/programs/',
   'compatibility/upgrades/',
+  'docs/browser-streams.',
   'e2e/benchmark.',
   'e2e/clocks.',
   'e2e/console/',
