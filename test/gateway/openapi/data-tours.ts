@@ -30,7 +30,9 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('GET /v1/entries', { query: 'server=n1' });
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
-  await run('delete_stream', { name: undefined, stream: 'a' });
+  await api.call('POST /v1/txn', {
+    body: Object.fromEntries([['then', [{ op: 'delete_stream', stream: 'a' }]]]),
+  });
   await api.call('PUT /v1/retention', {
     body: { prefix: 'logs/', maxAgeMs: 60_000, maxBytes: 2 ** 30 },
   });

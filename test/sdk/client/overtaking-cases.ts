@@ -185,7 +185,7 @@ export const overtakingCases: readonly Case[] = [
         transact({ compare: [], success: [move(2)], failure: [] });
         return transact(transaction);
       };
-      const trim = withClient(server, log => log.trim({ stream: 'a', ...atOnce }));
+      const trim = withClient(server, log => log.trim({ stream: 'a', before: 3, ...atOnce }));
       await assert.rejects(trim, { code: 'consumerBehind' });
       assert.equal(getJournalState(server.state).streams.size, 1);
     },
@@ -195,7 +195,8 @@ export const overtakingCases: readonly Case[] = [
     async run() {
       const server = await createOldServer();
       if (at > 0) server.raiseLevel();
-      if (at !== 1) await withClient(server, log => log.trim({ stream: 'b', ...atOnce }));
+      if (at !== 1)
+        await withClient(server, log => log.trim({ stream: 'b', before: 6, ...atOnce }));
       await server.save();
       await server.restart();
       assert.deepEqual(await consume(server, { prefix: 'a/' }), [5]);
