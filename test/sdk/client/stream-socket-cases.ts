@@ -162,10 +162,13 @@ export const streamSocketCases: readonly Case[] = [
           for (const connection of connections.all) connection.destroy();
         }
         await client.close();
-        await until('no watch is left', async () => {
+        const countWatches = async (): Promise<string | undefined> => {
           const response = await gateway.cluster.fetch('/metrics');
-          return /^gossip_raft_watches 0$/m.test(await response.text());
-        });
+          return /^gossip_raft_watches (\d+)$/m.exec(await response.text())?.[1];
+        };
+        const isFree = async (): Promise<boolean> => (await countWatches()) === '0';
+        await until('no watch is left', isFree, 15_000).catch(() => undefined);
+        assert.equal(await countWatches(), '0');
       }),
   },
   {
