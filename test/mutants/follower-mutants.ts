@@ -33,4 +33,16 @@ export const followerMutants: readonly Mutant[] = [
     'shared watches: a watch that leaves its own stream repeats its changes',
     inFile('client/watch/watch-multiplexer.ts', 'watch.through = through;', ''),
   ),
+  gatewayMutant(
+    'unread tails: a connection follows a later stream of the same name',
+    inFile(
+      'sdk/client/journal/journal-entries.ts',
+      'uncheckedSeq !== undefined',
+      'uncheckedSeq === 0',
+    ),
+  ),
+  gatewayMutant(
+    'unread tails: the first page is that of a later stream of the same name',
+    inFile('sdk/client/journal/journal-backlog.ts', 'page.entries[0]?.seq !== firstSeq', 'false'),
+  ),
 ];

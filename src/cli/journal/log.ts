@@ -121,8 +121,10 @@ async function* readAfter(
   if (filter['stream'] === undefined) throw new StartupError('--after needs --stream');
   if (follow === true) {
     // Unlike the tail, this read fails if the cluster cannot be reached.
-    const { history } = await readPage(api, { ...filter, after, limit: 1 });
-    return yield* tailEntries(api, filter, { from: after + 1, history, continuesStream: true });
+    const { history, entries, last } = await readPage(api, { ...filter, after, limit: 1 });
+    const firstSeq = entries[0] === undefined ? last + 1 : getSeq(entries[0]);
+    const position = { from: after + 1, history, continuesStream: true, firstSeq };
+    return yield* tailEntries(api, filter, position);
   }
   const query = { ...filter, limit: Math.min(pageLimit, limit), grouped: true };
   let page = await readPage(api, { ...query, after });

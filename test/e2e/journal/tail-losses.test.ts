@@ -147,6 +147,32 @@ test.serial(
   },
 );
 
+test.serial('a tail that is first read after a deletion fails, whatever its start', async t => {
+  const { logs, log, say } = await start(t);
+  const tails: AsyncIterator<unknown>[] = [];
+  const open = async (stream: string, ...starts: object[]): Promise<void> => {
+    for (const options of [{ stream, after: 0 }, ...starts])
+      for (const each of logs) {
+        const tail = each.tail(options);
+        await tail.ready;
+        tails.push(tail);
+      }
+  };
+  for (const stream of ['ended', 'renewed']) {
+    await open(stream, { stream }, { prefix: stream });
+    const from = await say(stream, 'a');
+    await open(stream, { stream, from }, { prefix: stream, from }, { stream, since: new Date(0) });
+    await log.trim({ stream });
+  }
+  const later = logs.map(each => each.tail({ stream: 'renewed', after: 0 }));
+  await Promise.all(later.map(tail => tail.ready));
+  await say('other', 'x');
+  await log.trim({ stream: 'other' });
+  await say('renewed', 'b');
+  for (const tail of tails) await t.throwsAsync(tail.next(), { code: 'forgotten' });
+  for (const tail of later) t.like(await tail.next(), { value: { data: { text: 'b' } } });
+});
+
 for (const [kind, idleCount] of Object.entries({ 'its own': 0, 'a shared': 70 }))
   test.serial(`a tail on ${kind} stream gets no removed entry from a replay buffer`, async t => {
     const { logs, log, say } = await start(t);

@@ -207,6 +207,46 @@ export const streamSocketCases: readonly Case[] = [
       }),
   },
   {
+    title: 'a tail without an entry notices a deletion before it connects or reconnects',
+    run: () =>
+      withClients(async ({ gateway, admin, connect }) => {
+        const { client, pool } = connect(gateway.cluster.security.adminToken);
+        const say = (stream: string, text: string) => admin.log.append([{ text }], { stream });
+        // The first connection ends after its start, and the next one waits for the deletion.
+        const [isInterrupted, isDeleted] = [
+          Promise.withResolvers<void>(),
+          Promise.withResolvers<void>(),
+        ];
+        const open = pool.stream.bind(pool);
+        pool.stream = async function* (...call) {
+          pool.stream = open;
+          for await (const event of open(...call)) {
+            yield event;
+            break;
+          }
+          isInterrupted.resolve();
+          await isDeleted.promise;
+        };
+        const interrupted = followStream(client, 'a');
+        await isInterrupted.promise;
+        await say('b', 'old');
+        // These entries make the tail of "b" begin with a page.
+        await admin.log.append(range(2000).map(() => ({})));
+        const unread = ['a', 'b'].map(stream => client.log.tail({ stream, after: 0 }));
+        await Promise.all(unread.map(tail => tail.ready));
+        await say('a', 'old');
+        for (const stream of ['a', 'b']) {
+          await admin.log.trim({ stream });
+          await say(stream, 'new');
+        }
+        isDeleted.resolve();
+        await expectSeen(
+          [interrupted, ...unread.map(tail => follow(tail, ({ data }) => data['text']))],
+          range(3).map(() => ['forgotten']),
+        );
+      }),
+  },
+  {
     title: 'tails use event streams where the socket is refused',
     run: () =>
       withClients(async ({ gateway, admin, connect, connections }) => {

@@ -1,5 +1,6 @@
 import type { ClientSession } from '../transport/transport.ts';
 import {
+  getPendingStart,
   type LogEntry,
   type LogPage,
   type PageRequest,
@@ -13,8 +14,8 @@ const pageEntries = 2000;
 /** After this time without a page, the event stream takes over. It needs no leader. */
 const pageTimeoutMs = 5000;
 
-export const hasBacklog = ({ from }: TailPosition, last: number): boolean =>
-  from + pageEntries <= last;
+export const hasBacklog = (position: TailPosition, last: number): boolean =>
+  (getPendingStart(position) ?? position.from) + pageEntries <= last;
 
 /**
  * Yields the entries that a tail has yet to read, in pages, and advances `position`. It stops near
@@ -43,11 +44,18 @@ export async function* readBacklog<Data>(
     ahead = isPredictable && expectedNext <= last ? startRead(expectedNext) : undefined;
     const page = await read.page;
     if (page === undefined || page.history !== history || page.last < last) return;
+    if (hasOtherStart(position, page)) return;
     yield page.entries;
     position.from = page.next ?? findEnd(position, page) + 1;
     if (page.next === undefined) return;
     isPredictable = page.next === expectedNext;
   }
+}
+
+/** Whether the page may be that of a later stream with the same name. */
+function hasOtherStart(position: TailPosition, page: LogPage<unknown>): boolean {
+  const firstSeq = getPendingStart(position);
+  return firstSeq !== undefined && page.entries[0]?.seq !== firstSeq;
 }
 
 /** Returns the position of a tail that has read the last page. */

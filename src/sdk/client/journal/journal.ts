@@ -293,12 +293,14 @@ export class Journal {
     if (isSearch && start === undefined && page.truncated && !options.allowTruncated)
       throw createTruncatedError(options, page);
     const { entries, last, history } = page;
-    const from = start ?? entries[0]?.seq ?? last + 1;
+    const foundSeq = entries[0]?.seq ?? last + 1;
+    const from = start ?? foundSeq;
+    const firstSeq = after === 0 ? foundSeq : undefined;
     // A tail that starts at a time accepts the earlier removals. Others need no such number.
     const asOf =
       isSearch && (start === undefined || options.asOf !== undefined) ? page.asOf : options.asOf;
     if (from <= last + 1)
-      return { from, history, asOf, continuesStream: after !== undefined, last };
+      return { from, history, asOf, continuesStream: after !== undefined, firstSeq, last };
     throw new ClusterError(
       'future',
       `cannot tail from entry ${from}: the next entry will be ${last + 1}`,
