@@ -185,7 +185,18 @@ testUnless(missingProgram('chromium'))(
 
     await ask(first, 'endless');
     await second.getByText('You said: endless...').waitFor();
+    const [hasBatch, mayProcess] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    t.teardown(() => mayProcess.resolve());
+    const holdBatch = (): Promise<void> => {
+      hasBatch.resolve();
+      return mayProcess.promise;
+    };
+    client.log.consume('slow', holdBatch, { prefix: 'chat/' }).catch(hasBatch.reject);
+    await hasBatch.promise;
     await first.getByRole('button', { name: 'Delete' }).click();
+    const isCancelled = async () => (await readTexts(first)).at(-1) === 'cancelled';
+    await until('the cancellation before a deletion', isCancelled, waitMs);
+    mayProcess.resolve();
     await expectTexts('a deletion', []);
     await application.waitFor(/^ended: endless/m);
     const queue = new Queue(client, 'chat');
