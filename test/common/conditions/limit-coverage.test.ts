@@ -73,8 +73,11 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   'is counted inside one client or connection, which gets the error': [
     'Watches per SDK client',
-    'Watches per client or gateway that need a stream of their own, for example because their token can read only a prefix',
+    'Watches with a stream of their own',
     'Watches that replay the history at once on one shared stream',
+  ],
+  'only makes the other streams of one client wait': [
+    'Streams that one SDK client starts or resumes at once',
   ],
   'slows or drains one connection, and fails no call': ['Short calls', 'Cancelled calls'],
   'makes the command wait; refused requests are reported as `overloaded`': [
