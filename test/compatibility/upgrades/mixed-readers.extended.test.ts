@@ -91,3 +91,23 @@ testUnless(missingRelease(previousRelease))(
     t.is(await list(log.tail(acrossGap)), '4 6');
   },
 );
+
+testUnless(missingRelease(previousRelease))(
+  `a current client holds several tails at once on a gateway of ${previousRelease}`,
+  async t => {
+    const { main } = buildRelease(previousRelease);
+    const cluster = await TestCluster.create(t, { timing: 'default', count: 1 });
+    for (const id of cluster.ids) cluster.startServer(id, [], main);
+    cluster.startGateway(main);
+    await cluster.waitForHealth('GREEN');
+    const client = openClient(cluster, 'http');
+    t.teardown(() => client.close());
+    const tails = Array.from({ length: 5 }, () => client.log.tail({ stream: 'a', from: 1 }));
+    await client.log.append([{}], { stream: 'a' });
+    // Each tail is connected before the other entries are appended.
+    for (const first of await Promise.all(tails.map(tail => tail.next())))
+      t.like(first, { value: { seq: 1 } });
+    for (const stream of 'ababa') await client.log.append([{}], { stream });
+    for (const seen of await Promise.all(tails.map(list))) t.is(seen, '2 4 6');
+  },
+);
