@@ -179,3 +179,11 @@ export const unlessRejected = <Body>(
     if (error instanceof RequestProblem && error.code === code) return undefined;
     throw error;
   });
+
+/** For a call that is sent as a transaction: removes the operation's position from its error. */
+export function withoutOperationIndex(error: unknown): unknown {
+  if (!(error instanceof RequestProblem)) return error;
+  const detail = error.message.replace(/^operation \d+ \(counted from 0\): /, '');
+  if (detail === error.message) return error;
+  return new RequestProblem(error.code, detail, error.hint, error.more);
+}

@@ -1,4 +1,4 @@
-import { RequestProblem } from '../../api/core/problem.ts';
+import { withoutOperationIndex } from '../../api/core/problem.ts';
 import type { RequestOptions } from '../../sdk/session/session.ts';
 import type { Api } from './api.ts';
 
@@ -13,8 +13,6 @@ export async function runOperations(
     return (await api.call('POST /v1/txn', { text, expects: 'results' }, options)).results;
   } catch (error) {
     // The user has written no transaction, so a position in it means nothing.
-    if (error instanceof RequestProblem)
-      error.message = error.message.replace(/^operation \d+ \(counted from 0\): /, '');
-    throw error;
+    throw withoutOperationIndex(error);
   }
 }

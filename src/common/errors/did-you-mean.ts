@@ -15,9 +15,12 @@ export function nearestName(input: string, knownNames: readonly string[]): strin
   return undefined;
 }
 
+/** `force` overrides a safeguard, so no message proposes it for another name, such as `fence`. */
+export const isSafeSuggestion = (name: string): boolean => name !== 'force';
+
 /** Returns a message suffix such as `; did you mean "ttl"?`, or '' if no name is close. */
 export function didYouMean(input: string, knownNames: readonly string[]): string {
-  const closestName = nearestName(input, knownNames);
+  const closestName = nearestName(input, knownNames.filter(isSafeSuggestion));
   return closestName === undefined ? '' : `; did you mean "${closestName}"?`;
 }
 

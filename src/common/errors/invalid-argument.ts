@@ -1,4 +1,4 @@
-import { nearestName } from './did-you-mean.ts';
+import { isSafeSuggestion, nearestName } from './did-you-mean.ts';
 import { shareIdentity } from './share-identity.ts';
 
 /* The parts of argument validation that need no zod, which takes 100 ms to import. */
@@ -37,7 +37,8 @@ export function suggestName(name: string, knownNames: readonly string[]): string
     nearestName(name, knownNames) ??
     knownNames.find(other => other.endsWith(`.${name}`)) ??
     knownNames.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
-  if (suggestion !== undefined) return `did you mean "${suggestion}"?`;
+  if (suggestion !== undefined && isSafeSuggestion(suggestion))
+    return `did you mean "${suggestion}"?`;
   return knownNames.length === 0 ? 'expected none' : `expected one of ${knownNames.join(', ')}`;
 }
 

@@ -65,7 +65,7 @@ function describeRemoval(reader: JournalReader, { key, last }: RemovedScope): st
   const { stream: shortened } = fromFloorKey(key);
   const owner = shortened === undefined ? 'some of its streams' : `the stream "${shortened}"`;
   const entries = reader.stream === undefined ? `entries of ${owner}` : 'its entries';
-  const cause = `a trim or retention has removed ${entries} before ${last + 1}`;
+  const cause = `a deletion, a trim or retention has removed ${entries} before ${last + 1}`;
   if (reader.continuesStream || reader.beganAfter !== undefined)
     return `${cause}; use a snapshot that includes them, or a backup`;
   const canPassAsOf = reader.stream === undefined && reader.asOf === undefined;

@@ -1,4 +1,4 @@
-import { RequestProblem } from '../../api/core/problem.ts';
+import { withoutOperationIndex } from '../../api/core/problem.ts';
 import { guardFunction } from '../../common/errors/surplus-arguments.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { type CallOptions, callFields } from './arguments/call-options.ts';
@@ -126,7 +126,5 @@ const getResult = ({ result }: { readonly result?: unknown }): unknown => result
 
 /** A single command is sent as a transaction, but its error should be the one that it threw. */
 function dropPosition(error: unknown): never {
-  if (!(error instanceof RequestProblem)) throw error;
-  const message = error.message.replace(/^operation \d+ \(counted from 0\): /, '');
-  throw new RequestProblem(error.code, message, error.hint, error.more);
+  throw withoutOperationIndex(error);
 }

@@ -59,6 +59,7 @@ test('invalid arguments are rejected with their path and a hint, before anything
         /fence is a job/,
       ],
       [() => kv.compareAndSet('a', bad({}), ''), /exactly one of exists/],
+      [() => log.trim(bad({ stream: 'a', fence: {} })), /option "fence"; expected one of/],
       [() => kv.increment('a', 0.5), /expected an integer/],
       [() => kv.list(bad({})), /exactly one of prefix, start/],
       [() => kv.scan(bad({ prefx: 'a' })).next(), /did you mean "prefix"/],

@@ -89,6 +89,8 @@ export const coordinationCases: readonly ConformanceCase[] = [
       await assert.rejects(client.kv.put(name, '', { fence: lock }), { code: 'staleToken' });
       const deletion = client.kv.deleteRange({ prefix: name }, { fence: lock });
       await assert.rejects(deletion, { code: 'staleToken' });
+      const append = client.log.append([{}], { fence: lock });
+      await assert.rejects(append, { code: 'staleToken', message: /^(?!operation )/ });
       const unset = client.kv.deleteRange({ prefix: name, fence: lock }, {});
       await assert.rejects(unset, { code: 'staleToken' });
       const fenced = { compare: [{ key: name, exists: true }], failure: [] };
