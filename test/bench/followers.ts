@@ -16,7 +16,7 @@ const [replyCount, tokensPerReply, tokenIntervalMs] = [200, 150, 20];
 /** A system that is slower is measured with the followers that it has opened by then. */
 const openMaxMs = 30_000;
 const [warmUpMs, appendMs, idleMs] = [6000, 3000, 3000];
-/** Nobody follows these streams. The followers' grant covers only the first. */
+/** Streams without a follower. Only the first has the prefix that the followers' token may read. */
 const quietStreams = ['chat/quiet', 'other/quiet'];
 
 export async function benchFollowers(names = 'ours,nats,redis', count = '10000'): Promise<void> {

@@ -42,7 +42,7 @@ type RouteMatch = { readonly route: Route | undefined; readonly captures: readon
 
 /** The bytes of the calls that start together. */
 const turnMaxBytes = 32 * 1024;
-const noBody = Buffer.alloc(0);
+const emptyBody = Buffer.alloc(0);
 
 export function createCallRunner(routes: readonly Route[]): RunCalls {
   const matchRoute = createMatcher(routes.filter(({ key }) => shareableRoutes.includes(key)));
@@ -83,7 +83,7 @@ async function startStream(
 ): Promise<CallResponse> {
   const stream = carrier.openStream?.(call.id) as SocketResponse;
   const own = { ...carrier, res: stream as unknown as ServerResponse };
-  const exchange = new CallExchange({ ...call, body: noBody }, own, captures);
+  const exchange = new CallExchange({ ...call, body: emptyBody }, own, captures);
   if (call.body.length > 0) exchange.req.headers['last-event-id'] = call.body.toString();
   const response = await runCall(exchange, context, route);
   if (response.status === 200) return { status: 200, json: 'null' };
