@@ -9,7 +9,7 @@ import {
   skipEntriesBefore,
 } from '../../formats/journal-batch.ts';
 import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
-import type { ArchiveManifest } from '../metadata/metadata-document.ts';
+import type { ArchiveManifest, TrimState } from '../metadata/metadata-document.ts';
 import { type ArchiveFile, nameDamagedFiles, parseRange, requireFile } from './archive-file.ts';
 import { ArchiveFileSet } from './archive-file-set.ts';
 import {
@@ -421,6 +421,19 @@ export class JournalArchive {
 
   setPurgedTrim(purgedTrim: number): Promise<void> {
     return this.#serialize(() => this.#saveManifest({ ...this.#manifest, purgedTrim }));
+  }
+
+  /** The latest state whose trims the files reflect. It can be later than the server's own. */
+  get holesState(): TrimState | undefined {
+    return this.#manifest.holesState;
+  }
+
+  /** Must resolve before a hole of `state` is written. The source of a running write may call it. */
+  raiseHolesState(state: TrimState): Promise<void> {
+    const known = this.holesState ?? state;
+    const isLater = state.index > known.index && state.trimMark !== known.trimMark;
+    // An unchanged manifest is saved too, in case its last save failed.
+    return this.#saveManifest({ ...this.#manifest, holesState: isLater ? state : known });
   }
 
   get corruptRanges(): readonly SeqRange[] {

@@ -40,6 +40,10 @@ const logWatermarkSchema = z.object({
 });
 export type LogWatermark = z.infer<typeof logWatermarkSchema>;
 
+/** Names a committed state by its log index and by a mark that changes whenever it hides more. */
+const trimStateSchema = z.object({ index: counterSchema, trimMark: z.string() });
+export type TrimState = z.infer<typeof trimStateSchema>;
+
 /** The journal archive manifest: the range it should contain, used to detect missing files. */
 const archiveManifestSchema = z.object({
   /** Earlier journal entries were dropped. */
@@ -51,6 +55,8 @@ const archiveManifestSchema = z.object({
   purgedTrim: counterSchema.optional(),
   /** A committed state hides the entries before this one. Releases up to 0.9.0 ignore and remove it. */
   committedBefore: counterSchema.optional(),
+  /** This state hides the entries of every hole. Releases up to 0.10.0 ignore and remove it. */
+  holesState: trimStateSchema.optional(),
 });
 export type ArchiveManifest = z.infer<typeof archiveManifestSchema>;
 
