@@ -272,6 +272,11 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     `cannot skip journal numbers after entry ${lastSeq}`,
     'Nothing was changed. Restore into a new cluster that nothing else writes to.',
   ],
+  tooManyLostRanges: max => [
+    'badParameter',
+    `the journal already has ${max} lost ranges`,
+    'Declare one range that covers several of them, or trim the journal past the oldest.',
+  ],
   tooManyRules: max => [
     'badParameter',
     `the journal already has ${max} retention rules`,

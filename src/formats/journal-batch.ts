@@ -142,6 +142,14 @@ export function sliceBatch(batch: ArchivedBatch, seq: number): ArchivedBatch {
   return { ...batch, firstSeq: seq, count: batch.count - droppedCount, data };
 }
 
+/** Removes the entries after `lastSeq` from a batch that starts at or before it. */
+export function sliceBatchThrough(batch: ArchivedBatch, lastSeq: number): ArchivedBatch {
+  const count = lastSeq + 1 - batch.firstSeq;
+  if (count >= batch.count || isHole(batch)) return clipHole(batch, lastSeq);
+  const data = Buffer.from(joinJsonArray(readStoredBatch(batch.data).slice(0, count)));
+  return { ...batch, count, data };
+}
+
 /** Yields the batches without the entries before `seq`. */
 export async function* skipEntriesBefore(
   batches: AsyncIterable<ArchivedBatch>,
@@ -157,15 +165,9 @@ export async function* takeEntriesThrough(
   batches: AsyncIterable<ArchivedBatch>,
   lastSeq: number,
 ): AsyncGenerator<ArchivedBatch> {
-  for await (const stored of batches) {
-    const batch = clipHole(stored, lastSeq);
-    const count = lastSeq + 1 - batch.firstSeq;
-    if (count >= batch.count) yield batch;
-    else if (count > 0) {
-      const data = Buffer.from(joinJsonArray(readStoredBatch(batch.data).slice(0, count)));
-      yield { ...batch, count, data };
-    }
-    if (count <= batch.count) return;
+  for await (const batch of batches) {
+    if (batch.firstSeq <= lastSeq) yield sliceBatchThrough(batch, lastSeq);
+    if (batch.firstSeq + batch.count > lastSeq) return;
   }
 }
 

@@ -198,8 +198,8 @@ export const retentionMutants: readonly Mutant[] = [
   retentionMutant(
     'a filtered read serves trimmed entries',
     'host/journal/journal-selection.ts',
-    'withoutTrimmed(journal, batch)',
-    'batch',
+    'listVisibleParts(journal, batch)',
+    '[batch]',
   ),
   retentionMutant(
     'a purge does not wait for a backup',

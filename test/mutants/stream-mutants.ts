@@ -58,7 +58,7 @@ export const streamMutants: readonly Mutant[] = [
   ),
   mutant(
     'after: a trim during the read goes unnoticed',
-    inFile('host/journal/journal-queries.ts', 'earlierLoss ?? check()', 'earlierLoss'),
+    inFile('host/journal/journal-queries.ts', 'earlierLoss ?? check(through)', 'earlierLoss'),
   ),
   mutant(
     'after: only the first page of a scan is checked',

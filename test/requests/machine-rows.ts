@@ -319,6 +319,11 @@ export const operationRows: OperationRows = {
     ...constant,
     ...consumes,
   }),
+  'journal.declareLost': load(
+    'streams',
+    ({ lastEntry }) => ({ firstSeq: 1, lastSeq: lastEntry }),
+    consumes,
+  ),
   'journal.spareConsumers': load('streams', {}, constant),
   'journal.markQuiet': load('streams', { ranges: [] }),
   'journal.redate': load(

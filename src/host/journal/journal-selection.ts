@@ -4,7 +4,7 @@ import {
   isFiltered,
   withRange,
 } from '../../common/journal-filter.ts';
-import { type BatchChunk, readChunks } from '../../formats/batch-chunks.ts';
+import { type BatchChunk, countSelected, readChunks } from '../../formats/batch-chunks.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import {
   firstRetainedSeq,
@@ -14,7 +14,7 @@ import {
   requireMoved,
 } from './journal-reader.ts';
 import { selectFromLog } from './log-selection.ts';
-import { firstVisibleSeq, withoutTrimmed } from './trimmed-entries.ts';
+import { firstVisibleSeq, listVisibleParts } from './trimmed-entries.ts';
 
 /** Returns the oldest sequence number from which this server can serve a filter completely. */
 export const firstSelectableSeq = (
@@ -66,8 +66,9 @@ export async function* selectBatches(
     for await (const stored of readChunks(selection, limit, read)) {
       const batches: ArchivedBatch[] = [];
       for (const batch of stored) {
-        const visible = withoutTrimmed(journal, batch);
-        if (visible !== undefined && visible.firstSeq <= selection.lastSeq) batches.push(visible);
+        const parts = listVisibleParts(journal, batch);
+        for (const part of selection.isDescending ? parts.reverse() : parts)
+          if (countSelected(selection, part) > 0) batches.push(part);
       }
       yield batches;
     }

@@ -115,7 +115,9 @@ export class JournalWatch {
     const { stream, prefix } = this.#filter;
     const reader = { stream, prefix, from: this.#cursor + 1, asOf: this.#asOf, beganAfter };
     const firstKept = firstSelectableSeq(this.#sources, reader);
-    const isReported = isShared && journal.removalCount > 0 && reader.from >= firstKept;
+    // A report names only new removals, and a tail that joins later may not know of a lost range.
+    const keptFrom = Math.max(firstKept, (journal.lostRanges.at(-1)?.lastSeq ?? 0) + 1);
+    const isReported = isShared && journal.removalCount > 0 && reader.from >= keptFrom;
     const loss = isReported ? undefined : findLoss(journal, reader, firstKept);
     if (loss !== undefined) {
       const { detail, oldest } = loss;

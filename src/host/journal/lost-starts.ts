@@ -1,5 +1,6 @@
 import type { BatchSelection, JournalFilter } from '../../common/journal-filter.ts';
 import { findShortenedStream, hasLostStart } from '../../machines/journal/losses.ts';
+import { listLostFor } from '../../machines/journal/lost-ranges.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { ifUnreadable, type JournalSources } from './journal-reader.ts';
 import { findEntry } from './journal-selection.ts';
@@ -14,14 +15,43 @@ export type PageOutline = {
   readonly next: number | undefined;
 };
 
-/** Returns a stream whose lost first entries concern a page, if there is one. */
-export async function findTruncatedStream(
+type Plan = { readonly journal: JournalState; readonly firstKept: number };
+type Request = Omit<BatchSelection, keyof SeqRange> & {
+  readonly from: number;
+  readonly limit: number;
+  readonly throughSeq: number;
+};
+
+/** Returns undefined unless a page is truncated. `stream` is one that may lack entries, if any is known. */
+export async function findTruncation(
   sources: JournalSources,
-  { journal, firstKept }: { readonly journal: JournalState; readonly firstKept: number },
-  request: Omit<BatchSelection, keyof SeqRange> & {
-    readonly from: number;
-    readonly throughSeq: number;
-  },
+  plan: Plan,
+  request: Request,
+  page: PageOutline,
+): Promise<{ readonly stream: string | undefined } | undefined> {
+  const stream = await findTruncatedStream(sources, plan, request, page);
+  if (stream !== undefined) return { stream };
+  if (plan.journal.lostRanges.length === 0) return undefined;
+  const { from, limit, throughSeq, sinceMs, untilMs } = request;
+  const next = limit > 0 ? page.next : undefined;
+  const range = request.isDescending
+    ? { firstSeq: (next ?? 0) + 1, lastSeq: from }
+    : { firstSeq: from, lastSeq: (next ?? throughSeq + 1) - 1 };
+  const [lost] = listLostFor(plan.journal, request, range);
+  if (lost === undefined || (sinceMs ?? untilMs) === undefined) return lost;
+  const [inPeriod] = listLostFor(
+    plan.journal,
+    request,
+    await narrowToPeriod(sources, request, range),
+  );
+  return inPeriod;
+}
+
+/** Returns a stream whose lost first entries concern a page, if there is one. */
+async function findTruncatedStream(
+  sources: JournalSources,
+  { journal, firstKept }: Plan,
+  request: Request,
   page: PageOutline,
 ): Promise<string | undefined> {
   if (firstKept === 1 && journal.floors.size + journal.groupFloors.length === 0) return undefined;
@@ -38,12 +68,20 @@ export async function findTruncatedStream(
       )
     );
   if (shortened === undefined) return undefined;
-  const period = await findPeriod(sources, request, throughSeq).catch(ifUnreadable(range));
-  const overlap = {
+  const overlap = await narrowToPeriod(sources, request, range);
+  return findShortenedStream(journal, request, overlap, firstKept);
+}
+
+async function narrowToPeriod(
+  sources: JournalSources,
+  request: Request,
+  range: SeqRange,
+): Promise<SeqRange> {
+  const period = await findPeriod(sources, request, request.throughSeq).catch(ifUnreadable(range));
+  return {
     firstSeq: Math.max(range.firstSeq, period.firstSeq),
     lastSeq: Math.min(range.lastSeq, period.lastSeq),
   };
-  return findShortenedStream(journal, request, overlap, firstKept);
 }
 
 /**

@@ -4,9 +4,11 @@ import {
   isHole,
   joinHoles,
   sliceBatch,
+  sliceBatchThrough,
   toHole,
 } from '../../formats/journal-batch.ts';
 import { findGroupFloor, findLowestGroupFloor } from '../../machines/journal/groups.ts';
+import { withoutLost } from '../../machines/journal/lost-ranges.ts';
 import { hasHoles } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { findStreamStart } from '../../machines/journal/trims.ts';
@@ -34,7 +36,7 @@ export function findEntryStart(journal: JournalState, stream: string | undefined
   return Math.max(start, findGroupFloor(journal.groupFloors, stream));
 }
 
-/** Returns what trims have left of a batch, if anything. */
+/** Returns what trims have left of a batch, if anything. It disregards lost ranges. */
 export function withoutTrimmed(
   journal: JournalState,
   batch: ArchivedBatch,
@@ -43,7 +45,18 @@ export function withoutTrimmed(
   return isHole(batch) || seq >= batch.firstSeq + batch.count ? undefined : sliceBatch(batch, seq);
 }
 
-/** Replaces trimmed entries by holes. It leaves the entries alone that are newer than `journal`. */
+/** Returns the parts of a batch that are neither trimmed nor lost, in ascending order. */
+export function listVisibleParts(journal: JournalState, batch: ArchivedBatch): ArchivedBatch[] {
+  const rest = withoutTrimmed(journal, batch);
+  if (rest === undefined) return [];
+  if (journal.lostRanges.length === 0) return [rest];
+  const range = { firstSeq: rest.firstSeq, lastSeq: rest.firstSeq + rest.count - 1 };
+  return withoutLost(journal, range).map(({ firstSeq, lastSeq }) =>
+    sliceBatchThrough(sliceBatch(rest, firstSeq), lastSeq),
+  );
+}
+
+/** Replaces trimmed and lost entries by holes. It leaves the entries alone that are newer than `journal`. */
 export const hideTrimmed = (
   journal: JournalState,
   batches: AsyncIterable<ArchivedBatch>,
@@ -61,9 +74,12 @@ async function* replaceByHoles(
   batches: AsyncIterable<ArchivedBatch>,
 ): AsyncGenerator<ArchivedBatch> {
   for await (const batch of batches) {
-    const rest = withoutTrimmed(journal, batch);
-    if (rest !== batch)
-      yield toHole(batch, batch.firstSeq, rest?.firstSeq ?? batch.firstSeq + batch.count);
-    if (rest !== undefined) yield rest;
+    let seq = batch.firstSeq;
+    for (const part of listVisibleParts(journal, batch)) {
+      if (part.firstSeq > seq) yield toHole(batch, seq, part.firstSeq);
+      yield part;
+      seq = part.firstSeq + part.count;
+    }
+    if (seq < batch.firstSeq + batch.count) yield toHole(batch, seq, batch.firstSeq + batch.count);
   }
 }

@@ -1,5 +1,6 @@
 import type { BatchExtent } from '../../formats/journal-batch.ts';
 import { findGroup } from '../../machines/journal/groups.ts';
+import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { findEntryStart } from '../journal/trimmed-entries.ts';
@@ -43,12 +44,15 @@ export function createSplitter(journal: JournalState, range: SeqRange, firstKept
       Math.min(firstSeq + count, range.lastSeq + 1),
     ];
     const start = Math.min(endSeq, Math.max(low, known.start, firstKept));
+    let lostCount = 0;
+    for (const lost of listLostParts(journal, { firstSeq: start, lastSeq: endSeq - 1 }))
+      lostCount += lost.lastSeq + 1 - lost.firstSeq;
     return {
       group: known.group,
       firstSeq: start,
       endSeq,
-      sizeBytes: Math.ceil((sizeBytes * (endSeq - start)) / count),
-      hiddenBytes: Math.ceil((sizeBytes * (start - low)) / count),
+      sizeBytes: Math.ceil((sizeBytes * (endSeq - start - lostCount)) / count),
+      hiddenBytes: Math.ceil((sizeBytes * (start - low + lostCount)) / count),
     };
   };
 }

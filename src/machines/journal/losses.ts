@@ -5,6 +5,7 @@ import type { DeletionMark } from './deletion-marks.ts';
 import { type Floor, findFloor, fromFloorKey, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
 import { skipUnused } from './histories.ts';
+import { listLostFor } from './lost-ranges.ts';
 import { getDeletionMarks, getUnmarkedFloors } from './removals.ts';
 import type { JournalState } from './state.ts';
 import { listNameRanges, toNameRange } from './streams.ts';
@@ -25,6 +26,8 @@ export type JournalReader = StreamFilter & {
   readonly continuesStream?: boolean | undefined;
   /** Like `continuesStream`, for the first stream of that name that began after this number. */
   readonly beganAfter?: number | undefined;
+  /** The end of the reader's page. A lost range beyond it concerns only a later page. */
+  readonly through?: number | undefined;
 };
 
 export type Loss = {
@@ -56,8 +59,28 @@ export function findLoss(
   for (const scope of listRemoved(journal, rest, firstKept))
     if (scope.last > latest.last) latest = scope;
   const { last } = latest;
-  if (last === 0 || isQuiet(journal, reader, last)) return undefined;
-  return toLoss(reader, describeRemoval(reader, latest), last + 1);
+  const lost = findLostEntries(journal, rest);
+  if (last === 0 || isQuiet(journal, reader, last)) return lost && toLoss(reader, ...lost);
+  return toLoss(reader, describeRemoval(reader, latest), Math.max(last + 1, lost?.[1] ?? 0));
+}
+
+/** No `asOf` accepts a lost range, because a page that ends before it is not checked against it. */
+function findLostEntries(
+  journal: JournalState,
+  reader: JournalReader,
+): [cause: string, oldest: number] | undefined {
+  if (journal.lostRanges.length === 0) return undefined;
+  const listThrough = (lastSeq: number) =>
+    listLostFor(journal, reader, { firstSeq: reader.from, lastSeq });
+  if (listThrough(reader.through ?? journal.lastSeq).next().done) return undefined;
+  const parts = [...listThrough(journal.lastSeq)];
+  const [first, last] = [parts[0], parts.at(-1)];
+  if (first === undefined || last === undefined || isQuiet(journal, reader, last.lastSeq))
+    return undefined;
+  const cause = `entries ${first.firstSeq} to ${first.lastSeq} were declared lost, and it may need them`;
+  const needsAll = reader.continuesStream || reader.beganAfter !== undefined;
+  const remedy = needsAll ? 'use a snapshot that includes them, or a backup' : acceptGap;
+  return [`${cause}; ${remedy}`, last.lastSeq + 1];
 }
 
 /** Advises no later position, which would also skip the remaining entries before it. */

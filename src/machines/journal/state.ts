@@ -5,6 +5,7 @@ import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import type { GroupFloor } from './groups.ts';
 import type { HistoryStart, SkippedRange } from './histories.ts';
+import type { LostRange } from './lost-ranges.ts';
 import { PositionTable } from './position-table.ts';
 import {
   type ConsumerStart,
@@ -50,6 +51,8 @@ export type JournalState = StreamTable &
     readonly histories: readonly HistoryStart[];
     /** The numbers that restores have skipped, in ascending order. */
     readonly skipped: readonly SkippedRange[];
+    /** The entries that an operator has declared lost, in ascending order. */
+    readonly lostRanges: readonly LostRange[];
   };
 
 /**
@@ -68,7 +71,9 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     byBatchId: new BatchTable(indexedBatchesMax),
     histories: [],
     skipped: [],
+    lostRanges: [],
     streams: StreamMap.empty,
+    streamGaps: StreamMap.empty,
     forgottenBefore: 1,
     floors: PersistentMap.empty(),
     removalCount: 0,

@@ -27,14 +27,15 @@ const rowBytes = 16;
 /** Below the feature level `packedStreams`, a row counts this much, and two bytes per character. */
 const unpackedRowBytes = 120;
 
-const searchBy = (field: 'first' | 'last') =>
+const searchBy = (field: 'first' | 'last', sign = 1) =>
   new MinimumSearch<Page>(({ rows }) => {
     let minimum = Number.POSITIVE_INFINITY;
     for (const cursor = new RowCursor(rows); cursor.next();)
-      minimum = Math.min(minimum, cursor[field]);
+      minimum = Math.min(minimum, sign * cursor[field]);
     return minimum;
   });
 const [byFirstEntry, byLastEntry] = [searchBy('first'), searchBy('last')];
+const byLatestEntry = searchBy('last', -1);
 
 /** An immutable map of streams, sorted by name. It holds pages of packed rows. */
 export class StreamMap {
@@ -95,6 +96,12 @@ export class StreamMap {
     );
   }
 
+  without(name: string): StreamMap {
+    if (!this.has(name)) return this;
+    const steps = this.withoutEnded({ start: name, end: `${name}\0` }, Number.POSITIVE_INFINITY);
+    return [...steps].at(-1)?.rest ?? this;
+  }
+
   /** Adds streams in bulk. They must be sorted, and follow those of the map. */
   withLater(records: readonly StreamRecord[]): StreamMap {
     let totals = this.#totals;
@@ -138,6 +145,17 @@ export class StreamMap {
         for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next();)
           if (cursor.first < before && isInRange(cursor.readName(), range))
             return cursor.readName();
+    return undefined;
+  }
+
+  /** Returns a stream in a range that reaches into the numbers from `first` to `last`. */
+  findOverlapping(range: TreeRange, first: number, last: number): StreamRecord | undefined {
+    const pageRange = { start: this.#findPageKey(range.start), end: range.end };
+    for (const keys of this.#pages.keysBelow(byLatestEntry, pageRange, 1 - first))
+      for (const key of keys)
+        for (const cursor = new RowCursor(this.#pages.get(key)?.rows ?? ''); cursor.next();)
+          if (cursor.last >= first && cursor.first <= last && isInRange(cursor.readName(), range))
+            return { name: cursor.readName(), first: cursor.first, last: cursor.last };
     return undefined;
   }
 

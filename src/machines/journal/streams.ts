@@ -35,6 +35,8 @@ export const streamsSection = persisted({
 
 export type StreamTable = {
   readonly streams: StreamMap;
+  /** For each stream that overlapped a lost range, the first and last number that it may have lost. */
+  readonly streamGaps: StreamMap;
   /** The streams that ended before this sequence number have left the table. */
   readonly forgottenBefore: number;
   readonly floors: PersistentMap<Floor>;
@@ -85,10 +87,12 @@ export function* forgetStreams(
   range: TreeRange = toNameRange(filter),
 ): Steps<StreamTable> {
   const { removalCount } = table;
-  let { streams, forgottenBefore, floors, deletionMarks } = table;
+  let { streams, streamGaps, forgottenBefore, floors, deletionMarks } = table;
   let pageCount = 0;
   for (const { rest, removed } of table.streams.withoutEnded(range, before)) {
     streams = rest;
+    for (const { name } of streamGaps.size > 0 ? removed : [])
+      streamGaps = streamGaps.without(name);
     floors = floors.withoutAll(removed.map(({ name }) => toFloorKey({ stream: name })));
     for (const { name, last } of removalCount > 0 ? removed : []) {
       const key = toFloorKey({ stream: name });
@@ -98,7 +102,7 @@ export function* forgetStreams(
       forgottenBefore = Math.max(forgottenBefore, ...removed.map(({ last }) => last + 1));
     if (++pageCount % pagesPerStep === 0) yield;
   }
-  return { streams, forgottenBefore, floors, removalCount, deletionMarks };
+  return { streams, streamGaps, forgottenBefore, floors, removalCount, deletionMarks };
 }
 
 /** Like `forgetStreams`, but also removes the floors that a trim to `before` replaces. */

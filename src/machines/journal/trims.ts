@@ -14,7 +14,7 @@ import { beginRemoval } from './begin-removal.ts';
 import { eraseMarks } from './deletion-marks.ts';
 import { findFloor, fromFloorKey, toFloorKey } from './floors.ts';
 import { countUsed, findSkipped, skipUnused } from './histories.ts';
-import { countTrims, quietRangeCodec } from './retention-state.ts';
+import { countTrims, quietRangeCodec, type StreamTrim } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
 import {
@@ -115,15 +115,15 @@ export function* trimByName(
   const key = toFloorKey(filter);
   const floors = hasStreams(table, filter) ? table.floors.with(key, { key, before }) : table.floors;
   const last = (target.isPrefix ? undefined : state.streams.get(target.name)?.last) ?? before;
-  const listed = {
-    number: countTrims(state) + 1,
-    ...filter,
-    first,
-    before: Math.min(before, last + 1),
-  };
-  const trims = [...state.trims.slice(1 - listedTrimsMax), listed];
+  const trims = listTrim(state, { ...filter, first, before: Math.min(before, last + 1) });
   return { ...state, ...table, floors, trims };
 }
+
+/** Returns the listed trims with one more. */
+export const listTrim = (state: JournalState, trim: Omit<StreamTrim, 'number'>): StreamTrim[] => [
+  ...state.trims.slice(1 - listedTrimsMax),
+  { number: countTrims(state) + 1, ...trim },
+];
 
 /** Returns the number before which the streams of a filter have only entries that were trimmed by name. */
 export function findStreamStart(journal: JournalState, filter: StreamFilter): number {

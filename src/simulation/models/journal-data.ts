@@ -22,6 +22,8 @@ export type ModelTrim = {
   readonly name: string;
   readonly isPrefix: boolean;
   readonly before: number;
+  /** For a lost range, its first entry. */
+  readonly from?: number;
   /** For the trim of a group, the prefixes of the rules within it. */
   readonly except?: readonly string[];
 };

@@ -51,6 +51,8 @@ const removals: Readonly<Record<string, (server: JournalFixture, before: number)
       op: 'journal.trimGroup',
       ...{ group: '', before, ruleVersion: 0, isWholePrefix: false, unread: [] },
     }),
+  'a lost range': (server, before) =>
+    server.run({ op: 'journal.declareLost', firstSeq: before, lastSeq: before + 1 }),
   'an erasure': server => server.erase(),
   'a restore': server => server.run({ op: 'journal.skipNumbers', through: getLastSeq(server) + 5 }),
 };

@@ -191,7 +191,7 @@ export const permissionTable = {
     row('services.exec', admins, ['services:exec']),
     row('services.publishAllowList', servers),
     row(
-      'journal.trimStreams journal.setRule journal.setSizedRule journal.markQuiet journal.spareConsumers journal.skipNumbers',
+      'journal.trimStreams journal.setRule journal.setSizedRule journal.markQuiet journal.spareConsumers journal.skipNumbers journal.declareLost',
       admins,
       ['cluster:admin'],
     ),

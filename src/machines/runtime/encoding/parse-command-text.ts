@@ -180,33 +180,6 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return toDeleteOperation(fromUtf8(firstArgument), fromUtf8(secondArgument));
     case 'DEL_RANGE_RAW':
       return toDeleteOperation(fromBase64(firstArgument), fromBase64(secondArgument));
-    case 'PUT_STREAM': {
-      const data = Buffer.from(secondArgument);
-      const batch = { batchId: 'replayed', count: splitJsonArray(data).length, data };
-      const after = rest[0] === 'AFTER' ? Number(rest[1]) : undefined;
-      return {
-        op: 'journal.appendToStream',
-        ...batch,
-        stream: firstArgument,
-        after,
-        history: undefined,
-      };
-    }
-    case 'DELETE_STREAM':
-      return parseDeletion(firstArgument, tokens.slice(1));
-    case 'CONSUMER':
-      return JSON.parse(firstArgument);
-    case 'SKIP':
-      return { op: 'journal.skipNumbers', through: Number(firstArgument) };
-    case 'TRIM':
-      return { op: 'journal.trim', before: Number(firstArgument) };
-    case 'TRIM_STREAM':
-    case 'TRIM_PREFIX': {
-      const target = { name: firstArgument, isPrefix: name === 'TRIM_PREFIX' };
-      return { op: 'journal.trimStreams', ...target, before: Number(secondArgument) };
-    }
-    case 'RETENTION':
-      return parseRule(firstArgument, Number(secondArgument), Number(rest[0]));
     case 'INCR':
       return { op: 'keys.add', key: fromUtf8(firstArgument), by: Number(secondArgument) };
     case 'INCR_RAW':
@@ -225,6 +198,47 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
         input: rest[0],
         minVersion: undefined,
       };
+    default:
+      return parseJournalOperation(name, tokens);
+  }
+}
+
+function parseJournalOperation(name: string, tokens: readonly string[]): Operation | undefined {
+  const [firstArgument = '', secondArgument = '', ...rest] = tokens;
+  switch (name) {
+    case 'PUT_STREAM': {
+      const data = Buffer.from(secondArgument);
+      const batch = { batchId: 'replayed', count: splitJsonArray(data).length, data };
+      const after = rest[0] === 'AFTER' ? Number(rest[1]) : undefined;
+      return {
+        op: 'journal.appendToStream',
+        ...batch,
+        stream: firstArgument,
+        after,
+        history: undefined,
+      };
+    }
+    case 'LOST':
+      return {
+        op: 'journal.declareLost',
+        firstSeq: Number(firstArgument),
+        lastSeq: Number(secondArgument),
+      };
+    case 'DELETE_STREAM':
+      return parseDeletion(firstArgument, tokens.slice(1));
+    case 'CONSUMER':
+      return JSON.parse(firstArgument);
+    case 'SKIP':
+      return { op: 'journal.skipNumbers', through: Number(firstArgument) };
+    case 'TRIM':
+      return { op: 'journal.trim', before: Number(firstArgument) };
+    case 'TRIM_STREAM':
+    case 'TRIM_PREFIX': {
+      const target = { name: firstArgument, isPrefix: name === 'TRIM_PREFIX' };
+      return { op: 'journal.trimStreams', ...target, before: Number(secondArgument) };
+    }
+    case 'RETENTION':
+      return parseRule(firstArgument, Number(secondArgument), Number(rest[0]));
     default:
       throw new UnreadableLine(`unknown operation "${name}"`);
   }

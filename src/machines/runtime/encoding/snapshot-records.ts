@@ -255,7 +255,7 @@ export class StateBuilder {
   readonly #limits: StateLimits;
   readonly #rowsBySection = new Map<string, unknown[]>();
   /** The values so far of the sections that are restored one record at a time. */
-  readonly #partialValues = new Map<SectionRule, unknown>();
+  readonly #partialValues = new Map<string, unknown>();
   #legacyBuilder: LegacyStateBuilder | undefined;
 
   constructor(limits: StateLimits = stateLimits) {
@@ -281,8 +281,8 @@ export class StateBuilder {
       rows.push(rule.row.read(reader));
     reader.end();
     if (rule.extend === undefined) return;
-    const value = this.#partialValues.get(rule) ?? rule.restore([]);
-    this.#partialValues.set(rule, rule.extend(value, rows.splice(0)));
+    const value = this.#partialValues.get(`${code} ${name}`) ?? rule.restore([]);
+    this.#partialValues.set(`${code} ${name}`, rule.extend(value, rows.splice(0)));
   }
 
   /** The snapshot's feature level. Available once the first record has been added. */
@@ -375,7 +375,8 @@ export class StateBuilder {
     const values: Record<string, unknown> = {};
     for (const [name, rule] of this.#getSections(code)) {
       if (!isPersisted(rule)) continue;
-      values[name] = this.#partialValues.get(rule) ?? rule.restore(this.#getRows(code, name));
+      values[name] =
+        this.#partialValues.get(`${code} ${name}`) ?? rule.restore(this.#getRows(code, name));
       this.#rowsBySection.delete(`${code} ${name}`);
     }
     for (const [name, rule] of this.#getSections(code)) {

@@ -1,0 +1,51 @@
+import { count, fields } from '../../common/codec/codecs.ts';
+import type { StreamFilter } from '../../common/journal-filter.ts';
+import { persistedList } from './retention-state.ts';
+import { type StreamTable, toNameRange } from './streams.ts';
+
+/* The entries that an operator has declared lost. See "Lost ranges" in docs/internals/journal.md. */
+
+export type LostRange = { readonly firstSeq: number; readonly lastSeq: number };
+type LostRanges = { readonly lostRanges: readonly LostRange[] };
+
+export const lostRangeFields = { firstSeq: count({ min: 1 }), lastSeq: count({ min: 1 }) };
+export const lostRangesSection = persistedList(fields(lostRangeFields));
+
+/** Returns the lost ranges in ascending order. No two of them overlap or touch. */
+export const listLostRanges = ({ lostRanges }: LostRanges): readonly LostRange[] => lostRanges;
+
+/** Returns the parts of a range that are lost. */
+export const listLostParts = (journal: LostRanges, { firstSeq, lastSeq }: LostRange): LostRange[] =>
+  journal.lostRanges
+    .filter(lost => Math.max(lost.firstSeq, firstSeq) <= Math.min(lost.lastSeq, lastSeq))
+    .map(lost => ({
+      firstSeq: Math.max(lost.firstSeq, firstSeq),
+      lastSeq: Math.min(lost.lastSeq, lastSeq),
+    }));
+
+/** Returns the parts of a range that are not lost. */
+export function withoutLost(journal: LostRanges, range: LostRange): LostRange[] {
+  const parts: LostRange[] = [];
+  let { firstSeq } = range;
+  for (const lost of listLostParts(journal, range)) {
+    parts.push({ firstSeq, lastSeq: lost.firstSeq - 1 });
+    firstSeq = lost.lastSeq + 1;
+  }
+  return [...parts, { firstSeq, lastSeq: range.lastSeq }].filter(
+    part => part.firstSeq <= part.lastSeq,
+  );
+}
+
+/** Yields the lost parts of a range in which a filter may have had an entry, with one such stream. */
+export function* listLostFor(
+  journal: LostRanges & StreamTable,
+  { stream, prefix }: StreamFilter,
+  range: LostRange,
+): Generator<LostRange & { readonly stream: string | undefined }> {
+  for (const part of listLostParts(journal, range)) {
+    const names = toNameRange({ stream, prefix });
+    const gap = journal.streamGaps.findOverlapping(names, part.firstSeq, part.lastSeq);
+    // No table tells where the entries without a stream were.
+    if (gap !== undefined || (stream ?? prefix) === undefined) yield { ...part, stream: gap?.name };
+  }
+}
