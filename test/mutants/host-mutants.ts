@@ -87,7 +87,7 @@ export const hostMutants: readonly Mutant[] = [
     'the log is compacted before its journal entries are archived',
     inFile(
       'host/journal/compactor.ts',
-      'await archive.add(isUnread() ? removeTrimmed(journal, batches) : batches, index);',
+      'await archive.add(isUnread() ? this.#removeTrimmed(batches) : batches, index);',
       '',
     ),
   ),

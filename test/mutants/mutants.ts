@@ -23,6 +23,7 @@ import { gatewayMutants } from './gateway-mutants.ts';
 import { handOverMutants } from './hand-over-mutants.ts';
 import { hashMutants } from './hash-mutants.ts';
 import { historyMutants } from './history-mutants.ts';
+import { holeMutants } from './hole-mutants.ts';
 import { hostMutants } from './host-mutants.ts';
 import { identityMutants } from './identity-mutants.ts';
 import { jobMutants } from './job-mutants.ts';
@@ -128,6 +129,7 @@ export const mutants: readonly Mutant[] = [
   ...handOverMutants,
   ...retentionMutants,
   ...deletionMutants,
+  ...holeMutants,
   ...relayMutants,
   ...nearReadMutants,
   ...optimizationMutants,

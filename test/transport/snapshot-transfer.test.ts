@@ -322,7 +322,10 @@ const position = { term: 1, index: 2 };
 
 test('a snapshot transfer rejects replies with an unrequested offset or invalid numeric fields', t => {
   const header = (offset: number, sizeBytes = 100) =>
-    readTransferHeader({ position, offset, sizeBytes, journalBytes: 0, journalFloor: 0 }, 40);
+    readTransferHeader(
+      { position, offset, sizeBytes, journalBytes: 0, journalFloor: 0, fingerprint: '' },
+      40,
+    );
   t.is(header(0).offset, 0);
   t.is(header(40).offset, 40);
   for (const offset of [1, 41, 2 ** 53, Number.NaN, -1]) t.throws(() => header(offset));
@@ -363,7 +366,7 @@ test('a snapshot transfer splits a large batch of journal entries into chunks on
 });
 
 test('readTransferRequest rejects a snapshot request whose offset or sequence numbers are negative, fractional, NaN or too large', t => {
-  const numbers = { offset: 40, afterSeq: 3, throughSeq: 0, minIndex: 7 };
+  const numbers = { offset: 40, afterSeq: 3, throughSeq: 0, minIndex: 7, fingerprint: '' };
   const request = { envelope: null, position, ...numbers, takesParts: true, takesGroups: true };
   t.deepEqual(readTransferRequest(request), {
     known: position,

@@ -1,8 +1,9 @@
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
-import type { JournalState } from '../../machines/journal/state.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { CompactableLog } from '../core/environment.ts';
 import { getTrimFloor } from './deletions.ts';
+import { nameHoles, nameTrimState } from './holes-state.ts';
 import {
   findJournalGap,
   getJournal,
@@ -60,8 +61,7 @@ export class Compactor {
     const batches = readUnarchivedBatches(sources, index);
     // A backup that began before a trim still needs its entries. A purge removes them later.
     const isUnread = archive.watchHolds();
-    const journal = this.#findNewestTrims();
-    await archive.add(isUnread() ? removeTrimmed(journal, batches) : batches, index);
+    await archive.add(isUnread() ? this.#removeTrimmed(batches) : batches, index);
     await archive.drop();
     getJournal(state).places.dropThrough(archive.throughIndex);
     this.#snapshotIndex = index;
@@ -87,10 +87,12 @@ export class Compactor {
     return this.#enqueue(() => this.#options.sources.log.dropThrough(this.#coveredIndex));
   }
 
-  #findNewestTrims(): JournalState {
-    const { state } = this.#options.sources;
+  /** Applies the newest trims that this server knows. */
+  #removeTrimmed(batches: AsyncIterable<ArchivedBatch>): AsyncIterable<ArchivedBatch> {
+    const { state, archive } = this.#options.sources;
     if ((this.#peerState?.appliedIndex ?? 0) <= state.appliedIndex) this.#peerState = undefined;
-    return getJournalState(this.#peerState ?? state);
+    const maker = this.#peerState ?? state;
+    return nameHoles(archive, nameTrimState(maker), removeTrimmed(getJournalState(maker), batches));
   }
 
   get #coveredIndex(): LogIndex {

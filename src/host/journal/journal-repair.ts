@@ -5,6 +5,7 @@ import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { Observer, SnapshotStore } from '../core/environment.ts';
 import type { Host } from '../core/host.ts';
 import { getCommittedFloor } from './deletions.ts';
+import { nameHoles, nameTrimState } from './holes-state.ts';
 import {
   findCommittedStart,
   findJournalGap,
@@ -128,7 +129,8 @@ export class JournalRepair {
     const { archive, state, timers } = this.#options.sources;
     let haveReadersEnded: (() => boolean) | undefined;
     // A lagging peer may still send entries that this server has trimmed.
-    for await (const batch of removeTrimmed(getJournalState(state), batches)) {
+    const kept = removeTrimmed(getJournalState(state), batches);
+    for await (const batch of nameHoles(archive, nameTrimState(state), kept)) {
       haveReadersEnded ??= archive.watchHolds();
       // A backup that began before a trim would take its holes for those of its own state.
       if (isHole(batch) && !(await waitForReaders(timers, haveReadersEnded)))

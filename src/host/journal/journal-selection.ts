@@ -6,6 +6,7 @@ import {
 } from '../../common/journal-filter.ts';
 import { type BatchChunk, countSelected, readChunks } from '../../formats/batch-chunks.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { createHoleGuard } from './holes-state.ts';
 import {
   firstRetainedSeq,
   getJournal,
@@ -60,9 +61,15 @@ export async function* selectBatches(
   limit = 1,
 ): AsyncGenerator<readonly ArchivedBatch[]> {
   const journal = getJournalState(sources.state);
+  const requireExplained = createHoleGuard(sources);
   const releaseHold = sources.archive.hold(selection.firstSeq);
   try {
-    const read = (rest: BatchSelection, count: number) => readChunk(sources, rest, count);
+    const read = async (rest: BatchSelection, count: number): Promise<BatchChunk> => {
+      const chunk = await readChunk(sources, rest, count);
+      // The index leaves holes out, so any part of the range may have been one.
+      requireExplained(rest.firstSeq);
+      return chunk;
+    };
     for await (const stored of readChunks(selection, limit, read)) {
       const batches: ArchivedBatch[] = [];
       for (const batch of stored) {

@@ -3,7 +3,9 @@ import type { GroupFloor } from '../../machines/journal/groups.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
+import type { TrimState } from '../../storage/metadata/metadata-document.ts';
 import { createRemover } from '../journal/deletions.ts';
+import { nameTrimState } from '../journal/holes-state.ts';
 import { getJournalState, type JournalSources } from '../journal/journal-reader.ts';
 import { waitForReaders } from '../journal/wait-for-readers.ts';
 import type { JournalUsage } from './journal-usage.ts';
@@ -24,6 +26,7 @@ type StepHook = () => Promise<void>;
 
 type Sweep = {
   readonly journal: JournalState;
+  readonly trimState: TrimState | undefined;
   /** A reader that began before `journal` may need entries that it hides. */
   readonly haveReadersEnded: () => boolean;
   readonly onStep: StepHook;
@@ -120,7 +123,9 @@ export class JournalPurger {
   }
 
   #startSweep(onStep: StepHook): Sweep {
-    return { journal: this.#journal, haveReadersEnded: this.#sources.archive.watchHolds(), onStep };
+    const { state, archive } = this.#sources;
+    const [journal, trimState] = [this.#journal, nameTrimState(state)];
+    return { journal, trimState, haveReadersEnded: archive.watchHolds(), onStep };
   }
 
   async #purgeArchive(sweep: Sweep, ranges: readonly SeqRange[]): Promise<void> {
@@ -160,6 +165,7 @@ export class JournalPurger {
       if (tally === undefined || !isDue(tally)) continue;
       await sweep.onStep();
       await this.#waitForReaders(sweep);
+      if (sweep.trimState !== undefined) await archive.raiseHolesState(sweep.trimState);
       const remover = createRemover(sweep.journal, batches => this.#pace(batches));
       await archive.rewrite(file.lastSeq, remover).catch(record);
     }

@@ -22,6 +22,7 @@ import {
   readBatchGroup,
   readTransferHeader,
   readTransferredBatch,
+  readTrimState,
 } from '../../transport/wire/snapshot.ts';
 import { requirePresent } from '../../transport/wire/validate.ts';
 import { DownloadProgress } from './download-progress.ts';
@@ -51,8 +52,10 @@ export type SnapshotFetcherOptions = {
   readonly log: (text: string) => void;
 };
 
-/** A partially downloaded snapshot. The download can be resumed, even from another source. */
+/** A partially downloaded snapshot. The download can resume at any source that has the same file. */
 type PartialSnapshot = {
+  readonly source: NodeId;
+  readonly fingerprint: string;
   readonly position: Position;
   sizeBytes: number;
   /** Set once the file is complete and parsed, so that a retry need not parse it again. */
@@ -144,7 +147,9 @@ export class SnapshotFetcher {
       );
       return withReplies(this.#journalCall, async received => {
         const replies = this.#guardSpace(received);
-        return await store(receiveBatches(await nextReply(replies), replies));
+        return await store(
+          receiveBatches(this.#options.archive, await nextReply(replies), replies),
+        );
       });
     });
   }
@@ -190,15 +195,10 @@ export class SnapshotFetcher {
     minIndex: number,
   ): Promise<FetchedSnapshot> {
     const envelope = this.#options.envelope(source);
-    const partialSnapshot = this.#partialSnapshot;
-    const resumePoint =
-      partialSnapshot === undefined
-        ? {}
-        : { position: partialSnapshot.position, offset: partialSnapshot.sizeBytes };
     const call = client.fetchSnapshot(
       {
         envelope: writeEnvelope(envelope),
-        ...resumePoint,
+        ...findResumePoint(this.#partialSnapshot, source),
         afterSeq: minIndex > 0 ? 0 : this.#options.archive.lastSeq,
         minIndex,
         takesParts: true,
@@ -209,7 +209,7 @@ export class SnapshotFetcher {
     this.#snapshotCall = call;
     const count = (bytes: number): void => this.#progress?.add(bytes, performance.now());
     const fetchedSnapshot = await withReplies(call, replies =>
-      this.#persist(this.#guardSpace(replies, count), envelope.clusterId, minIndex),
+      this.#persist(source, this.#guardSpace(replies, count), envelope.clusterId, minIndex),
     );
     this.#options.log(
       `fetched the snapshot at index ${fetchedSnapshot.position.index} from ${source}`,
@@ -232,6 +232,7 @@ export class SnapshotFetcher {
 
   /** Receives, verifies and persists the snapshot and the journal entries. */
   async #persist(
+    source: NodeId,
     replies: AsyncGenerator<Reply>,
     ownClusterId: ClusterId | undefined,
     minIndex: number,
@@ -242,7 +243,7 @@ export class SnapshotFetcher {
       position,
       journalFloor,
       first: firstJournalReply,
-    } = await this.#receiveFile(path, replies);
+    } = await this.#receiveFile(source, path, replies);
     if (position.index < minIndex)
       throw new Error(`the snapshot ends at index ${position.index}, before ${minIndex}`);
     // Verify first: journal entries that come with a corrupt or foreign snapshot must not be
@@ -252,7 +253,7 @@ export class SnapshotFetcher {
       state,
       throughIndex: position.index,
       floor: journalFloor,
-      batches: receiveBatches(firstJournalReply, replies),
+      batches: receiveBatches(archive, firstJournalReply, replies),
       replacesAll: minIndex > 0,
     });
     const commandLevel = state.level;
@@ -279,19 +280,26 @@ export class SnapshotFetcher {
 
   /** Downloads the snapshot file. Returns its position and the first reply that follows it. */
   async #receiveFile(
+    source: NodeId,
     path: string,
     replies: AsyncGenerator<Reply>,
   ): Promise<{ position: Position; journalFloor: number; first: Reply }> {
     const wireHeader = requirePresent((await nextReply(replies)).header, 'header');
     const header = readTransferHeader(wireHeader, this.#partialSnapshot?.sizeBytes ?? 0);
-    const { position, journalBytes, journalFloor } = header;
+    const { position, fingerprint, journalBytes, journalFloor } = header;
     const totalBytes = header.sizeBytes + journalBytes;
     this.#progress = new DownloadProgress(header.offset, totalBytes, performance.now());
     if (header.offset === 0) nodeFileSystem.remove(path);
     else this.#options.log(`resuming the snapshot download at byte ${header.offset}`);
     const isComplete = header.offset > 0 && header.offset === header.sizeBytes;
     const state = isComplete ? this.#partialSnapshot?.state : undefined;
-    const partialSnapshot: PartialSnapshot = { position, sizeBytes: header.offset, state };
+    const partialSnapshot: PartialSnapshot = {
+      source,
+      fingerprint,
+      position,
+      sizeBytes: header.offset,
+      state,
+    };
     this.#partialSnapshot = partialSnapshot;
     const file = await nodeFileSystem.openLogFile(path);
     try {
@@ -303,6 +311,14 @@ export class SnapshotFetcher {
       await file.close();
     }
   }
+}
+
+/** Release 0.10.0 has no fingerprints and resumes at an equal position, so only the same source may. */
+function findResumePoint(partial: PartialSnapshot | undefined, source: NodeId) {
+  if (partial === undefined) return {};
+  const { fingerprint, position, sizeBytes: offset } = partial;
+  if (fingerprint !== '') return { fingerprint, offset };
+  return partial.source === source ? { position, offset } : {};
 }
 
 function estimateStoredBytes({ data, batch, group }: Reply): number {
@@ -351,12 +367,17 @@ async function receiveTrims(source: NodeId, replies: AsyncGenerator<Reply>): Pro
 }
 
 async function* receiveBatches(
+  archive: JournalArchive,
   firstJournalReply: Reply,
   replies: AsyncGenerator<Reply>,
 ): AsyncGenerator<ArchivedBatch> {
   const assembler = new ChunkAssembler();
   let reply = firstJournalReply;
   for (; reply.part !== 'isComplete'; reply = await nextReply(replies)) {
+    if (reply.holesState) {
+      await archive.raiseHolesState(readTrimState(reply.holesState));
+      continue;
+    }
     const batches = reply.group
       ? readBatchGroup(reply.group)
       : [readTransferredBatch(reply, assembler)];

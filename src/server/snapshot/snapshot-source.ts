@@ -3,8 +3,9 @@ import { status } from '@grpc/grpc-js';
 import type { View } from '../../consensus/index.ts';
 import { isSamePosition } from '../../consensus/state/position.ts';
 import type { Envelope, Identity, LogIndex, Position } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import type { StateRepair } from '../../host/integrity/state-repair.ts';
+import { findSentHolesState } from '../../host/journal/holes-state.ts';
 import { getJournalState, type JournalSources } from '../../host/journal/journal-reader.ts';
 import {
   type JournalOffer,
@@ -14,7 +15,11 @@ import {
 import { captureTrims } from '../../host/journal/peer-trims.ts';
 import { countUsed } from '../../machines/journal/histories.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { listSnapshotPaths, readSnapshotHeader } from '../../storage/snapshot/snapshot-file.ts';
+import {
+  listSnapshotPaths,
+  readFingerprint,
+  readSnapshotHeader,
+} from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
 import type { FetchSnapshotRequest__Output as FetchSnapshotRequest } from '../../transport/generated/gossipraft/FetchSnapshotRequest.ts';
 import { writeWithBackpressure } from '../../transport/grpc/backpressure.ts';
@@ -79,7 +84,7 @@ export class SnapshotSource {
     if (throughSeq > 0) {
       // The peer is repairing its archive and needs only a range of journal entries.
       const batches = readForRepair(this.#journalSources, afterSeq + 1, throughSeq);
-      await sendBatches(call, batches, { ...request, assertAgrees });
+      await sendBatches(call, this.#journalSources, batches, { ...request, assertAgrees });
       await writeWithBackpressure(call, { isComplete: true });
       return;
     }
@@ -88,7 +93,10 @@ export class SnapshotSource {
     const journal = offerJournal(this.#journalSources, afterSeq);
     try {
       const { index } = await this.#sendFile(call, path, request, journal);
-      await sendBatches(call, journal.read(index), { ...request, assertAgrees });
+      await sendBatches(call, this.#journalSources, journal.read(index), {
+        ...request,
+        assertAgrees,
+      });
     } finally {
       journal.release();
     }
@@ -130,18 +138,22 @@ export class SnapshotSource {
   async #sendFile(
     call: Call,
     path: string,
-    { known: resumePosition, offset: resumeOffset }: TransferRequest,
+    request: TransferRequest,
     { fromSeq, floor: journalFloor }: JournalOffer,
   ): Promise<Position> {
     const { position } = await readSnapshotHeader(nodeFileSystem, path);
-    const isSameSnapshot = resumePosition !== undefined && isSamePosition(resumePosition, position);
     const file = await nodeFileSystem.openToRead(path);
     try {
       const sizeBytes = await file.sizeBytes();
-      let offset = isSameSnapshot && resumeOffset <= sizeBytes ? resumeOffset : 0;
+      const fingerprint = await readFingerprint(file);
+      const isSameFile =
+        request.known === undefined
+          ? request.fingerprint === fingerprint
+          : isSamePosition(request.known, position);
+      let offset = isSameFile && request.offset <= sizeBytes ? request.offset : 0;
       const journalBytes = this.#estimateJournalBytes(fromSeq);
       await writeWithBackpressure(call, {
-        header: { position, sizeBytes, offset, journalBytes, journalFloor },
+        header: { position, fingerprint, sizeBytes, offset, journalBytes, journalFloor },
       });
       const buffer = Buffer.alloc(chunkBytes);
       while (offset < sizeBytes && !call.cancelled) {
@@ -160,19 +172,28 @@ export class SnapshotSource {
 /** Sends the batches, in groups if the peer accepts them. */
 async function sendBatches(
   call: Call,
+  sources: JournalSources,
   batches: AsyncIterable<ArchivedBatch>,
   transfer: TransferRequest & { readonly assertAgrees: () => void },
 ): Promise<void> {
   const group = new BatchGroupWriter();
   let sentAtMs = performance.now();
+  let hasReadHole = false;
+  let sentTrimMark: string | undefined;
   const send = async (reply: FetchSnapshotReply | undefined): Promise<void> => {
     if (reply === undefined) return;
     transfer.assertAgrees();
+    const holesState = hasReadHole ? findSentHolesState(sources) : undefined;
+    if (holesState !== undefined && holesState.trimMark !== sentTrimMark) {
+      sentTrimMark = holesState.trimMark;
+      await writeWithBackpressure(call, { holesState });
+    }
     await writeWithBackpressure(call, reply);
     sentAtMs = performance.now();
   };
   for await (const batch of batches) {
     if (call.cancelled) break;
+    hasReadHole ||= isHole(batch);
     // Trimmed entries are read but not sent, so filling a group can outlast the peer's patience.
     const isDue = performance.now() - sentAtMs >= keepAliveIntervalMs;
     if (transfer.takesGroups && !isDue && group.tryAdd(batch)) continue;

@@ -1,5 +1,7 @@
 import type { NodeId } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
+import type { Archive } from '../../host/core/environment.ts';
+import { findSentHolesState } from '../../host/journal/holes-state.ts';
 import type { Random } from '../core/random.ts';
 import type { Environment, PeerData, ProcessLifetime } from './environment.ts';
 
@@ -11,6 +13,8 @@ export type Connection = {
   readonly env: Environment;
   readonly random: Random;
   readonly receiver: NodeId;
+  /** The receiver's archive. */
+  readonly archive: Archive;
   readonly source: NodeId;
   readonly peer: PeerData;
   /** Called with the size of each batch. It can throw to end the download. */
@@ -49,6 +53,8 @@ export async function* download(
       assertAgrees();
       if (isCut()) throw new Error(`${source} cannot be reached`);
       if (done === true) return;
+      const holesState = isHole(batch) ? findSentHolesState(peer.sources) : undefined;
+      if (holesState !== undefined) await connection.archive.raiseHolesState(holesState);
       if (storage !== undefined)
         await lifetime.resolveAfter(random.next() * storage.downloadMsPerBatch, () => undefined);
       receivedAtMs = env.now();

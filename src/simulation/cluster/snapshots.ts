@@ -179,8 +179,8 @@ export class SimulatedSnapshots implements SnapshotStore {
   #download(source: NodeId, peer: PeerData, batches: AsyncIterable<ArchivedBatch>, keptBytes = 0) {
     const { id: receiver, env, random } = this.#options;
     const onBatch = (bytes: number): void => this.#requireSpace(keptBytes + bytes);
-    const lifetime = this.#lifetime;
-    return download(batches, { lifetime, env, random, receiver, source, peer, onBatch });
+    const [lifetime, archive] = [this.#lifetime, this.#archive];
+    return download(batches, { lifetime, env, random, receiver, archive, source, peer, onBatch });
   }
 
   #requireSpace(bytes: number): void {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { assert } from '../../common/assert.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
@@ -8,7 +9,7 @@ import {
   type Position,
   type Term,
 } from '../../common/types.ts';
-import type { FileSystem } from '../fs/file-system.ts';
+import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
 
 /*
@@ -23,6 +24,8 @@ const recordTag = Buffer.from('R');
 const flushThresholdBytes = 256 * 1024;
 /** A disk that flushes a whole snapshot at once delays the syncs of the log for seconds. */
 const syncIntervalBytes = 16 * mebibyte;
+/** More than the trailer and the header of its frame. */
+const fingerprintBytes = 64;
 const temporaryName = 'snapshot.new';
 const snapshotNamePattern = /^snapshot-(\d{16})(-fetched)?\.snap(?:shot)?$/;
 export const isSnapshotName = (name: string): boolean => snapshotNamePattern.test(name);
@@ -224,6 +227,14 @@ export async function readSnapshotHeader(
   } finally {
     await file.close();
   }
+}
+
+/** Identifies a file by its size and its end: the checksum of the last frame covers all frames. */
+export async function readFingerprint(file: Pick<LogFile, 'read' | 'sizeBytes'>): Promise<string> {
+  const sizeBytes = await file.sizeBytes();
+  const end = Buffer.alloc(fingerprintBytes);
+  await file.read(end, Math.max(0, sizeBytes - end.length));
+  return `${sizeBytes}-${createHash('sha256').update(end).digest('hex').slice(0, 32)}`;
 }
 
 function parseHeader(value: unknown, path: string): SnapshotHeader {

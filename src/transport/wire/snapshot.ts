@@ -11,6 +11,7 @@ import type {
 } from '../generated/gossipraft/FetchSnapshotReply.ts';
 import type { FetchSnapshotRequest__Output as WireRequest } from '../generated/gossipraft/FetchSnapshotRequest.ts';
 import type { SnapshotHeader__Output as WireHeader } from '../generated/gossipraft/SnapshotHeader.ts';
+import type { TrimState__Output as WireTrimState } from '../generated/gossipraft/TrimState.ts';
 import { type ChunkAssembler, chunkMaxBytes, splitIntoChunks } from './chunks.ts';
 import { readPosition } from './gossip.ts';
 import { MalformedMessage, requireCount, requirePresent } from './validate.ts';
@@ -21,7 +22,9 @@ import { MalformedMessage, requireCount, requirePresent } from './validate.ts';
  */
 
 export type TransferRequest = {
-  /** The snapshot to resume, of which the receiver already has `offset` bytes. */
+  /** Identifies the file of which the receiver already has `offset` bytes. Empty if it has none. */
+  readonly fingerprint: string;
+  /** Takes the place of `fingerprint` in a transfer with release 0.10.0. */
   readonly known: Position | undefined;
   readonly offset: number;
   readonly afterSeq: number;
@@ -38,6 +41,7 @@ export type TransferRequest = {
 export function readTransferRequest(request: WireRequest): TransferRequest {
   const { position, offset, afterSeq, throughSeq, takesParts, takesGroups, minIndex } = request;
   return {
+    fingerprint: request.fingerprint,
     known: position === null ? undefined : readPosition(position, 'position'),
     offset: requireCount(offset, 'offset'),
     afterSeq: requireCount(afterSeq, 'after_seq'),
@@ -53,6 +57,8 @@ export function readTransferRequest(request: WireRequest): TransferRequest {
 
 type TransferHeader = {
   readonly position: Position;
+  /** Identifies the file's bytes. Empty if the source runs release 0.10.0. */
+  readonly fingerprint: string;
   readonly sizeBytes: number;
   /** The byte offset at which the transfer starts. The receiver already has the earlier bytes. */
   readonly offset: number;
@@ -66,7 +72,7 @@ type TransferHeader = {
 export function readTransferHeader(header: WireHeader, resumeOffset: number): TransferHeader {
   const position = readPosition(header.position, 'position');
   const sizeBytes = requireCount<number>(header.sizeBytes, 'size_bytes');
-  const { offset } = header;
+  const { offset, fingerprint } = header;
   if ((offset !== 0 && offset !== resumeOffset) || offset > sizeBytes) {
     throw new MalformedMessage(
       `offset is ${offset}, expected 0 or ${resumeOffset} and at most ${sizeBytes}`,
@@ -74,8 +80,13 @@ export function readTransferHeader(header: WireHeader, resumeOffset: number): Tr
   }
   const journalFloor = requireCount<number>(header.journalFloor, 'journal_floor');
   const journalBytes = requireCount<number>(header.journalBytes, 'journal_bytes');
-  return { position, sizeBytes, offset, journalBytes, journalFloor };
+  return { position, fingerprint, sizeBytes, offset, journalBytes, journalFloor };
 }
+
+export const readTrimState = ({ index, trimMark }: WireTrimState): WireTrimState => ({
+  index: requireCount<number>(index, 'index'),
+  trimMark,
+});
 
 /**
  * Encodes a journal batch, in chunks if the receiver supports them. On a slow link, one large

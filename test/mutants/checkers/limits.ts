@@ -7,6 +7,7 @@ import { fullDiskCases } from '../../server/full-disk-cases.ts';
 import { proposeWriteCases } from '../../server/rpc/propose-writes-cases.ts';
 import { seamCases } from '../../server/rpc/seam-cases.ts';
 import { diskSpaceCases } from '../../storage/fs/disk-space-cases.ts';
+import { downloadCases } from '../../transport/download-cases.ts';
 import type { Checker } from '../checker.ts';
 
 /** Checkers for exhausted resources, cheapest first. */
@@ -20,4 +21,5 @@ export const checkers: readonly Checker[] = Object.entries({
   'full tables': tableCases,
   'spare capacity': spareCapacityCases,
   'full disks': fullDiskCases,
+  'broken downloads': downloadCases,
 }).map(([name, cases]) => ({ name, focus: 'limits', cases: () => cases }));

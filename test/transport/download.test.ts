@@ -1,0 +1,4 @@
+import test from 'ava';
+import { downloadCases } from './download-cases.ts';
+
+for (const { title, run } of downloadCases) test(title, t => t.notThrowsAsync(async () => run()));
