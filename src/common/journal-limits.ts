@@ -4,14 +4,17 @@ export type JournalLimits = {
   readonly maxAgeMs: number | undefined;
 };
 
-/** Returns the first entry of the archive files that fit a size limit. The newest one always does. */
+/**
+ * Returns the first entry of the archive files that fit a size limit without compression. The newest
+ * one always does.
+ */
 export function findSizeLimit(
-  { files }: { readonly files: readonly { firstSeq: number; sizeBytes: number }[] },
+  { files }: { readonly files: readonly { firstSeq: number; plainBytes: number }[] },
   maxBytes = Number.POSITIVE_INFINITY,
 ): number {
   let totalBytes = 0;
   for (let at = files.length - 1; at >= 0; at -= 1) {
-    totalBytes += files[at]?.sizeBytes ?? 0;
+    totalBytes += files[at]?.plainBytes ?? 0;
     const newer = files[at + 1];
     if (totalBytes > maxBytes && newer !== undefined) return newer.firstSeq;
   }

@@ -35,6 +35,12 @@ export const holeFrameBytes = 8 + batchHeaderBytes;
 export const estimateFrameBytes = (dataBytes: number, stream: string | undefined): number =>
   holeFrameBytes + dataBytes + (stream === undefined ? 0 : 2 + Buffer.byteLength(stream));
 
+/** Returns the exact size of a batch as a frame of its own. */
+export const measureFrame = ({ data, stream, trace }: ArchivedBatch): number =>
+  trace === undefined
+    ? estimateFrameBytes(data.length, stream)
+    : estimateFrameBytes(data.length, stream ?? '') + tracePrefixBytes + Buffer.byteLength(trace);
+
 /**
  * Encodes the header that precedes a batch's data in a file. A negated term announces that the name
  * of a stream follows the fixed fields, and then perhaps a trace context. The name is empty if there
@@ -170,6 +176,17 @@ export async function* takeEntriesThrough(
     if (batch.firstSeq + batch.count > lastSeq) return;
   }
 }
+
+/** Returns the parts of ascending batches that lie within the ascending ranges. */
+export const clipBatches = (
+  batches: readonly ArchivedBatch[],
+  ranges: readonly Pick<BatchSelection, 'firstSeq' | 'lastSeq'>[],
+): ArchivedBatch[] =>
+  ranges.flatMap(({ firstSeq, lastSeq }) =>
+    batches
+      .filter(batch => batch.firstSeq <= lastSeq && batch.firstSeq + batch.count > firstSeq)
+      .map(batch => sliceBatchThrough(sliceBatch(batch, firstSeq), lastSeq)),
+  );
 
 export type BatchTransform = (
   batches: AsyncIterable<ArchivedBatch>,

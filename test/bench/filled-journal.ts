@@ -4,11 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeBatchHeader } from '../../src/formats/journal-batch.ts';
 import { connect, createClient } from '../../src/sdk/client.ts';
-import {
-  archiveMagic,
-  listArchiveFiles,
-  readArchiveFile,
-} from '../../src/storage/archive/archive-file.ts';
+import { archiveMagic } from '../../src/storage/archive/archive-file.ts';
+import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
 import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { FrameWriter } from '../../src/storage/fs/frames.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
@@ -136,8 +133,9 @@ export class FilledJournal {
   async #split(): Promise<void> {
     await this.#cluster.kill('n0');
     for (const path of this.#list('.idx')) rmSync(path);
-    for (const file of listArchiveFiles(nodeFileSystem, this.#folder)) {
-      for await (const batch of readArchiveFile(nodeFileSystem, file)) {
+    const archive = new JournalArchive(nodeFileSystem, this.#folder);
+    for (const file of archive.files) {
+      for await (const batch of archive.readFile(file)) {
         const { index, firstSeq, wallMs } = batch;
         const path = join(this.#folder, `entries-${index}-${firstSeq}-${firstSeq}-${wallMs}.jrn`);
         const frames = new FrameWriter(

@@ -97,7 +97,11 @@ export const deletionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'deletion: a start keeps a corrupt file and deletes its restored copy',
-    inFile('storage/archive/archive-file-set.ts', '(await this.#hasIntactFileIn(file))', 'true'),
+    inFile(
+      'storage/archive/archive-file-set.ts',
+      'await this.verify(file);\n      if (this.#isReadable',
+      ';\n      if (this.#isReadable',
+    ),
   ),
   retentionMutant(
     'deletion: opening an archive deletes the files before the start in its manifest',
@@ -106,10 +110,6 @@ export const deletionMutants: readonly Mutant[] = [
       'store.archiveFloor?.committedBefore ?? 1',
       'store.archiveFloor?.firstSeq ?? 1',
     ),
-  ),
-  retentionMutant(
-    'deletion: a repair ends a file within a corrupt one',
-    inFile(archive, '{ range, canSplitAt }', '{ range }'),
   ),
   retentionMutant(
     'deletion: a repair puts later holes before a running backup',

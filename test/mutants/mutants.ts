@@ -3,6 +3,7 @@ import { admissionMutants } from './admission-mutants.ts';
 import { agentAccessMutants } from './agent-access-mutants.ts';
 import { appendMutants } from './append-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
+import { archiveMutants } from './archive-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
 import { bufferMutants } from './buffer-mutants.ts';
@@ -130,6 +131,7 @@ export const mutants: readonly Mutant[] = [
   ...retentionMutants,
   ...deletionMutants,
   ...holeMutants,
+  ...archiveMutants,
   ...relayMutants,
   ...nearReadMutants,
   ...optimizationMutants,

@@ -221,7 +221,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'an archive file truncated at a frame boundary is accepted',
     inFile(
-      'storage/archive/archive-file.ts',
+      'storage/archive/read-frames.ts',
       'if (nextSeq !== lastSeq + 1) throw',
       'if (nextSeq > lastSeq + 1) throw',
     ),
@@ -235,24 +235,12 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an archive gap that was filled concurrently is filled again',
-    inFile(
-      archive,
-      'gap => contains(gap, range)))',
-      'gap => contains(gap, range)) && range.firstSeq === 1)',
-    ),
-  ),
-  mutant(
     'an archive gap is filled after a repair has replaced the archive',
     inFile(
-      archive,
-      'gap => contains(gap, range)))',
-      'gap => contains(gap, range)) && range.firstSeq > 1)',
+      'storage/archive/archive-mender.ts',
+      'clipBatches(batches, this.#findMissing(fromSeq))',
+      'fromSeq > 1 ? [] : batches',
     ),
-  ),
-  mutant(
-    'a partially fetched archive range is treated as complete',
-    inFile('storage/archive/archive-writer.ts', 'nextSeq !== range.lastSeq + 1', 'false'),
   ),
   mutant(
     'an interrupted archive transfer leaks its partial file',
@@ -262,7 +250,7 @@ export const storageMutants: readonly Mutant[] = [
     'an archive file deleted by retention during a read is reported as corrupt',
     inFile(
       'storage/archive/archive-file-set.ts',
-      '      if (!this.#readable.includes(file)) throw error;\n',
+      '      if (!this.#listed.includes(file)) throw error;\n',
       '',
     ),
   ),

@@ -129,6 +129,7 @@ export const requiredCoverage = [
   'snapshot not fetched',
   'archive file deleted',
   'archive damaged',
+  'every archive damaged',
   'fault: olderMetadata',
   'read of a damaged journal refused',
   'journal entries restored',

@@ -10,6 +10,7 @@ import { renameSync, rmSync } from '../../common/platform/held-files.ts';
 import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
 import { isHole } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
+import { scanJournal } from '../../host/journal/scan-journal.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { customState, isActive, listRecords } from '../../machines/custom/state.ts';
 import { stringifyValue } from '../../machines/custom/stored-value.ts';
@@ -23,7 +24,6 @@ import {
   type DirectoryInspection,
   inspectDirectory,
 } from './inspect-directory.ts';
-import { salvageJournal } from './salvage-journal.ts';
 
 /**
  * `gossip-raft export DIRECTORY FILE`: writes the keys, custom state machines and journal entries
@@ -55,7 +55,7 @@ async function writeExport(
   const counts = { keys: 0, objects: 0 };
   try {
     createPrivateFile(outputPath, '', tempPath);
-    const lines = Readable.from(generateLines(path, inspection, problems, counts));
+    const lines = Readable.from(generateLines(inspection, problems, counts));
     await pipeline(lines, createWriteStream(tempPath, { flags: 'r+' }));
     renameSync(tempPath, outputPath);
   } catch (error) {
@@ -76,7 +76,6 @@ async function writeExport(
 type ExportCounts = { keys: number; objects: number };
 
 async function* generateLines(
-  directory: string,
   inspection: DirectoryInspection,
   problems: string[],
   counts: ExportCounts,
@@ -110,7 +109,7 @@ async function* generateLines(
     const state = stringifyValue(record.state, Number.POSITIVE_INFINITY);
     yield `{"type":"machine","name":${JSON.stringify(name)},"version":${version},"state":${state}}\n`;
   }
-  for await (const chunk of salvageJournal(directory, inspection.sources)) {
+  for await (const chunk of scanJournal(inspection.sources)) {
     if (chunk.type === 'gap') {
       problems.push(`journal entries ${chunk.from} to ${chunk.to} are missing: ${chunk.reason}`);
       yield toJsonLine({ type: 'missing', from: chunk.from, to: chunk.to });

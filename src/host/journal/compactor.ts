@@ -39,6 +39,7 @@ export class Compactor {
 
   constructor(options: CompactorOptions) {
     this.#options = options;
+    options.sources.archive.adoptLevel(options.sources.state.level);
     this.#snapshotIndex = options.snapshotIndex;
     this.#retainedIndex = options.snapshotIndex;
   }
@@ -52,6 +53,7 @@ export class Compactor {
   async snapshotSaved({ index }: Position, keepsLog = false): Promise<void> {
     const { sources } = this.#options;
     const { archive, state } = sources;
+    archive.adoptLevel(state.level);
     // Drop first, so that trimmed and expired entries are not copied to the archive.
     archive.expireBefore(getTrimFloor(state));
     await archive.drop();

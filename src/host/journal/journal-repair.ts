@@ -1,9 +1,11 @@
 import type { NodeId } from '../../common/types.ts';
 import { limitFloor } from '../../formats/deletion.ts';
-import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
+import { type ArchivedBatch, isHole, measureFrame, toHole } from '../../formats/journal-batch.ts';
+import { listLostParts } from '../../machines/journal/lost-ranges.ts';
+import { findGaps, type SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { Observer, SnapshotStore } from '../core/environment.ts';
 import type { Host } from '../core/host.ts';
+import { waitAtMost } from '../core/wait-at-most.ts';
 import { getCommittedFloor } from './deletions.ts';
 import { nameHoles, nameTrimState } from './holes-state.ts';
 import {
@@ -18,6 +20,8 @@ import { removeTrimmed } from './trimmed-entries.ts';
 import { waitForReaders } from './wait-for-readers.ts';
 
 const repairIntervalMs = 5000;
+/** The parts of this many gaps are stored together, so that a file is seldom rewritten twice. */
+const gapsPerStep = 16;
 
 export type JournalRepairOptions = {
   readonly host: Pick<Host, 'view' | 'isStopped'>;
@@ -33,6 +37,8 @@ export class JournalRepair {
   /** The peer that last had the entries. It is asked first. */
   #source: NodeId | undefined;
   #pass: Promise<void> | undefined;
+  /** The gaps for which the last pass found no source. */
+  #unfilled: readonly SeqRange[] = [];
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
 
@@ -40,7 +46,7 @@ export class JournalRepair {
     this.#options = options;
   }
 
-  /** Names of the corrupt archive files, and a name pattern for each other missing range. */
+  /** Names of the damaged archive files, and a name pattern for each other missing range. */
   get damagedFiles(): readonly string[] {
     const { sources } = this.#options;
     const unarchived = findJournalGap(sources);
@@ -70,6 +76,21 @@ export class JournalRepair {
     return this.#pass;
   }
 
+  /** Stores those parts of ascending batches that this server lacks. Resolves to whether there were any. */
+  async supply(batches: readonly ArchivedBatch[]): Promise<boolean> {
+    const hasStored = await this.#options.sources.archive.mender.fill(batches, this.#prepare);
+    await this.#revive();
+    return hasStored;
+  }
+
+  /** Repairs newly found damage at once. Resolves to whether there was any, after at most `waitMs`. */
+  async hurry(waitMs: number): Promise<boolean> {
+    const isNew = (gap: SeqRange): boolean => findGaps(gap, this.#unfilled).length > 0;
+    if (!this.#listGaps().some(isNew)) return false;
+    await waitAtMost(this.#options.sources.timers, waitMs, this.run());
+    return true;
+  }
+
   #schedule(delayMs: number): void {
     this.#cancelTimer = this.#options.sources.timers.after(delayMs, () => {
       this.#schedule(repairIntervalMs);
@@ -90,42 +111,108 @@ export class JournalRepair {
 
   async #repairAll(): Promise<void> {
     const { sources } = this.#options;
-    const { archive, state } = sources;
+    const { archive } = sources;
     const unarchived = findJournalGap(sources);
     if (unarchived !== undefined && this.#isActive) await archive.skip(unarchived);
-    for (let fromSeq = 1; this.#isActive;) {
-      if (hasCommittedStart(state)) await archive.reviveFrom(findCommittedStart(sources));
-      const gap = this.#listGaps().find(({ firstSeq }) => firstSeq >= fromSeq);
-      if (gap === undefined) return;
-      const restoredSeq = await this.#fetch(gap);
-      if (restoredSeq === undefined) await this.#giveUpExpired(gap);
-      fromSeq = (restoredSeq ?? gap.lastSeq) + 1;
+    const unfilled: SeqRange[] = [];
+    try {
+      await this.#fillGaps(unfilled);
+      if (this.#isActive) await archive.mender.recheck(this.#prepare);
+      await this.#fillGaps(unfilled);
+    } finally {
+      this.#unfilled = unfilled;
     }
   }
 
-  /** Restores the start of a gap, and returns the last restored entry. */
-  async #fetch(gap: SeqRange): Promise<number | undefined> {
-    const { host, sources, store, observer } = this.#options;
-    const { firstSeq, lastSeq } = gap;
-    const warning = `journal entries ${firstSeq} to ${lastSeq} are missing; fetching them from peers`;
-    this.#warnOnce(lastSeq, warning);
+  /** Tries each gap that `unfilled` does not list, and adds those to it for which it finds no source. */
+  async #fillGaps(unfilled: SeqRange[]): Promise<void> {
+    while (this.#isActive) {
+      await this.#revive();
+      // Reads and the scrubber find more damage during a pass.
+      const gaps = this.#listGaps()
+        .flatMap(gap => findGaps(gap, unfilled))
+        .slice(0, gapsPerStep);
+      if (gaps.length === 0) return;
+      if ((await this.#fillLost(gaps)) || (await this.#fillFromPeers(gaps))) continue;
+      for (const gap of gaps) await this.#giveUpExpired(gap);
+      unfilled.push(...gaps);
+      unfilled.sort((a, b) => a.firstSeq - b.firstSeq);
+    }
+  }
+
+  async #revive(): Promise<void> {
+    const { sources } = this.#options;
+    if (hasCommittedStart(sources.state))
+      await sources.archive.reviveFrom(findCommittedStart(sources));
+  }
+
+  /** Puts holes in place of the missing entries that an operator has declared lost. */
+  async #fillLost(gaps: readonly SeqRange[]): Promise<boolean> {
+    const { archive, state } = this.#options.sources;
+    const holes: ArchivedBatch[] = [];
+    for (const lost of gaps.flatMap(gap => listLostParts(getJournalState(state), gap))) {
+      // Their log position is unknown. That of the preceding batch promises nothing false.
+      const before = archive.listReadable().findLast(({ lastSeq }) => lastSeq < lost.firstSeq);
+      const { batches = [] } =
+        (before && (await archive.select({ ...before, isDescending: true }, 1))) ?? {};
+      holes.push(
+        toHole(batches[0] ?? { index: 0, term: 0, wallMs: 0 }, lost.firstSeq, lost.lastSeq + 1),
+      );
+    }
+    return holes.length > 0 && (await this.supply(holes));
+  }
+
+  /** Stores what the first peer that has any of the entries can supply, up to the size of a file. */
+  async #fillFromPeers(gaps: readonly SeqRange[]): Promise<boolean> {
+    const { host, observer } = this.#options;
+    for (const { firstSeq, lastSeq } of gaps)
+      this.#warnOnce(
+        lastSeq,
+        `journal entries ${firstSeq} to ${lastSeq} are missing; fetching them from peers`,
+      );
     const isPreferred = (peer: NodeId): number => Number(peer === this.#source);
     for (const source of host.view().peers.toSorted((a, b) => isPreferred(b) - isPreferred(a))) {
-      // A download that was cancelled by shutdown must not be retried on the next peer.
-      if (!this.#isActive) return undefined;
-      const restoredSeq = await store
-        .fetchEntries(source, gap, batches => sources.archive.fill(gap, this.#prepare(batches)))
-        .catch(() => undefined);
-      if (restoredSeq === undefined) continue;
+      const batches = await this.#download(source, gaps);
+      const [first, last] = [batches[0], batches.at(-1)];
+      if (!first || !last || !this.#isActive || !(await this.supply(batches))) continue;
       this.#source = source;
-      const text = `restored journal entries ${firstSeq} to ${restoredSeq} from ${source}`;
-      observer.journalRepairReported('info', text);
-      return restoredSeq;
+      const range = `${first.firstSeq} to ${last.firstSeq + last.count - 1}`;
+      observer.journalRepairReported('info', `restored journal entries ${range} from ${source}`);
+      return true;
     }
-    return undefined;
+    return false;
   }
 
-  async *#prepare(batches: AsyncIterable<ArchivedBatch>): AsyncGenerator<ArchivedBatch> {
+  /** Returns what has arrived, even if the peer fails. */
+  async #download(source: NodeId, gaps: readonly SeqRange[]): Promise<ArchivedBatch[]> {
+    const { sources, store } = this.#options;
+    const received: ArchivedBatch[] = [];
+    let [sizeBytes, isFull] = [0, false];
+    const collect = async (batches: AsyncIterable<ArchivedBatch>): Promise<void> => {
+      for await (const batch of batches) {
+        // A file ends only between log entries.
+        isFull =
+          sizeBytes > sources.archive.fileMaxBytes && batch.index > (received.at(-1)?.index ?? 0);
+        if (isFull) return;
+        received.push(batch);
+        sizeBytes += measureFrame(batch);
+      }
+    };
+    for (const gap of gaps) {
+      // A download that was cancelled by shutdown must not be retried.
+      if (isFull || !this.#isActive) break;
+      const hasFailed = await store.fetchEntries(source, gap, collect).then(
+        () => false,
+        () => true,
+      );
+      if (hasFailed) break;
+    }
+    return received;
+  }
+
+  readonly #prepare = (batches: AsyncIterable<ArchivedBatch>) => this.#hideTrimmed(batches);
+
+  async *#hideTrimmed(batches: AsyncIterable<ArchivedBatch>): AsyncGenerator<ArchivedBatch> {
     const { archive, state, timers } = this.#options.sources;
     let haveReadersEnded: (() => boolean) | undefined;
     // A lagging peer may still send entries that this server has trimmed.

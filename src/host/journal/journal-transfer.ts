@@ -10,6 +10,8 @@ import {
   type JournalSources,
   readBatches,
 } from './journal-reader.ts';
+import { readAvailableBatches } from './scan-journal.ts';
+import { hasCommittedStart } from './start-levels.ts';
 import { removeTrimmed } from './trimmed-entries.ts';
 
 /* How the journal gets into another archive, apart from the transport. */
@@ -19,7 +21,7 @@ export type JournalOffer = {
   readonly fromSeq: number;
   /** A committed state hides the entries before this one. It can be later than the snapshot. */
   readonly floor: number;
-  /** Yields the batches up to the snapshot's log index. Throws at a gap. */
+  /** Yields the batches up to the snapshot's log index, without those that this server lacks. */
   read(throughIndex: number): AsyncIterable<ArchivedBatch>;
   release(): void;
 };
@@ -31,7 +33,9 @@ export function offerJournal(sources: JournalSources, afterSeq: number): Journal
     fromSeq,
     floor: findCommittedStart(sources),
     async *read(throughIndex) {
-      for await (const batch of readBatches(sources, fromSeq)) {
+      // Below that level, the peer would take a gap at the start for an expiry.
+      const read = hasCommittedStart(sources.state) ? readAvailableBatches : readBatches;
+      for await (const batch of read(sources, fromSeq)) {
         if (batch.index > throughIndex) return;
         yield batch;
       }
@@ -41,10 +45,10 @@ export function offerJournal(sources: JournalSources, afterSeq: number): Journal
   };
 }
 
-/** Yields the entries that a peer lacks. Its range can end within a batch. */
+/** Yields what this server has of the entries that a peer lacks. Their range can end within a batch. */
 export function readForRepair(sources: JournalSources, fromSeq: number, throughSeq: number) {
   const endSeq = Math.max(throughSeq, getJournal(sources.state).lastSeq);
-  return takeEntriesThrough(readBatches(sources, fromSeq, endSeq), throughSeq);
+  return takeEntriesThrough(readAvailableBatches(sources, fromSeq, endSeq), throughSeq);
 }
 
 /** Stores the journal that came with a peer's snapshot. */
@@ -59,8 +63,10 @@ export async function storeOfferedJournal(
   },
 ): Promise<void> {
   const { state, batches, floor } = offer;
+  archive.adoptLevel(state.level);
   await archive.receive({
     ...offer,
+    mayHaveGaps: true,
     batches: joinHoles(batches),
     lastSeq: getJournal(state).lastSeq,
     floor: getReceivedFloor(state, floor),
@@ -74,9 +80,12 @@ export async function beginJournal(
   state: ReplicatedState,
   batches: AsyncIterable<ArchivedBatch>,
   throughIndex: number,
+  { mayHaveGaps = false } = {},
 ): Promise<void> {
   const { lastSeq } = getJournal(state);
+  archive.adoptLevel(state.level);
   await archive.receive({
+    mayHaveGaps,
     batches: removeTrimmed(getJournalState(state), batches),
     throughIndex,
     lastSeq,

@@ -54,15 +54,16 @@ export const skipHidden = async (
   (await findEntry(sources, { firstSeq, lastSeq: endSeq - 1 }).catch(ifUnreadable(firstSeq))) ??
   endSeq;
 
-/** Like `findEntry`, but passes over lost files, which would otherwise stop retention for ever. */
+/** Like `findEntry`, but passes over missing entries, which would otherwise stop retention for ever. */
 async function findReadableEntry(
   sources: JournalSources,
   selection: BatchSelection,
 ): Promise<number | undefined> {
   const found = await findEntry(sources, selection).catch(ifUnreadable(null));
   if (found !== null) return found;
-  const { files, lastSeq: archivedSeq } = sources.archive;
-  const parts = [...files, { firstSeq: archivedSeq + 1, lastSeq: selection.lastSeq }];
+  const { archive } = sources;
+  const unarchived = { firstSeq: archive.lastSeq + 1, lastSeq: selection.lastSeq };
+  const parts = [...archive.listReadable(), unarchived];
   for (const part of selection.isDescending ? parts.reverse() : parts) {
     const seq = await findEntry(sources, narrowToRange(selection, part)).catch(
       ifUnreadable(undefined),

@@ -30,6 +30,8 @@ type Sweep = {
   /** A reader that began before `journal` may need entries that it hides. */
   readonly haveReadersEnded: () => boolean;
   readonly onStep: StepHook;
+  /** The files that the sweep has passed over, because they were damaged. */
+  readonly skipped: SeqRange[];
 };
 
 type PurgeOptions = {
@@ -37,6 +39,8 @@ type PurgeOptions = {
   readonly onStep: StepHook;
   /** Whether to delete what the trims of groups have hidden too. Defaults to false. */
   readonly includesGroups?: boolean;
+  /** Whether to fail if a damaged file may hold such entries. Defaults to false. */
+  readonly erases?: boolean;
 };
 
 /** Deletes from this server's files what is hidden. It never decides what that is. */
@@ -69,7 +73,12 @@ export class JournalPurger {
   }
 
   /** Resolves once the entries that were hidden before the call have left the log and the archive. */
-  async purge({ purgeLog, onStep, includesGroups = false }: PurgeOptions): Promise<void> {
+  async purge({
+    purgeLog,
+    onStep,
+    includesGroups = false,
+    erases = false,
+  }: PurgeOptions): Promise<void> {
     const { archive } = this.#sources;
     const [journal, { expiredBefore }] = [this.#journal, archive];
     const sweep = this.#startSweep(onStep);
@@ -84,12 +93,11 @@ export class JournalPurger {
       // On a full disk, this frees the space for the next attempt's snapshot.
       await this.#purgeArchive(sweep, hasGroups ? [wholeJournal] : trims);
     }
-    if (includesGroups) this.#purgedFloors = journal.groupFloors;
+    const damaged = [...sweep.skipped, ...archive.corruptRanges];
+    if (includesGroups && damaged.length === 0) this.#purgedFloors = journal.groupFloors;
     if (!archive.holdsEntriesBefore(expiredBefore)) this.#purgedBefore = expiredBefore;
-    if (archive.corruptRanges.some(range => overlapsAny(trims, range)))
-      throw new Error(
-        'a corrupt archive file may hold trimmed streams until a peer has replaced it',
-      );
+    if (damaged.some(range => (erases && hasGroups) || overlapsAny(trims, range)))
+      throw new Error('a corrupt archive file may hold trimmed streams until it is repaired');
     if (trims.length > 0) await archive.setPurgedTrim(countTrims(journal));
     if (this.#purgedBefore < expiredBefore)
       throw new Error(
@@ -125,7 +133,7 @@ export class JournalPurger {
   #startSweep(onStep: StepHook): Sweep {
     const { state, archive } = this.#sources;
     const [journal, trimState] = [this.#journal, nameTrimState(state)];
-    return { journal, trimState, haveReadersEnded: archive.watchHolds(), onStep };
+    return { journal, trimState, haveReadersEnded: archive.watchHolds(), onStep, skipped: [] };
   }
 
   async #purgeArchive(sweep: Sweep, ranges: readonly SeqRange[]): Promise<void> {
@@ -161,6 +169,10 @@ export class JournalPurger {
     for (const [at, file] of archive.files.filter(file => overlapsAny(ranges, file)).entries()) {
       if ((at + 1) % filesPerStep === 0) await sweep.onStep();
       if (file.lastSeq < (archive.firstSeq ?? 1)) continue;
+      if (overlapsAny(archive.corruptRanges, file)) {
+        sweep.skipped.push(file);
+        continue;
+      }
       const tally = await this.#usage.measurePart(file).catch(record);
       if (tally === undefined || !isDue(tally)) continue;
       await sweep.onStep();

@@ -120,7 +120,7 @@ export class JournalUsage {
     const { archive, state } = this.#sources;
     const journal = getJournalState(state);
     const { lastSeq } = journal;
-    const parts: Part[] = [...archive.files];
+    const parts: Part[] = archive.files.filter(file => !archive.isDamaged(file));
     for (let firstSeq = skipUnused(journal, archive.lastSeq + 1); firstSeq <= lastSeq;) {
       const endSeq = firstSeq - (firstSeq % logPartEntries) + logPartEntries;
       parts.push({ firstSeq, lastSeq: Math.min(lastSeq, endSeq - 1) });

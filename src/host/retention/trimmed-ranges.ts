@@ -1,6 +1,6 @@
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
+import { overlaps, type SeqRange } from '../../storage/archive/archive-manifest.ts';
 
 /** Returns the ranges in which the trims of streams after the first `count` have hidden entries. */
 export function listTrimmedRanges(journal: JournalState, count: number): SeqRange[] {
@@ -12,7 +12,5 @@ export function listTrimmedRanges(journal: JournalState, count: number): SeqRang
   return trims.map(({ first, before }) => ({ firstSeq: first, lastSeq: before - 1 }));
 }
 
-export const overlapsAny = (
-  ranges: readonly SeqRange[],
-  { firstSeq, lastSeq }: SeqRange,
-): boolean => ranges.some(range => range.firstSeq <= lastSeq && range.lastSeq >= firstSeq);
+export const overlapsAny = (ranges: readonly SeqRange[], range: SeqRange): boolean =>
+  ranges.some(other => overlaps(other, range));

@@ -145,12 +145,9 @@ export class SnapshotFetcher {
         },
         offerEncodings(),
       );
-      return withReplies(this.#journalCall, async received => {
-        const replies = this.#guardSpace(received);
-        return await store(
-          receiveBatches(this.#options.archive, await nextReply(replies), replies),
-        );
-      });
+      return withReplies(this.#journalCall, async replies =>
+        store(receiveBatches(this.#options.archive, await nextReply(replies), replies)),
+      );
     });
   }
 
@@ -219,13 +216,13 @@ export class SnapshotFetcher {
 
   async *#guardSpace(
     replies: AsyncGenerator<Reply>,
-    onReceived?: (bytes: number) => void,
+    onReceived: (bytes: number) => void,
   ): AsyncGenerator<Reply> {
     const requireSpace = createSpaceGuard(this.#options.directory, this.#options.reserveBytes ?? 0);
     for await (const reply of replies) {
       const bytes = estimateStoredBytes(reply);
       requireSpace(reply.header ? reply.header.sizeBytes - reply.header.offset : bytes);
-      onReceived?.(bytes);
+      onReceived(bytes);
       yield reply;
     }
   }

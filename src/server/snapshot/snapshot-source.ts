@@ -127,9 +127,9 @@ export class SnapshotSource {
   #estimateJournalBytes(fromSeq: number): number {
     const journal = getJournalState(this.#journalSources.state);
     let bytes = 0;
-    for (const { firstSeq, lastSeq, sizeBytes } of this.#journalSources.archive.files) {
+    for (const { firstSeq, lastSeq, plainBytes } of this.#journalSources.archive.files) {
       const sentCount = countUsed(journal, Math.max(firstSeq, fromSeq), lastSeq);
-      if (sentCount > 0) bytes += (sizeBytes * sentCount) / countUsed(journal, firstSeq, lastSeq);
+      if (sentCount > 0) bytes += (plainBytes * sentCount) / countUsed(journal, firstSeq, lastSeq);
     }
     return Math.round(bytes);
   }

@@ -7,11 +7,13 @@ import type { StateChecker } from './state-checker.ts';
 
 /** The files that are on a server's disk. */
 type StoredArchive = {
-  readonly intactFiles: readonly ArchiveFile[];
+  readonly files: readonly ArchiveFile[];
+  /** Leaves out the damaged ones. */
   readBatches(path: string): readonly ArchivedBatch[];
 };
 
-const listSeqs = (batches: readonly ArchivedBatch[]): number[] =>
+/** Lists the entries that have data. */
+export const listSeqs = (batches: readonly ArchivedBatch[]): number[] =>
   batches.flatMap(batch =>
     isHole(batch) ? [] : Array.from({ length: batch.count }, (_, at) => batch.firstSeq + at),
   );
@@ -41,7 +43,7 @@ export class JournalChecker {
     const visible = listSeqs(archive.readBatches(path)).filter(seq => !this.isHidden(seq));
     const [first, last = 0] = [visible[0], visible.at(-1)];
     if (first === undefined) return undefined;
-    const copies = archive.intactFiles
+    const copies = archive.files
       .filter(file => file.path !== path && file.firstSeq <= last && file.lastSeq >= first)
       .map(file => file.path)
       .concat(replacement ?? []);
@@ -74,7 +76,7 @@ export class JournalChecker {
   /** Returns an entry in the files that was trimmed or had expired by the time of a log index. */
   findHidden(archive: StoredArchive, index: number): number | undefined {
     const { firstSeq, expiredBefore, trims } = getJournalData(this.#model.at(index));
-    return archive.intactFiles
+    return archive.files
       .flatMap(({ path }) => listSeqs(archive.readBatches(path)))
       .find(seq => seq < Math.max(firstSeq, expiredBefore) || this.#isTrimmed(trims, seq));
   }

@@ -85,6 +85,6 @@ export function openArchive(lifetime: ProcessLifetime, owner: ArchiveOwner): Jou
 export async function startArchive(archive: JournalArchive): Promise<void> {
   await archive.drop();
   void archive.indexAhead();
-  // Like the scrubber, read each file. The archive records those that are corrupt.
+  // Like the scrubber, read each file. The archive records those that are damaged.
   for (const file of archive.files) await archive.verifyFile(file);
 }

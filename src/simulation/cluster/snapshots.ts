@@ -169,16 +169,22 @@ export class SimulatedSnapshots implements SnapshotStore {
       state,
       throughIndex: position.index,
       floor: offer.floor,
-      batches: this.#download(source, peer, offer.read(position.index), snapshotBytes),
+      batches: this.#download(source, peer, offer.read(position.index), bytes =>
+        this.#requireSpace(snapshotBytes + bytes),
+      ),
       replacesAll,
     }).finally(offer.release);
     disk.storeSnapshot(snapshot);
     return { position, state };
   }
 
-  #download(source: NodeId, peer: PeerData, batches: AsyncIterable<ArchivedBatch>, keptBytes = 0) {
+  #download(
+    source: NodeId,
+    peer: PeerData,
+    batches: AsyncIterable<ArchivedBatch>,
+    onBatch = (_bytes: number): void => undefined,
+  ) {
     const { id: receiver, env, random } = this.#options;
-    const onBatch = (bytes: number): void => this.#requireSpace(keptBytes + bytes);
     const [lifetime, archive] = [this.#lifetime, this.#archive];
     return download(batches, { lifetime, env, random, receiver, archive, source, peer, onBatch });
   }

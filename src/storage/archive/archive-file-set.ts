@@ -3,15 +3,21 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
 import {
   type ArchiveFile,
+  createDamageError,
   listArchiveFiles,
-  parseRange,
-  readArchiveFile,
-  type ScanOptions,
   withoutReplacedFiles,
 } from './archive-file.ts';
+import { findGaps, overlaps, type SeqRange } from './archive-manifest.ts';
 import type { ArchiveOptions } from './archive-options.ts';
 import { ArchiveIndex } from './index/archive-index.ts';
 import type { IndexedFiles } from './index/run-store.ts';
+import {
+  type ArchiveFrame,
+  decodeFrame,
+  type ReadableFiles,
+  readFrames,
+  salvageFrames,
+} from './read-frames.ts';
 
 type FileSetOptions = ArchiveOptions &
   Pick<IndexedFiles, 'takeIndex' | 'onDamagedRun'> & {
@@ -19,90 +25,128 @@ type FileSetOptions = ArchiveOptions &
     readonly committedBefore: number;
   };
 
-/** Keeps an archive's files and their index in step. `JournalArchive` decides which files may go. */
+/** The result of a file's last check. Damage outside the frames leaves no entry missing. */
+type Damage = { readonly reason: string; readonly missing: readonly SeqRange[] };
+
+const isAbsent = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
+
+/**
+ * Keeps an archive's files, their damage and their index in step. `JournalArchive` decides which
+ * files may go.
+ */
 export class ArchiveFileSet {
   readonly index: ArchiveIndex;
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  readonly #committedBefore: number;
-  #readable: readonly ArchiveFile[];
-  readonly #corruptPaths = new Set<string>();
-  /** Files that another one covers, because a crash has interrupted a rewrite or a repair. */
-  readonly #duplicates: ArchiveFile[];
+  readonly #options: ArchiveOptions;
+  #listed: readonly ArchiveFile[];
+  #spares: readonly ArchiveFile[];
+  readonly #damage = new Map<ArchiveFile, Damage>();
+  readonly #checks = new Map<ArchiveFile, Promise<string | undefined>>();
 
   constructor(fileSystem: FileSystem, directory: string, options: FileSetOptions) {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
-    this.#committedBefore = options.committedBefore;
+    this.#options = options;
     const found = listArchiveFiles(fileSystem, directory);
-    this.#readable = withoutReplacedFiles(found, options.committedBefore);
-    const kept = new Set(this.#readable);
-    this.#duplicates = found.filter(file => !kept.has(file));
+    this.#listed = withoutReplacedFiles(found, options.committedBefore);
+    const kept = new Set(this.#listed);
+    this.#spares = found.filter(file => !kept.has(file));
     const files: IndexedFiles = {
       ...options,
-      scan: (file, onBatch) => this.read(file, fileSystem, { onBatch }),
-      list: () => this.#readable,
+      list: () => this.#listed,
+      scan: file => this.scan(file),
+      verify: file => this.#checks.getOrInsertComputed(file, () => this.#verifyOnce(file)),
+      findDamage: file => this.findDamage(file),
     };
     this.index = new ArchiveIndex(fileSystem, directory, files, options);
   }
 
-  /** The files not known to be corrupt, in sequence order. */
-  get readable(): readonly ArchiveFile[] {
-    return this.#readable;
+  /** The files that serve reads, damaged or not, in sequence order. */
+  get listed(): readonly ArchiveFile[] {
+    return this.#listed;
   }
 
-  get corruptPaths(): readonly string[] {
-    return [...this.#corruptPaths];
+  get damaged(): readonly ArchiveFile[] {
+    return [...this.#damage.keys()];
   }
 
-  /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
-  async *read(
+  /** Files that a listed one has replaced. They stay while it lacks any of their entries. */
+  get spares(): readonly ArchiveFile[] {
+    return this.#spares;
+  }
+
+  /** Returns the ranges that a damaged file lacks, or undefined if it is not known to be damaged. */
+  findDamage(file: ArchiveFile): readonly SeqRange[] | undefined {
+    return this.#damage.get(file)?.missing;
+  }
+
+  /** Lists the ranges that are not known to be damaged. Each lies within one file. */
+  listReadable(): readonly SeqRange[] {
+    if (this.#damage.size === 0) return this.#listed;
+    return this.#listed.flatMap(file => findGaps(file, this.findDamage(file) ?? []));
+  }
+
+  /** Yields every frame of a file whose checksum is correct, and records what the file lacks. */
+  async *scan(
     file: ArchiveFile,
-    fileSystem: Pick<FileSystem, 'openToRead'> = this.#fileSystem,
-    options?: ScanOptions,
-  ): AsyncGenerator<ArchivedBatch> {
+    fileSystem: ReadableFiles = this.#fileSystem,
+  ): AsyncGenerator<readonly ArchiveFrame[]> {
+    let lastSeq = 0;
     try {
-      yield* readArchiveFile(fileSystem, file, options);
+      for await (const frames of readFrames(fileSystem, file)) {
+        yield frames;
+        lastSeq = frames.at(-1)?.lastSeq ?? lastSeq;
+      }
+      this.#record(file, undefined);
     } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (!(error instanceof CorruptFileError) && code !== 'ENOENT') throw error;
-      // Retention dropped the file during the read, which is not corruption.
-      if (!this.#readable.includes(file)) throw error;
-      this.#corruptPaths.add(file.path);
-      this.#unlist(file);
-      throw new CorruptFileError((error as Error).message);
+      if (!(error instanceof CorruptFileError) && !isAbsent(error)) throw error;
+      const frames = await this.#salvage(file, fileSystem);
+      // Retention or a repair has removed the file during the read, which is not corruption.
+      if (!this.#listed.includes(file)) throw error;
+      this.#record(file, { reason: (error as Error).message, missing: findGaps(file, frames) });
+      yield frames.filter(frame => frame.firstSeq > lastSeq);
     }
   }
 
-  /** Reads a whole file, and returns the reason if it is corrupt. */
-  async verify(
-    file: ArchiveFile,
-    fileSystem?: Pick<FileSystem, 'openToRead'>,
-  ): Promise<string | undefined> {
-    try {
-      for await (const _ of this.read(file, fileSystem, { onlyVerifies: true }));
-    } catch (error) {
-      if (error instanceof CorruptFileError) return error.message;
-      // Retention has deleted the file meanwhile.
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  /** Yields a file's batches from the frame with entry `fromSeq` on. Throws at a damaged range. */
+  async *read(file: ArchiveFile, fromSeq = file.firstSeq): AsyncGenerator<ArchivedBatch> {
+    let nextSeq = fromSeq;
+    for await (const frames of this.scan(file)) {
+      for (const frame of frames.filter(({ lastSeq }) => lastSeq >= fromSeq)) {
+        if (frame.firstSeq > nextSeq) throw createDamageError(file, nextSeq);
+        for (const batch of await decodeFrame(frame, this.#options.compression)) yield batch;
+        nextSeq = frame.lastSeq + 1;
+      }
     }
-    return undefined;
+    if (nextSeq <= file.lastSeq) throw createDamageError(file, nextSeq);
+  }
+
+  /** Returns the intact batches of a spare file whose frames overlap any of the ranges. */
+  async readSpare(file: ArchiveFile, ranges: readonly SeqRange[]): Promise<ArchivedBatch[]> {
+    const batches: ArchivedBatch[] = [];
+    for (const frame of await this.#salvage(file, this.#fileSystem)) {
+      if (ranges.some(range => overlaps(range, frame)))
+        batches.push(...(await decodeFrame(frame, this.#options.compression)));
+    }
+    return batches;
+  }
+
+  /** Reads a whole file, and returns the reason if it is damaged. */
+  async verify(file: ArchiveFile, fileSystem?: ReadableFiles): Promise<string | undefined> {
+    try {
+      for await (const _ of this.scan(file, fileSystem));
+    } catch (error) {
+      if (!(error instanceof CorruptFileError) && !isAbsent(error)) throw error;
+    }
+    return this.#damage.get(file)?.reason;
   }
 
   add(file: ArchiveFile, options?: { readonly isRewritten: boolean }): void {
-    this.#readable = [...this.#readable, file].sort((a, b) => a.firstSeq - b.firstSeq);
+    this.#listed = [...this.#listed, file].sort((a, b) => a.firstSeq - b.firstSeq);
+    // The new file may have taken the name of a spare.
+    this.#spares = this.#spares.filter(({ path }) => path !== file.path);
     this.index.add(file, options);
-  }
-
-  /** Adds a file from a peer, and deletes the corrupt files that end within it. */
-  async addRestored(file: ArchiveFile): Promise<void> {
-    this.add(file);
-    for (const path of this.#corruptPaths) {
-      const { lastSeq } = parseRange(path);
-      if (lastSeq < file.firstSeq || lastSeq > file.lastSeq) continue;
-      this.#corruptPaths.delete(path);
-      if (path !== file.path) await this.#remove(path);
-    }
   }
 
   async replace(originals: readonly ArchiveFile[], copy: ArchiveFile): Promise<void> {
@@ -112,24 +156,30 @@ export class ArchiveFileSet {
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
   }
 
-  /** Deletes the duplicates. After a repair, a duplicate can be the intact one of two files. */
-  async resolveDuplicates(): Promise<void> {
-    for (let file = this.#duplicates[0]; file !== undefined; file = this.#duplicates[0]) {
-      if (file.lastSeq < this.#committedBefore || (await this.#hasIntactFileIn(file)))
-        await this.#remove(file.path);
-      else await this.addRestored(file);
-      this.#duplicates.shift();
+  /** Lists a copy that still lacks entries. The original stays, because its read errors may pass. */
+  replacePartly(original: ArchiveFile, copy: ArchiveFile, missing: readonly SeqRange[]): void {
+    this.#unlist(original);
+    this.add(copy, { isRewritten: true });
+    this.#spares = [...this.#spares, original];
+    this.#damage.set(copy, { reason: `${copy.path} lacks journal entries`, missing });
+  }
+
+  /** Deletes the spares whose entries from `firstSeq` on are all intact in the listed files. */
+  async removeSpares(firstSeq: number): Promise<void> {
+    for (const spare of this.#spares) {
+      const range = { firstSeq: Math.max(firstSeq, spare.firstSeq), lastSeq: spare.lastSeq };
+      if (!this.#isReadable(range)) continue;
+      // After a start, the damage of the listed files is unknown.
+      for (const file of this.#listed.filter(file => overlaps(range, file)))
+        await this.verify(file);
+      if (this.#isReadable(range)) await this.#removeSpare(spare);
     }
   }
 
   /** Removes files oldest first, so that a crash leaves no gap. */
   async removeBefore(firstSeq: number): Promise<void> {
-    for (const path of this.#corruptPaths) {
-      if (parseRange(path).lastSeq >= firstSeq) continue;
-      this.#corruptPaths.delete(path);
-      await this.#remove(path);
-    }
-    for (let oldest = this.#readable[0]; oldest !== undefined; oldest = this.#readable[0]) {
+    for (const spare of this.#spares) if (spare.lastSeq < firstSeq) await this.#removeSpare(spare);
+    for (let oldest = this.#listed[0]; oldest !== undefined; oldest = this.#listed[0]) {
       if (oldest.lastSeq >= firstSeq) return;
       this.#unlist(oldest);
       await this.#remove(oldest.path);
@@ -137,17 +187,39 @@ export class ArchiveFileSet {
     }
   }
 
-  /** Reads the files that overlap a range, and tells whether any of them is intact. */
-  async #hasIntactFileIn({ firstSeq, lastSeq }: ArchiveFile): Promise<boolean> {
-    const overlaps = (file: ArchiveFile): boolean =>
-      file.firstSeq <= lastSeq && file.lastSeq >= firstSeq;
-    for (const file of this.#readable.filter(overlaps)) await this.verify(file);
-    return this.#readable.some(overlaps);
+  #isReadable(range: SeqRange): boolean {
+    return findGaps(range, this.listReadable()).length === 0;
+  }
+
+  /** Concurrent reads that meet the same damage share one check. */
+  #verifyOnce(file: ArchiveFile): Promise<string | undefined> {
+    return this.verify(file).finally(() => this.#checks.delete(file));
+  }
+
+  #salvage(file: ArchiveFile, fileSystem: ReadableFiles): Promise<ArchiveFrame[]> {
+    return salvageFrames(fileSystem, file, this.#options.timers).catch((error: unknown) =>
+      isAbsent(error) ? [] : Promise.reject(error),
+    );
+  }
+
+  #record(file: ArchiveFile, damage: Damage | undefined): void {
+    const before = this.findDamage(file);
+    if (damage === undefined) this.#damage.delete(file);
+    else this.#damage.set(file, damage);
+    if (before !== undefined && JSON.stringify(before) !== JSON.stringify(damage?.missing))
+      this.index.reopen(file);
   }
 
   #unlist(file: ArchiveFile): void {
-    this.#readable = this.#readable.filter(other => other !== file);
+    this.#listed = this.#listed.filter(other => other !== file);
+    this.#damage.delete(file);
     this.index.forget(file);
+  }
+
+  async #removeSpare(spare: ArchiveFile): Promise<void> {
+    await this.#remove(spare.path);
+    await this.#fileSystem.inBackground.syncDirectory(this.#directory);
+    this.#spares = this.#spares.filter(other => other !== spare);
   }
 
   async #remove(path: string): Promise<void> {

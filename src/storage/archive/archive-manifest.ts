@@ -4,6 +4,9 @@ import type { ArchiveManifest } from '../metadata/metadata-document.ts';
 /** An inclusive range of journal sequence numbers. */
 export type SeqRange = { readonly firstSeq: number; readonly lastSeq: number };
 
+export const overlaps = (a: SeqRange, b: SeqRange): boolean =>
+  a.firstSeq <= b.lastSeq && b.firstSeq <= a.lastSeq;
+
 /** Persists the range that the archive should contain. Implemented by `Metadata`. */
 export type ArchiveManifestStore = {
   readonly archiveFloor: ArchiveManifest | undefined;
@@ -45,6 +48,7 @@ export function findGaps(bounds: SeqRange, ranges: readonly SeqRange[]): SeqRang
   const gaps: SeqRange[] = [];
   let nextSeq = bounds.firstSeq;
   for (const { firstSeq, lastSeq } of ranges) {
+    if (firstSeq > bounds.lastSeq) break;
     if (firstSeq > nextSeq) gaps.push({ firstSeq: nextSeq, lastSeq: firstSeq - 1 });
     nextSeq = Math.max(nextSeq, lastSeq + 1);
   }

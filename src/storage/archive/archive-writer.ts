@@ -1,13 +1,13 @@
 import { join } from 'node:path';
-import { mebibyte } from '../../common/types.ts';
-import { type ArchivedBatch, encodeBatchHeader } from '../../formats/journal-batch.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
-import { FrameWriter } from '../fs/frames.ts';
-import { type ArchiveFile, archiveMagic } from './archive-file.ts';
+import { type ArchiveFile, toFileName } from './archive-file.ts';
+import type { SeqRange } from './archive-manifest.ts';
+import type { ArchiveOptions } from './archive-options.ts';
 import { BrokenTransfer } from './broken-transfer.ts';
-import { IndexBuilder } from './index/builder.ts';
+import { FileEncoder } from './file-encoder.ts';
+import type { IndexBuilder } from './index/builder.ts';
 
-const flushThresholdBytes = mebibyte;
 export const temporaryName = 'entries.new';
 
 /** An archive file that is being written under its temporary name. */
@@ -15,42 +15,47 @@ type PendingFile = {
   readonly path: string;
   readonly file: LogFile;
   readonly firstSeq: number;
-  readonly frames: FrameWriter;
-  readonly index: IndexBuilder;
+  readonly encoder: FileEncoder;
   lastBatch: ArchivedBatch;
 };
 
+type FileName = Pick<ArchiveFile, 'throughIndex' | 'firstSeq' | 'lastSeq' | 'wallMs'>;
+
 export type WriteOptions = {
-  /** The batches must cover exactly this range. Default: any consecutive entries. */
-  readonly range?: { readonly firstSeq: number; readonly lastSeq: number };
-  /** Whether a full file may end before entry `seq`. Default: always. */
-  readonly canSplitAt?: (seq: number) => boolean;
-  /** Parts of the last file's name. They default to those of its last batch. */
-  readonly name?: Partial<Pick<ArchiveFile, 'throughIndex' | 'wallMs'>>;
+  /** Writes one file with this name. By default, a full file ends, and so does one before a gap. */
+  readonly name?: FileName;
+  /** The log index in the last file's name. Default: that of its last batch. */
+  readonly throughIndex?: number;
+  /** Whether entries may be missing between the batches, or from the range of `name`. */
+  readonly mayHaveGaps?: boolean | undefined;
 };
+
+export type WrittenFile = ArchiveFile & { readonly missing: readonly SeqRange[] };
 
 /** Writes archive files, one at a time. A file gets its final name once it is durable. */
 export class ArchiveWriter {
+  /** Whether new files may have blocks. */
+  compresses = false;
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  readonly #fileMaxBytes: number;
+  readonly #options: ArchiveOptions;
   #pendingFile: PendingFile | undefined;
   #finished: { readonly path: string; readonly index: IndexBuilder } | undefined;
 
-  constructor(fileSystem: FileSystem, directory: string, fileMaxBytes: number) {
+  constructor(fileSystem: FileSystem, directory: string, options: ArchiveOptions) {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
-    this.#fileMaxBytes = fileMaxBytes;
+    this.#options = options;
   }
 
   /**
-   * Writes consecutive batches, and yields each file once it is durable. It finishes the last file
+   * Writes ascending batches, and yields each file once it is durable. It finishes the last file
    * before it passes on a BrokenTransfer. After any failure, call `abort`.
    */
   async *write(
     batches: AsyncIterable<ArchivedBatch>,
     options: WriteOptions,
-  ): AsyncGenerator<ArchiveFile> {
+  ): AsyncGenerator<WrittenFile> {
     try {
       yield* this.#write(batches, options);
     } catch (error) {
@@ -62,30 +67,26 @@ export class ArchiveWriter {
 
   async *#write(
     batches: AsyncIterable<ArchivedBatch>,
-    { range, canSplitAt = () => true, name }: WriteOptions,
-  ): AsyncGenerator<ArchiveFile> {
+    { name, throughIndex, mayHaveGaps = false }: WriteOptions,
+  ): AsyncGenerator<WrittenFile> {
     let pendingFile: PendingFile | undefined;
-    let nextSeq = range?.firstSeq;
+    let nextSeq = name?.firstSeq;
     for await (const batch of batches) {
-      if (batch.firstSeq !== (nextSeq ?? batch.firstSeq))
-        throw new Error(`expected journal entry ${nextSeq}, but found ${batch.firstSeq}`);
+      requireNext(batch, nextSeq, mayHaveGaps);
       nextSeq = batch.firstSeq + batch.count;
-      if (pendingFile && this.#isFullBefore(pendingFile, batch) && canSplitAt(batch.firstSeq)) {
+      if (pendingFile && !name && this.#endsBefore(pendingFile, batch)) {
         yield await this.#finish(pendingFile);
         pendingFile = undefined;
       }
       pendingFile ??= await this.#begin(batch);
-      const { frames, index } = pendingFile;
-      frames.add(encodeBatchHeader(batch), batch.data);
-      index.add(batch, frames.position);
+      const { encoder } = pendingFile;
+      if (encoder.isDueBefore(batch)) await encoder.encode();
+      encoder.add(batch);
       pendingFile.lastBatch = batch;
-      if (frames.bufferedBytes >= flushThresholdBytes) await frames.flush();
     }
-    if (range !== undefined && nextSeq !== range.lastSeq + 1)
-      throw new Error(
-        `journal entries ${range.firstSeq} to ${range.lastSeq} were not received completely`,
-      );
-    if (pendingFile !== undefined) yield await this.#finish(pendingFile, name);
+    if (name !== undefined && !mayHaveGaps && nextSeq !== name.lastSeq + 1)
+      throw new Error(`journal entries ${name.firstSeq} to ${name.lastSeq} are incomplete`);
+    if (pendingFile !== undefined) yield await this.#finish(pendingFile, name ?? { throughIndex });
   }
 
   /** Returns the index of the file that was finished last, once. It saves reading that file again. */
@@ -105,40 +106,49 @@ export class ArchiveWriter {
     await this.#fileSystem.inBackground.remove(pendingFile.path);
   }
 
-  /** A file ends only between log entries, because its name promises all batches up to its log index. */
-  #isFullBefore({ frames, lastBatch }: PendingFile, batch: ArchivedBatch): boolean {
-    return frames.position.offset > this.#fileMaxBytes && batch.index > lastBatch.index;
+  /** A full file ends only between log entries, because its name promises all batches up to its log index. */
+  #endsBefore({ encoder, lastBatch }: PendingFile, batch: ArchivedBatch): boolean {
+    if (batch.firstSeq > lastBatch.firstSeq + lastBatch.count) return true;
+    return encoder.plainBytes > this.#options.fileMaxBytes && batch.index > lastBatch.index;
   }
 
   async #begin(firstBatch: ArchivedBatch): Promise<PendingFile> {
     const path = join(this.#directory, temporaryName);
     this.#fileSystem.remove(path);
     const file = await this.#fileSystem.openLogFile(path);
-    this.#pendingFile = {
-      path,
-      file,
-      firstSeq: firstBatch.firstSeq,
-      frames: new FrameWriter(file, archiveMagic),
-      index: new IndexBuilder(),
-      lastBatch: firstBatch,
-    };
+    const encoder = new FileEncoder(file, this.compresses ? this.#options.compression : undefined);
+    const { firstSeq } = firstBatch;
+    this.#pendingFile = { path, file, firstSeq, encoder, lastBatch: firstBatch };
     return this.#pendingFile;
   }
 
-  async #finish(pendingFile: PendingFile, name: WriteOptions['name'] = {}): Promise<ArchiveFile> {
-    const { file, frames, firstSeq, lastBatch } = pendingFile;
-    await frames.flush();
+  async #finish(
+    pendingFile: PendingFile,
+    name: { readonly [Part in keyof FileName]?: number | undefined } = {},
+  ): Promise<WrittenFile> {
+    const { file, encoder, lastBatch } = pendingFile;
+    const sizeBytes = await encoder.finish();
     await file.datasync();
     await file.close();
     const { throughIndex = lastBatch.index, wallMs = lastBatch.wallMs } = name;
-    const lastSeq = lastBatch.firstSeq + lastBatch.count - 1;
-    const fileName = `entries-${throughIndex}-${firstSeq}-${lastSeq}-${wallMs}.jrn`;
-    const path = join(this.#directory, fileName);
+    const { firstSeq = pendingFile.firstSeq } = name;
+    const { lastSeq = lastBatch.firstSeq + lastBatch.count - 1 } = name;
+    const { plainBytes, index } = encoder;
+    const finished = { throughIndex, firstSeq, lastSeq, wallMs, sizeBytes, plainBytes };
+    const path = join(this.#directory, toFileName(finished));
     await this.#fileSystem.inBackground.rename(pendingFile.path, path);
     this.#pendingFile = undefined;
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
-    this.#finished = { path, index: pendingFile.index };
-    const { sizeBytes } = frames;
-    return { path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes };
+    this.#finished = { path, index };
+    return { ...finished, path, missing: index.findGaps(finished) };
   }
+}
+
+function requireNext(
+  { firstSeq }: ArchivedBatch,
+  nextSeq: number | undefined,
+  mayHaveGaps: boolean,
+): void {
+  if (nextSeq === undefined || firstSeq === nextSeq || (mayHaveGaps && firstSeq > nextSeq)) return;
+  throw new Error(`expected journal entry ${nextSeq}, but found ${firstSeq}`);
 }

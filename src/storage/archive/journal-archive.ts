@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { ReaderHolds } from '../../common/collections/reader-holds.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
 import { type BatchChunk, readChunks } from '../../formats/batch-chunks.ts';
 import { type HiddenEntryRemover, type JournalFloor, limitFloor } from '../../formats/deletion.ts';
@@ -9,8 +10,9 @@ import {
   skipEntriesBefore,
 } from '../../formats/journal-batch.ts';
 import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
+import { requireFreeSpace } from '../fs/free-space.ts';
 import type { ArchiveManifest, TrimState } from '../metadata/metadata-document.ts';
-import { type ArchiveFile, nameDamagedFiles, parseRange, requireFile } from './archive-file.ts';
+import { type ArchiveFile, nameDamagedFiles, requireFile } from './archive-file.ts';
 import { ArchiveFileSet } from './archive-file-set.ts';
 import {
   type ArchiveManifestStore,
@@ -19,8 +21,9 @@ import {
   findGaps,
   type SeqRange,
 } from './archive-manifest.ts';
+import { ArchiveMender } from './archive-mender.ts';
 import { type ArchiveOptions, defaultArchiveOptions } from './archive-options.ts';
-import { ArchiveWriter, temporaryName } from './archive-writer.ts';
+import { ArchiveWriter, temporaryName, type WriteOptions } from './archive-writer.ts';
 import { inWholeLogEntries } from './broken-transfer.ts';
 
 /*
@@ -41,13 +44,18 @@ export type ReceivedJournal = {
   readonly floor: JournalFloor;
   /** Whether to empty the archive first, because a diverged server cannot trust it. */
   readonly replacesAll?: boolean;
+  /** Whether the source leaves out the entries that it lacks. They are then missing here too. */
+  readonly mayHaveGaps?: boolean;
 };
 
 /**
  * Stores journal entries compacted out of the log. A manifest records the expected range, so a lost
- * or corrupt file shows up as a gap and its sequence numbers are never reassigned.
+ * file or a damaged frame shows up as a gap and its sequence numbers are never reassigned.
  */
 export class JournalArchive {
+  readonly mender: ArchiveMender;
+  /** The size of a full file without compression. */
+  readonly fileMaxBytes: number;
   readonly #manifestStore: ArchiveManifestStore;
   readonly #fileSet: ArchiveFileSet;
   #manifest: ArchiveManifest;
@@ -61,7 +69,6 @@ export class JournalArchive {
   /** Serializes writes, so that only one file is written at a time. */
   #writeQueue: Promise<void> = Promise.resolve();
   readonly #writer: ArchiveWriter;
-  readonly #smallFileBytes: number;
   #expiredBefore = 1;
   /** The highest floor so far, and the highest committed one. */
   #deletableBefore: number;
@@ -77,8 +84,8 @@ export class JournalArchive {
     givenOptions: Partial<ArchiveOptions> = {},
   ) {
     const options = { ...defaultArchiveOptions, ...givenOptions };
-    this.#writer = new ArchiveWriter(fileSystem, directory, options.fileMaxBytes);
-    this.#smallFileBytes = smallFileShare * options.fileMaxBytes;
+    this.#writer = new ArchiveWriter(fileSystem, directory, options);
+    this.fileMaxBytes = options.fileMaxBytes;
     fileSystem.remove(join(directory, temporaryName));
     this.#committedBefore = store.archiveFloor?.committedBefore ?? 1;
     this.#deletableBefore = this.#committedBefore;
@@ -90,6 +97,23 @@ export class JournalArchive {
     });
     this.#manifestStore = store;
     this.#manifest = computeManifest(this.files, store.archiveFloor);
+    this.mender = new ArchiveMender({
+      fileSet: this.#fileSet,
+      writer: this.#writer,
+      compression: options.compression,
+      enqueue: run => this.#enqueue(run),
+      requireRoom(bytes) {
+        // A few frames may take the reserve, because a purge cannot free a damaged file.
+        if (bytes > smallFileShare * options.fileMaxBytes)
+          requireFreeSpace(fileSystem, directory, { bytes, reserveBytes: options.getKeptBytes() });
+      },
+      getBounds: () => ({ firstSeq: this.#deletedBefore, lastSeq: this.lastSeq }),
+    });
+  }
+
+  /** Takes the feature level of a committed state, which decides the format of new files. */
+  adoptLevel(level: number): void {
+    this.#writer.compresses ||= level >= featureLevels.compressedArchive;
   }
 
   /**
@@ -124,9 +148,14 @@ export class JournalArchive {
     return this.#manifest.lastSeq === 0 ? undefined : this.#manifest.firstSeq;
   }
 
-  /** Returns the ranges from `firstSeq` on that the archive should contain, but no readable file does. */
+  /** Returns the ranges from `firstSeq` on that the archive should contain, but cannot read. */
   findMissing(firstSeq = Math.max(this.#manifest.firstSeq, this.#expiredBefore)): SeqRange[] {
-    return findGaps({ firstSeq, lastSeq: this.lastSeq }, this.files);
+    return findGaps({ firstSeq, lastSeq: this.lastSeq }, this.listReadable());
+  }
+
+  /** Lists the ranges that the files hold, apart from their known damage. */
+  listReadable(): readonly SeqRange[] {
+    return this.#fileSet.listReadable();
   }
 
   /** Entries before this one must not be served or restored, although files may still hold them. */
@@ -141,24 +170,25 @@ export class JournalArchive {
 
   /** Whether a file holds an entry before `seq`. */
   holdsEntriesBefore(seq: number): boolean {
-    const paths = [
-      ...this.files.slice(0, 1).map(({ path }) => path),
-      ...this.#fileSet.corruptPaths,
-    ];
-    return paths.some(path => parseRange(path).firstSeq < seq);
+    return [...this.files.slice(0, 1), ...this.#fileSet.spares].some(file => file.firstSeq < seq);
   }
 
+  /** The files in sequence order, including the damaged ones. */
   get files(): readonly ArchiveFile[] {
-    return this.#fileSet.readable;
+    return this.#fileSet.listed;
+  }
+
+  isDamaged(file: ArchiveFile): boolean {
+    return this.#fileSet.findDamage(file) !== undefined;
   }
 
   get sizeBytes(): number {
     return this.files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
-  /** Names of corrupt files, plus a name pattern for each missing range that has no file. */
+  /** Names of damaged files, plus a name pattern for each missing range that has no file. */
   nameDamagedFiles(missing = this.findMissing()): string[] {
-    return nameDamagedFiles(this.#fileSet.corruptPaths, missing);
+    return nameDamagedFiles(this.#fileSet.damaged, missing);
   }
 
   /**
@@ -166,22 +196,24 @@ export class JournalArchive {
    * are already present, since they may have been fetched from another server.
    */
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
-    return this.#enqueue(() => this.#add(batches, throughIndex));
+    return this.#enqueue(() => this.#add(batches, { throughIndex }));
   }
 
   /**
    * Like `add`, but keeps the whole log entries before a failure of the source. If the batches begin
    * later, the entries in between are missing unless the floor covers them.
    */
-  receive({ batches, throughIndex, lastSeq, floor, replacesAll }: ReceivedJournal): Promise<void> {
+  receive(journal: ReceivedJournal): Promise<void> {
+    const { batches, throughIndex, lastSeq, floor, replacesAll, mayHaveGaps } = journal;
     return this.#enqueue(async () => {
       if (replacesAll) await this.#clear();
       await this.#add(
         beforeFirst(inWholeLogEntries(batches), batch =>
           this.#advanceTo(batch?.firstSeq ?? lastSeq + 1, floor),
         ),
-        throughIndex,
+        { throughIndex, mayHaveGaps },
       );
+      if (mayHaveGaps) await this.#skip({ lastSeq, throughIndex });
     });
   }
 
@@ -213,7 +245,7 @@ export class JournalArchive {
 
   #serialize(run: () => Promise<void>): Promise<void> {
     const task = this.#writeQueue
-      .then(() => this.#fileSet.resolveDuplicates())
+      .then(() => this.#fileSet.removeSpares(Math.max(this.#committedBefore, this.#deletedBefore)))
       .then(run)
       .catch(async (error: unknown) => {
         await this.#writer.abort().catch(() => undefined);
@@ -228,14 +260,17 @@ export class JournalArchive {
     if (this.lastSeq > 0) await this.#saveManifest(this.#manifest);
   }
 
-  async #add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
+  async #add(
+    batches: AsyncIterable<ArchivedBatch>,
+    options: WriteOptions & { readonly throughIndex: number },
+  ): Promise<void> {
     const added = skipEntriesBefore(batches, this.lastSeq + 1);
-    for await (const file of this.#writer.write(added, { name: { throughIndex } })) {
+    for await (const file of this.#writer.write(added, options)) {
       this.#fileSet.add(file);
       const { lastSeq } = file;
       await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex: file.throughIndex });
     }
-    this.#throughIndex = Math.max(this.#throughIndex, throughIndex);
+    this.#throughIndex = Math.max(this.#throughIndex, options.throughIndex);
   }
 
   /** Protects entries from `fromSeq` on from retention until the returned function is called. */
@@ -248,36 +283,13 @@ export class JournalArchive {
   }
 
   /** Records lost journal entries as a gap, so that archiving and log compaction can continue. */
-  skip({ lastSeq, throughIndex }: SeqRange & { readonly throughIndex: number }): Promise<void> {
-    return this.#enqueue(async () => {
-      if (lastSeq > this.lastSeq)
-        await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
-    });
+  skip(gap: SeqRange & { readonly throughIndex: number }): Promise<void> {
+    return this.#enqueue(() => this.#skip(gap));
   }
 
-  /**
-   * Restores one file from the start of a range, so that a long repair lets other writes pass, and
-   * returns its last entry. Rejects unless the range is still missing and the batches cover it exactly.
-   */
-  async fill(range: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<number> {
-    let lastSeq = range.lastSeq;
-    await this.#enqueue(async () => {
-      // Retention or a repair may have run since the caller saw the gap, and files must not overlap.
-      if (!this.findMissing(this.#deletedBefore).some(gap => contains(gap, range)))
-        throw new Error(
-          `journal entries ${range.firstSeq} to ${range.lastSeq} are no longer missing`,
-        );
-      // A corrupt file stays until all its entries are replaced, and a start would find the overlap.
-      const canSplitAt = (seq: number): boolean =>
-        !this.corruptRanges.some(file => contains(file, { firstSeq: seq - 1, lastSeq: seq }));
-      const missing = skipEntriesBefore(batches, range.firstSeq);
-      for await (const file of this.#writer.write(missing, { range, canSplitAt })) {
-        await this.#fileSet.addRestored(file);
-        lastSeq = file.lastSeq;
-        break;
-      }
-    });
-    return lastSeq;
+  async #skip({ lastSeq, throughIndex }: Pick<ArchiveFile, 'lastSeq' | 'throughIndex'>) {
+    if (lastSeq > this.lastSeq)
+      await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
   }
 
   /** Takes back the uncommitted drops from `seq` on, as far as the files hold their entries. */
@@ -301,7 +313,8 @@ export class JournalArchive {
     // Files are added and replaced during a long read, so each is looked up when it is needed.
     for (let nextSeq = startSeq; nextSeq <= this.lastSeq;) {
       const file = requireFile(this.files, nextSeq);
-      if (limit === undefined && nextSeq <= file.firstSeq) yield* this.readFile(file);
+      const isWhole = limit === undefined && nextSeq <= file.firstSeq && !this.isDamaged(file);
+      if (isWhole) yield* this.readFile(file);
       else {
         const part = { firstSeq: nextSeq, lastSeq: file.lastSeq };
         const count = Math.max(1, (limit ?? 1) - (nextSeq - startSeq));
@@ -319,12 +332,12 @@ export class JournalArchive {
     return this.#fileSet.index.listExtents(seq);
   }
 
-  /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
+  /** Yields a file's batches. Throws a CorruptFileError at a damaged range. */
   readFile(...args: Parameters<ArchiveFileSet['read']>): AsyncGenerator<ArchivedBatch> {
     return this.#fileSet.read(...args);
   }
 
-  /** Reads a whole file. If it is corrupt, records that and returns the reason. */
+  /** Reads a whole file. If it is damaged, records that and returns the reason. */
   verifyFile(...args: Parameters<ArchiveFileSet['verify']>): Promise<string | undefined> {
     return this.#fileSet.verify(...args);
   }
@@ -383,7 +396,7 @@ export class JournalArchive {
       const [file] = this.files;
       const firstSeq = this.#deletedBefore;
       if (file === undefined || file.firstSeq >= firstSeq) return;
-      await this.#replace([file], { ...file, firstSeq }, this.readFile(file));
+      await this.#replace([file], { ...file, firstSeq }, this.readFile(file, firstSeq));
     });
   }
 
@@ -393,8 +406,10 @@ export class JournalArchive {
       if (seq < this.#manifest.firstSeq) return;
       const file = requireFile(this.files, seq);
       const small = this.files.find(
-        ({ lastSeq, sizeBytes }) =>
-          lastSeq === file.firstSeq - 1 && sizeBytes < this.#smallFileBytes,
+        other =>
+          other.lastSeq === file.firstSeq - 1 &&
+          other.plainBytes < smallFileShare * this.fileMaxBytes &&
+          !this.isDamaged(other),
       );
       const originals = small === undefined ? [file] : [small, file];
       // Their holes stay apart for now, because a transfer of a snapshot may end between them.
@@ -409,9 +424,8 @@ export class JournalArchive {
     name: ArchiveFile,
     batches: AsyncIterable<ArchivedBatch>,
   ): Promise<void> {
-    const options = { range: name, name, canSplitAt: () => false };
     const kept = skipEntriesBefore(batches, name.firstSeq);
-    for await (const copy of this.#writer.write(kept, options))
+    for await (const copy of this.#writer.write(kept, { name }))
       await this.#fileSet.replace(originals, copy);
   }
 
@@ -436,13 +450,11 @@ export class JournalArchive {
     return this.#saveManifest({ ...this.#manifest, holesState: isLater ? state : known });
   }
 
+  /** The files whose hidden entries cannot be deleted until a repair has completed them. */
   get corruptRanges(): readonly SeqRange[] {
-    return this.#fileSet.corruptPaths.map(parseRange);
+    return [...this.#fileSet.damaged, ...this.#fileSet.spares];
   }
 }
-
-const contains = (outer: SeqRange, inner: SeqRange): boolean =>
-  outer.firstSeq <= inner.firstSeq && inner.lastSeq <= outer.lastSeq;
 
 /** Runs `prepare` before the first item, or without an item if there is none. */
 async function* beforeFirst<Item>(

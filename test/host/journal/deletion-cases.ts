@@ -1,12 +1,6 @@
 import assert from 'node:assert/strict';
 import type { NodeId } from '../../../src/common/types.ts';
-import type { View } from '../../../src/consensus/index.ts';
 import { firstRetainedSeq } from '../../../src/host/journal/journal-reader.ts';
-import {
-  JournalRepair,
-  type JournalRepairOptions,
-} from '../../../src/host/journal/journal-repair.ts';
-import { readForRepair } from '../../../src/host/journal/journal-transfer.ts';
 import { scanReplayedJournal } from '../../../src/host/journal/scan-journal.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { collect } from '../../../src/simulation/restore/generation.ts';
@@ -21,44 +15,11 @@ import {
 } from '../../storage/archive/archive-corruption.ts';
 import { floorAt } from '../../storage/archive/floors.ts';
 import { openMetadata } from '../../storage/crash-points.ts';
-import { JournalFixture } from './journal-fixture.ts';
+import { createRepair, createServer, fetchFrom, noPeers } from './repair-fixture.ts';
 
 const listFiles = (disk: SimulatedFileSystem) => disk.paths().filter(path => path.endsWith('.jrn'));
 const listRanges = ({ files }: JournalArchive) =>
   files.map(({ firstSeq, lastSeq }) => `${firstSeq}-${lastSeq}`);
-
-/** A server at the newest level, whose three archive files have the entries 1 to 4, 5 to 8 and 9 to 12. */
-async function createServer(): Promise<JournalFixture> {
-  const server = await JournalFixture.create();
-  server.raiseLevel();
-  for (let file = 0; file < 3; file += 1) {
-    server.post(4);
-    await server.save();
-  }
-  return server;
-}
-
-function after(_: number, run: () => void): () => void {
-  const immediate = setImmediate(run);
-  return () => clearImmediate(immediate);
-}
-
-function createRepair(server: JournalFixture, store: JournalRepairOptions['store']): JournalRepair {
-  const view = () => ({ peers: ['n1', 'n2'] }) as unknown as View;
-  return new JournalRepair({
-    host: { isStopped: false, view },
-    sources: { ...server.sources, timers: { ...server.sources.timers, after } },
-    store,
-    observer: { journalRepairReported: () => undefined },
-  });
-}
-
-const fetchFrom = (peer: JournalFixture): JournalRepairOptions['store'] => ({
-  fetchEntries: (_, { firstSeq, lastSeq }, store) =>
-    store(readForRepair(peer.sources, firstSeq, lastSeq)),
-});
-
-const noPeers = { fetchEntries: () => Promise.reject(new Error('unreachable')) };
 
 export const deletionCases: readonly Case[] = [
   {
@@ -90,7 +51,7 @@ export const deletionCases: readonly Case[] = [
     },
   },
   {
-    title: 'a long gap is filled one file at a time, and no file ends within a corrupt one',
+    title: 'a gap is filled in files that do not overlap the damaged one beside it',
     async run() {
       const disk = new SimulatedFileSystem();
       const [lost, corrupt] = (await filledArchive(disk)).files;
@@ -98,22 +59,23 @@ export const deletionCases: readonly Case[] = [
       disk.overwrite(corrupt?.path ?? '', Buffer.from('damaged'));
       const archive = new JournalArchive(disk, '/data', openMetadata(disk), { fileMaxBytes: 200 });
       await assert.rejects(collect(archive.read(9)));
-      for (let [gap] = archive.findMissing(); gap !== undefined; [gap] = archive.findMissing())
-        await archive.fill(gap, toAsync(batches(1, 8)));
-      assert.deepEqual(listRanges(archive), ['1-6', '7-16', '17-24', '25-32']);
-      assert.equal(listFiles(disk).length, 4);
+      await archive.mender.fill(batches(1, 8));
+      assert.deepEqual(listRanges(archive), ['1-6', '7-8', '9-16', '17-24', '25-32']);
+      assert.equal(listFiles(disk).length, 5);
     },
   },
   {
-    title: 'a crash during a repair keeps the restored file, whichever name sorts first',
+    title: 'a crash during a repair keeps the restored entries, whichever name sorts first',
     async run() {
       for (const wallMs of [1, 10 ** 9]) {
         const disk = new SimulatedFileSystem();
-        const [{ path } = assert.fail()] = (await filledArchive(disk)).files;
+        await filledArchive(disk);
         disk.writeAndSync(`/data/entries-20-1-8-${wallMs}.jrn`, 'damaged');
         const archive = await openArchive(disk);
         await archive.drop();
-        assert.deepEqual([archive.files[0]?.path, listFiles(disk).length], [path, 4]);
+        await archive.mender.recheck(parts => parts);
+        await archive.drop();
+        assert.deepEqual([archive.nameDamagedFiles(), listFiles(disk).length], [[], 4]);
         assert.deepEqual(await collect(archive.read(1)), batches(1, 16));
       }
     },

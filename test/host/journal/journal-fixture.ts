@@ -34,7 +34,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import type { SeqRange } from '../../../src/storage/archive/archive-manifest.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { MemoryStore } from '../../../src/storage/log/memory-store.ts';
-import { openArchive, toAsync } from '../../storage/archive/archive-corruption.ts';
+import { openArchive } from '../../storage/archive/archive-corruption.ts';
 
 /*
  * Randomized test of journal reads. Each run applies random appends, compactions, restarts and
@@ -394,7 +394,7 @@ async function fillGap(random: Random, server: JournalFixture): Promise<string |
   if (gap !== undefined) {
     const batch = server.toBatch(gap, gap.throughIndex);
     await server.archive.skip(gap);
-    await server.archive.fill(gap, toAsync([batch]));
+    await server.archive.mender.fill([batch]);
   }
   if (findJournalGap(server.sources) !== undefined)
     return 'the gap is still reported after it was filled';

@@ -33,7 +33,7 @@ test('a server that lost its journal archive files fails reads of the archived e
   await t.throwsAsync(server.page(1, 10), {
     instanceOf: UnreadableJournalError,
     message:
-      /^journal entry 1 cannot be read on this server: the file with journal entry 1 is missing or corrupt$/,
+      /^journal entry 1 cannot be read on this server: the file with journal entry 1 is missing$/,
   });
   server.post(1);
   const [last] = await server.page(301, 10);

@@ -1,3 +1,4 @@
+import { damagedRangeCases } from '../../host/journal/damaged-range-cases.ts';
 import { checkJournalReading } from '../../host/journal/journal-fixture.ts';
 import { checkGap } from '../../host/journal/journal-gap-check.ts';
 import {
@@ -7,6 +8,8 @@ import {
   checkExtending,
   checkInterruptedTransfer,
 } from '../../storage/archive/archive-corruption.ts';
+import { blockCases } from '../../storage/archive/block-cases.ts';
+import { damageCases } from '../../storage/archive/damage-cases.ts';
 import { replacementCases } from '../../storage/archive/replacement-cases.ts';
 import { countCrashPoints, tryCrashPoint } from '../../storage/crash-points.ts';
 import { dataDirectoryCases } from '../../storage/directory/data-directory-cases.ts';
@@ -44,6 +47,12 @@ export const checkers: readonly Checker[] = [
     run: async () => checkGap() ?? (await checkJournalReading(60)),
   },
   { name: 'archive replacement', modules: ['storage'], cases: () => replacementCases },
+  {
+    name: 'damaged ranges',
+    modules: ['host', 'storage'],
+    cases: () => [...damageCases, ...damagedRangeCases],
+  },
+  { name: 'archive blocks', modules: ['storage', 'common'], cases: () => blockCases },
   { name: 'corrupt backups', modules: ['storage', 'formats'], run: checkBackupCorruption },
   { name: 'overlapping backups', modules: ['storage'], run: checkOverlappingBackups },
   {

@@ -190,16 +190,15 @@ export const indexCases: readonly Case[] = [
     },
   },
   {
-    title: 'a damaged batch fails its read through a merged run, and marks its file',
+    title: 'a damaged batch fails only the reads that reach it through a merged run',
     async run() {
       const subject = await fill(16, 2, at => `s/${at % 2}`);
-      const { path, firstSeq, lastSeq } = subject.archive.files[5] ?? assert.fail();
+      const { path, lastSeq } = subject.archive.files[5] ?? assert.fail();
       const content = subject.disk.content(path);
       subject.disk.overwrite(path, content.fill('y', content.length - 9, content.length - 8));
-      await assert.rejects(subject.archive.select(subject.toSelection({ stream: 's/1' }), 100), {
-        name: 'CorruptFileError',
-      });
-      assert.deepEqual(subject.archive.findMissing(), [{ firstSeq, lastSeq }]);
+      await assert.rejects(subject.check({ stream: 's/1' }, 100), /damaged at journal entry 12/);
+      assert.deepEqual(subject.archive.findMissing(), [{ firstSeq: lastSeq, lastSeq }]);
+      await subject.check({ stream: 's/0' }, 100);
       await subject.check({ stream: 's/1' }, 5);
       await subject.archive.close();
     },

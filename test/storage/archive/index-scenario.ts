@@ -10,14 +10,20 @@ const pickStream = (random: Random): string =>
 /** Changes and damages an archive at random, and compares its reads with a scan. */
 export async function checkIndexedReads(seed: number): Promise<void> {
   const [random, subject] = [new Random(seed), await IndexedArchive.create()];
-  let wallMs = 1_000_000;
+  let [wallMs, repeatCount] = [1_000_000, 0];
+  let stream: string | undefined;
   const createBatch = (): NewBatch => {
     // The clock also goes back.
     wallMs += random.below(30) - 10;
-    const stream = random.chance(0.1) ? undefined : pickStream(random);
+    // Runs of one stream form blocks.
+    if (repeatCount-- <= 0) {
+      stream = random.chance(0.1) ? undefined : pickStream(random);
+      repeatCount = random.chance(0.02) ? random.below(150) : 0;
+    }
     return { stream, wallMs, count: random.chance(0.8) ? 1 : 1 + random.below(9) };
   };
   for (let step = 0; step < 32; step += 1) {
+    if (step === 8) subject.startCompressing();
     // A large file has too many leaves for a prefix, and many files have two levels above them.
     const isLarge = step % 16 === 3;
     for (let count = isLarge ? 1 : random.pick([1, 2, 30]); count > 0; count -= 1)

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { BatchSelection } from '../../../src/common/journal-filter.ts';
 import { readChunks } from '../../../src/formats/batch-chunks.ts';
 import type { HiddenEntryRemover } from '../../../src/formats/deletion.ts';
@@ -6,6 +7,7 @@ import { type ArchivedBatch, isSelected, toHole } from '../../../src/formats/jou
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { toIndexPath } from '../../../src/storage/archive/archive-file.ts';
 import type { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
+import { inflateArchive } from '../../fixtures/archive-files.ts';
 import { openArchive, toAsync } from './archive-corruption.ts';
 import { floorAt } from './floors.ts';
 
@@ -24,6 +26,7 @@ export class IndexedArchive {
   disk: SimulatedFileSystem;
   archive: JournalArchive;
   batches: ArchivedBatch[] = [];
+  #level = 0;
 
   private constructor(disk: SimulatedFileSystem, archive: JournalArchive) {
     this.disk = disk;
@@ -87,6 +90,13 @@ export class IndexedArchive {
     await this.archive.close();
     this.disk = disk;
     this.archive = await openArchive(disk);
+    this.archive.adoptLevel(this.#level);
+  }
+
+  /** From now on, new files have blocks. */
+  startCompressing(): void {
+    this.#level = featureLevels.compressedArchive;
+    this.archive.adoptLevel(this.#level);
   }
 
   /** Restarts with indexes of an earlier format. */
@@ -130,6 +140,8 @@ export class IndexedArchive {
 
   /** Returns the paths of the files that contain a text. */
   findText(text: string): string[] {
-    return this.disk.paths().filter(path => this.disk.content(path).includes(text));
+    return this.disk
+      .paths()
+      .filter(path => inflateArchive(path, this.disk.content(path)).includes(text));
   }
 }

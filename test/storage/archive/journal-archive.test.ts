@@ -2,6 +2,7 @@ import test from 'ava';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { PowerLoss, SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
+import { archiveMagic } from '../../../src/storage/archive/archive-file.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
 import {
@@ -82,7 +83,7 @@ test('a power loss during JournalArchive.add keeps the existing entries and adds
   t.deepEqual(seen, new Set([8, 16]));
 });
 
-test('reading a journal archive file throws CorruptFileError after a bit flip in any byte', async t => {
+test('reading a journal archive file throws CorruptFileError after a bit flip in any frame', async t => {
   const disk = new SimulatedFileSystem();
   const archive = new JournalArchive(disk, directory);
   await archive.add(toAsync(batches(1, 2)), 20);
@@ -90,7 +91,7 @@ test('reading a journal archive file throws CorruptFileError after a bit flip in
   const file = await disk.openLogFile(path);
   const bytes = Buffer.alloc(await file.sizeBytes());
   await file.read(bytes, 0);
-  for (let index = 0; index < bytes.length; index += 1) {
+  for (let index = archiveMagic.length; index < bytes.length; index += 1) {
     const corruptBytes = Buffer.from(bytes);
     corruptBytes[index] = (corruptBytes[index] ?? 0) ^ 1;
     await file.write(corruptBytes, 0);
@@ -167,10 +168,9 @@ test('JournalArchive reports the entries of a lost file as missing, but not thos
   t.deepEqual(reopened.findMissing(), [{ firstSeq: 17, lastSeq: 24 }]);
   t.deepEqual(reopened.nameDamagedFiles(), ['entries-*-17-24-*.jrn']);
   await t.throwsAsync(readFrom(reopened, 9), { message: /journal entry 17 is missing/ });
-  await t.throwsAsync(reopened.fill({ firstSeq: 17, lastSeq: 24 }, toAsync(batches(17, 3))), {
-    message: /were not received completely/,
-  });
-  await reopened.fill({ firstSeq: 17, lastSeq: 24 }, toAsync(batches(17, 4)));
+  await reopened.mender.fill(batches(17, 3));
+  t.deepEqual(reopened.findMissing(), [{ firstSeq: 23, lastSeq: 24 }]);
+  await reopened.mender.fill(batches(17, 4));
   t.deepEqual(await readFrom(reopened, 9), batches(9, 12));
 });
 
@@ -185,7 +185,7 @@ test('JournalArchive continues from its last sequence number after all its entry
   t.deepEqual(await readFrom(empty, 33), batches(33, 2));
 });
 
-test('extending the journal archive with a range of entries is atomic and idempotent', async t => {
+test('extending the journal archive with a range of entries is idempotent', async t => {
   t.is(await checkExtending(), undefined);
 });
 

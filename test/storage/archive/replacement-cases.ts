@@ -17,7 +17,8 @@ const writes: Record<
   string,
   (archive: JournalArchive, batches: AsyncIterable<ArchivedBatch>) => Promise<void>
 > = {
-  fill: (archive, batches) => assert.rejects(archive.fill(gap, batches), /no longer missing/),
+  fill: async (archive, batches) =>
+    assert.equal(await archive.mender.fill(await Array.fromAsync(batches)), false),
   receive: (archive, batches) => archive.receive({ ...gap, batches, floor: floorAt(1) }),
   add: (archive, batches) => archive.add(batches, gap.throughIndex),
 };

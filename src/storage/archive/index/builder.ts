@@ -1,40 +1,59 @@
 import { type ByteString, encodeUtf8 } from '../../../common/codec/byte-string.ts';
 import { sortLazily } from '../../../common/collections/sort-lazily.ts';
 import type { Steps } from '../../../common/steps.ts';
-import type { ArchivedBatch } from '../../../formats/journal-batch.ts';
+import { type ArchivedBatch, measureFrame } from '../../../formats/journal-batch.ts';
 import type { FramePosition } from '../../fs/frames.ts';
-import { archiveMagic } from '../archive-file.ts';
+import { findGaps, type SeqRange } from '../archive-manifest.ts';
 import { allBatchesName, type Place, type RunIdentity } from './format.ts';
 import { RunWriter } from './run-writer.ts';
 
 const placesPerStep = 1024;
 /** `link` is the next row of the same stream. The stream's last row links to its first. */
-const cells = { firstSeq: 0, wallMs: 1, offset: 2, previousCrc: 3, link: 4, nameLeaf: 5 } as const;
-const cellsPerRow = 6;
+const cells = {
+  firstSeq: 0,
+  count: 1,
+  wallMs: 2,
+  offset: 3,
+  sizeBytes: 4,
+  blockBytes: 5,
+  previousCrc: 6,
+  link: 7,
+  nameLeaf: 8,
+} as const;
+const cellsPerRow = 9;
 
 /** Collects the batches of one archive file, in order, and encodes its run. */
 export class IndexBuilder {
-  /** One row per batch, and one with the end of the last. A file can hold 300,000 batches. */
+  /** One row per batch. A file can hold 300,000 batches. */
   #table = new Float64Array(256 * cellsPerRow);
   #rowCount = 0;
   readonly #lastRows = new Map<string, number>();
+  readonly #ranges: { readonly firstSeq: number; lastSeq: number }[] = [];
 
-  constructor() {
-    this.#set(0, cells.offset, archiveMagic.length);
+  /** Returns the parts of a file's range for which no batch was added. */
+  findGaps(file: SeqRange): SeqRange[] {
+    return findGaps(file, this.#ranges);
   }
 
-  add({ firstSeq, count, wallMs, stream }: ArchivedBatch, end: FramePosition): void {
+  /** `blockBytes` is the size of the frame if that is a block, and otherwise 0. */
+  add(batch: ArchivedBatch, frame: FramePosition, blockBytes: number): void {
+    const { firstSeq, count, wallMs, stream } = batch;
     const row = this.#rowCount++;
-    if ((row + 2) * cellsPerRow > this.#table.length) {
+    if (this.#rowCount * cellsPerRow > this.#table.length) {
       const table = new Float64Array(2 * this.#table.length);
       table.set(this.#table);
       this.#table = table;
     }
     this.#set(row, cells.firstSeq, firstSeq);
+    this.#set(row, cells.count, count);
     this.#set(row, cells.wallMs, Math.floor(wallMs));
-    this.#set(row + 1, cells.firstSeq, firstSeq + count);
-    this.#set(row + 1, cells.offset, end.offset);
-    this.#set(row + 1, cells.previousCrc, end.crc);
+    this.#set(row, cells.offset, frame.offset);
+    this.#set(row, cells.sizeBytes, measureFrame(batch));
+    this.#set(row, cells.blockBytes, blockBytes);
+    this.#set(row, cells.previousCrc, frame.crc);
+    const range = this.#ranges.at(-1);
+    if (range?.lastSeq === firstSeq - 1) range.lastSeq += count;
+    else this.#ranges.push({ firstSeq, lastSeq: firstSeq + count - 1 });
     if (stream === undefined) return;
     const lastRow = this.#lastRows.get(stream) ?? row;
     this.#set(row, cells.link, this.#get(lastRow, cells.link));
@@ -66,14 +85,13 @@ export class IndexBuilder {
   }
 
   #readPlace(row: number): Place {
-    const firstSeq = this.#get(row, cells.firstSeq);
-    const offset = this.#get(row, cells.offset);
     return {
-      firstSeq,
-      count: this.#get(row + 1, cells.firstSeq) - firstSeq,
+      firstSeq: this.#get(row, cells.firstSeq),
+      count: this.#get(row, cells.count),
       wallMs: this.#get(row, cells.wallMs),
-      offset,
-      sizeBytes: this.#get(row + 1, cells.offset) - offset,
+      offset: this.#get(row, cells.offset),
+      sizeBytes: this.#get(row, cells.sizeBytes),
+      blockBytes: this.#get(row, cells.blockBytes),
       previousCrc: this.#get(row, cells.previousCrc) | 0,
       nameLeaf: this.#get(row, cells.nameLeaf),
     };

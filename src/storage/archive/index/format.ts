@@ -8,6 +8,9 @@ import { count, fields, float, list } from '../../../common/codec/codecs.ts';
  * list of groups, each a name and a body. In a leaf, the body holds places. In a branch, it describes
  * one child.
  *
+ * A count of 0 announces a place in a block. The real count follows, and then the block's size, which
+ * is 0 if the previous place has the same block. The offset and the checksum are then left out.
+ *
  * A run with other magic bytes is rebuilt, so a change of the format needs only new ones.
  */
 export const indexMagic = Buffer.from('GRAFTIX2');
@@ -34,7 +37,10 @@ export type Place = {
   readonly count: number;
   readonly wallMs: number;
   readonly offset: number;
+  /** The size of the batch as a frame of its own. */
   readonly sizeBytes: number;
+  /** The size of the frame if the batch is in a block, and otherwise 0. */
+  readonly blockBytes: number;
   /** The checksum to which the frame is chained. */
   readonly previousCrc: number;
   /** Only under `allBatchesName`: 1 + the leaf that lists the batch by its stream, or 0 for none. */
@@ -107,18 +113,25 @@ export class PageCursor {
   readPlaces({ firstSeq: baseSeq, baseMs }: RunIdentity, onPlace: (place: Place) => void): void {
     const hasNameLeaves = this.compareName(allBatchesName) === 0;
     let [endSeq, wallMs, endOffset] = [baseSeq, baseMs, 0];
+    let [offset, blockBytes, previousCrc] = [0, 0, 0];
     while (this.#offset < this.#groupEnd) {
       const firstSeq = endSeq + this.#readVarint();
-      const count = this.#readVarint();
+      const plainCount = this.#readVarint();
+      const count = plainCount || this.#readVarint();
+      const newBlockBytes = plainCount === 0 ? this.#readVarint() : 0;
+      const isNewFrame = plainCount > 0 || newBlockBytes > 0;
       wallMs += fromZigzag(this.#readVarint());
-      const offset = endOffset + fromZigzag(this.#readVarint());
+      if (isNewFrame) offset = endOffset + fromZigzag(this.#readVarint());
       const sizeBytes = this.#readVarint();
       const nameLeaf = hasNameLeaves ? this.#readVarint() : 0;
-      const previousCrc = this.#page.readInt32LE(this.#offset);
-      this.#offset += 4;
+      if (isNewFrame) {
+        blockBytes = newBlockBytes;
+        previousCrc = this.#page.readInt32LE(this.#offset);
+        this.#offset += 4;
+      }
       endSeq = firstSeq + count;
-      endOffset = offset + sizeBytes;
-      onPlace({ firstSeq, count, wallMs, offset, sizeBytes, previousCrc, nameLeaf });
+      endOffset = offset + (blockBytes || sizeBytes);
+      onPlace({ firstSeq, count, wallMs, offset, sizeBytes, blockBytes, previousCrc, nameLeaf });
     }
   }
 

@@ -1,27 +1,35 @@
 import { LRUCache } from 'lru-cache';
 import { mebibyte } from '../../../common/types.ts';
 import type { FileSystem, LogFile } from '../../fs/file-system.ts';
+import { frameHeaderBytes } from '../../fs/frames.ts';
 import { requireFreeSpace } from '../../fs/free-space.ts';
 import type { RangeReader } from '../../fs/range-reader.ts';
-import { type ArchiveFile, type BatchListener, findFileFrom } from '../archive-file.ts';
+import { type ArchiveFile, findFileFrom } from '../archive-file.ts';
+import type { SeqRange } from '../archive-manifest.ts';
 import type { ArchiveOptions } from '../archive-options.ts';
+import { isBlock } from '../block.ts';
+import { type ArchiveFrame, decodeFrame } from '../read-frames.ts';
 import { IndexBuilder } from './builder.ts';
 import { indexMagic } from './format.ts';
 import { mergeRuns } from './merge.ts';
 import { DamagedRunError, IndexRun, PageCache } from './run.ts';
 import { attach, detachAncestors, getFile, type IndexNode } from './tree.ts';
 
-/** The runs that a full or read-only disk could not take stay in memory, up to this size. */
+/** The runs with gaps, and those that the disk could not take, stay in memory, up to this size. */
 const unsavedMaxBytes = 32 * mebibyte;
-/** A scan lets the event loop run after this many batches, which take about half a millisecond. */
-const batchesPerStep = 128;
+/** A scan lets the event loop run after this many bytes of frames, which take about a millisecond. */
+const stepBytes = 64 * 1024;
 
 export type IndexedFiles = {
-  /** Reads a whole file. If it is damaged, records that and throws. */
-  scan(file: ArchiveFile, onBatch: BatchListener): AsyncIterable<unknown>;
+  /** Yields the intact frames of a file, and records its damage. */
+  scan(file: ArchiveFile): AsyncIterable<readonly ArchiveFrame[]>;
+  /** Reads a whole file, and returns the reason if it is damaged. */
+  verify(file: ArchiveFile): Promise<string | undefined>;
+  /** Returns the ranges that a file lacks, or undefined if it is not known to be damaged. */
+  findDamage(file: ArchiveFile): readonly SeqRange[] | undefined;
   /** Returns the index that was collected while the file was written, if that is still available. */
   takeIndex(file: ArchiveFile): IndexBuilder | undefined;
-  /** Returns the readable files in sequence order. */
+  /** Returns the files in sequence order. */
   list(): readonly ArchiveFile[];
   onDamagedRun(path: string): void;
 };
@@ -71,13 +79,18 @@ export class RunStore {
     return this.#runs.get(node) ?? this.#track(node, this.#build(node));
   }
 
+  /** Makes the next `get` open or build the run again. */
+  forget(node: IndexNode): void {
+    this.#runs.delete(node);
+  }
+
   /** Stops using a damaged run. A new build reads the whole archive file, and so checks that too. */
-  async discard({ run, failedAt }: DamagedRunError): Promise<void> {
+  async discard({ run, file }: DamagedRunError): Promise<void> {
     const node = this.#nodes.get(run);
     // Concurrent reads find the same damage.
     if (node === undefined) return;
     this.#nodes.delete(run);
-    if (failedAt === 'page') this.#reportDamage(node);
+    if (file === undefined) this.#reportDamage(node);
     if (node.level === 0) await this.#track(node, this.#build(node));
     else this.#dropMerged(node);
   }
@@ -116,6 +129,7 @@ export class RunStore {
       await this.deleteObsolete();
       // An unusable child has cancelled the merge too.
       requireWanted();
+      if (runs.some(run => run?.gaps.length)) throw new Error('a file of the merge is damaged');
       const task = this.#write(node.path, file =>
         mergeRuns(runs as IndexRun[], node, file, requireWanted),
       );
@@ -182,12 +196,14 @@ export class RunStore {
 
   #build(node: IndexNode): Promise<IndexRun | undefined> {
     const task = this.#builds.then(async () => {
-      const bytes = await this.#encode(node);
-      const saved = await this.#save(node, bytes).catch(ignore);
+      const { bytes, gaps } = await this.#encode(node);
+      // A stored run does not know its gaps, so a search would pass over them.
+      const saved = gaps.length > 0 ? undefined : await this.#save(node, bytes).catch(ignore);
       if (saved !== undefined) return saved;
       // The cache would drop a run above its limit, which could then never be read.
       this.#unsaved.set(node, bytes, { size: Math.min(bytes.length, unsavedMaxBytes) });
-      return this.#openUnsaved(node);
+      const run = await this.#openUnsaved(node);
+      return run && Object.assign(run, { gaps });
     });
     this.#builds = task.then(ignore, ignore);
     return task;
@@ -199,22 +215,32 @@ export class RunStore {
     return IndexRun.open(node, read, this.#cache);
   }
 
-  async #encode(node: IndexNode): Promise<Buffer> {
+  async #encode(node: IndexNode): Promise<{ bytes: Buffer; gaps: readonly SeqRange[] }> {
     const file = getFile(node);
     // The damage may be in a copy of the file that is still open.
     this.#reader.release(file.path);
-    const steps = (this.#files.takeIndex(file) ?? (await this.#scan(file))).encode(node);
+    const builder = this.#files.takeIndex(file) ?? (await this.#scan(file));
+    const steps = builder.encode(node);
     let step = steps.next();
     for (; !step.done; step = steps.next()) await this.#options.timers.yieldToEventLoop();
-    return step.value;
+    return { bytes: step.value, gaps: builder.findGaps(file) };
   }
 
   async #scan(file: ArchiveFile): Promise<IndexBuilder> {
     const builder = new IndexBuilder();
-    let batchCount = 0;
-    for await (const _ of this.#files.scan(file, (batch, end) => builder.add(batch, end))) {
-      if (this.#isClosed) throw new Error('the archive is closed');
-      if (++batchCount % batchesPerStep === 0) await this.#options.timers.yieldToEventLoop();
+    const { compression, timers } = this.#options;
+    let stepEnd = stepBytes;
+    for await (const frames of this.#files.scan(file)) {
+      for (const frame of frames) {
+        if (this.#isClosed) throw new Error('the archive is closed');
+        const { position, payload } = frame;
+        const blockBytes = isBlock(payload) ? frameHeaderBytes + payload.length : 0;
+        for (const batch of await decodeFrame(frame, compression))
+          builder.add(batch, position, blockBytes);
+        if (position.offset < stepEnd) continue;
+        stepEnd = position.offset + stepBytes;
+        await timers.yieldToEventLoop();
+      }
     }
     return builder;
   }

@@ -14,8 +14,10 @@ import {
   toZigzag,
 } from './format.ts';
 
-/** Six varints and a checksum. */
+/** The varints and a checksum. */
 const placeMaxBytes = 6 * 8 + 4;
+/** A place in a block also has a marker and the block's size. */
+const blockFieldsMaxBytes = 1 + 5;
 /** The lengths of a group's name and body. */
 const groupHeaderBytes = 3;
 
@@ -36,6 +38,7 @@ export class RunWriter {
   #endSeq = 0;
   #wallMs = 0;
   #endOffset = 0;
+  #previous: Place | undefined;
 
   constructor(identity: RunIdentity) {
     this.#identity = identity;
@@ -43,26 +46,32 @@ export class RunWriter {
 
   /** Returns the ordinal of the leaf that holds the place. */
   add(name: ByteString, place: Place): number {
-    const { firstSeq, count, wallMs, offset, sizeBytes } = place;
+    const { firstSeq, count, wallMs, offset, sizeBytes, blockBytes, previousCrc } = place;
     const leaves = this.#leaves;
-    if (name !== this.#name || !leaves.hasRoom(placeMaxBytes)) {
-      leaves.beginGroup(name, firstSeq, placeMaxBytes);
+    const maxBytes = placeMaxBytes + (blockBytes > 0 ? blockFieldsMaxBytes : 0);
+    if (name !== this.#name || !leaves.hasRoom(maxBytes)) {
+      leaves.beginGroup(name, firstSeq, maxBytes);
       this.#name = name;
       this.#endSeq = this.#identity.firstSeq;
       this.#wallMs = this.#identity.baseMs;
       this.#endOffset = 0;
+      this.#previous = undefined;
     }
+    const isNewFrame = !isInSameBlock(place, this.#previous);
     leaves.writeVarint(firstSeq - this.#endSeq);
+    if (blockBytes > 0) leaves.writeVarint(0);
     leaves.writeVarint(count);
+    if (blockBytes > 0) leaves.writeVarint(isNewFrame ? blockBytes : 0);
     leaves.writeVarint(toZigzag(wallMs - this.#wallMs));
-    leaves.writeVarint(toZigzag(offset - this.#endOffset));
+    if (isNewFrame) leaves.writeVarint(toZigzag(offset - this.#endOffset));
     leaves.writeVarint(sizeBytes);
     if (name === allBatchesName) leaves.writeVarint(place.nameLeaf);
-    leaves.writeInt32(place.previousCrc);
+    if (isNewFrame) leaves.writeInt32(previousCrc);
     leaves.extendGroup(wallMs, wallMs);
     this.#endSeq = firstSeq + count;
     this.#wallMs = wallMs;
-    this.#endOffset = offset + sizeBytes;
+    this.#endOffset = offset + (blockBytes || sizeBytes);
+    this.#previous = place;
     return leaves.pageCount;
   }
 
@@ -97,6 +106,12 @@ export class RunWriter {
     return Buffer.concat(pages);
   }
 }
+
+const isInSameBlock = (place: Place, other: Place | undefined): boolean =>
+  place.blockBytes > 0 &&
+  place.blockBytes === other?.blockBytes &&
+  place.offset === other.offset &&
+  place.previousCrc === other.previousCrc;
 
 /** Fills the pages of one level, and lists each in the level above. */
 class LevelWriter {

@@ -5,6 +5,8 @@ import { binarySearch } from '../../../common/collections/binary-search.ts';
 import { type BatchSelection, overlapsPeriod } from '../../../common/journal-filter.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { CorruptFileError } from '../../fs/frames.ts';
+import type { ArchiveFile } from '../archive-file.ts';
+import type { SeqRange } from '../archive-manifest.ts';
 import {
   checksumOffset,
   computePageCrc,
@@ -50,13 +52,13 @@ export class PageCache {
 /** A run is damaged, or does not match an archive file. */
 export class DamagedRunError extends CorruptFileError {
   readonly run: IndexRun;
-  /** The failed check. The cause of a wrong frame is usually in the archive file. */
-  readonly failedAt: 'page' | 'frame';
+  /** Set if a frame has failed its check, whose cause is usually in this file and not in the run. */
+  readonly file: ArchiveFile | undefined;
 
-  constructor(run: IndexRun, failedAt: 'page' | 'frame' = 'page') {
+  constructor(run: IndexRun, file?: ArchiveFile) {
     super(`the index of the journal entries from ${run.identity.firstSeq} on is damaged`);
     this.run = run;
-    this.failedAt = failedAt;
+    this.file = file;
   }
 }
 
@@ -64,6 +66,8 @@ export class DamagedRunError extends CorruptFileError {
 export class IndexRun {
   readonly identity: RunIdentity;
   header: ValueOf<typeof headerCodec> = { pageCounts: [], minMs: 0, maxMs: 0 };
+  /** The entries that the run knows nothing about, because it was built from a damaged file. */
+  gaps: readonly SeqRange[] = [];
   readonly #read: RunSource;
   readonly #cache: PageCache;
   readonly #firstCacheKey: number;

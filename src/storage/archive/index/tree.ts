@@ -36,7 +36,7 @@ export const createFileNode = (file: ArchiveFile): IndexNode => ({
   level: 0,
   lastSeq: file.lastSeq,
   files: [file],
-  archiveBytes: file.sizeBytes,
+  archiveBytes: file.plainBytes,
   children: [],
   rewrittenAtMs: Number.NEGATIVE_INFINITY,
   parent: undefined,

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { restoreDirectory } from '../../../src/cli/backup/create-data-directory.ts';
 import { inspectDirectory } from '../../../src/cli/backup/inspect-directory.ts';
-import { salvageJournal } from '../../../src/cli/backup/salvage-journal.ts';
 import type { LogIndex, Term } from '../../../src/common/types.ts';
 import { estimateFrameBytes } from '../../../src/formats/journal-batch.ts';
 import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
+import { scanJournal } from '../../../src/host/journal/scan-journal.ts';
 import { journalSlot } from '../../../src/machines/journal/state.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { archiveMagic } from '../../../src/storage/archive/archive-file.ts';
@@ -64,10 +64,7 @@ const flip = (bytes: Buffer, offset: number): Buffer =>
 async function listMissing(t: ExecutionContext, directory: string): Promise<string> {
   const gaps: string[] = [];
   let nextSeq = 1;
-  for await (const chunk of salvageJournal(
-    directory,
-    (await inspectDirectory(directory)).sources,
-  )) {
+  for await (const chunk of scanJournal((await inspectDirectory(directory)).sources)) {
     if (chunk.type === 'gap') gaps.push(`${chunk.from}-${chunk.to}`);
     else if (!encode(nextSeq).equals(chunk.batch.data)) t.fail(`entry ${nextSeq} is wrong`);
     nextSeq = chunk.type === 'gap' ? chunk.to + 1 : nextSeq + chunk.batch.count;
@@ -108,7 +105,7 @@ test('a range is named once, although the state still has the position of each b
   for (let index = 1; index <= batchCount; index += 1)
     places.add({ first: (index - 1) * batchEntries + 1, index, item: 0, isOfFailure: false });
   const gaps: string[] = [];
-  for await (const chunk of salvageJournal(directory, sources))
+  for await (const chunk of scanJournal(sources))
     if (chunk.type === 'gap') gaps.push(`${chunk.from}-${chunk.to}`);
   t.deepEqual(gaps, ['101-120']);
 });

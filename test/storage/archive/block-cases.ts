@@ -1,0 +1,183 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { featureLevels, servedLevelMin } from '../../../src/common/feature-levels.ts';
+import { findSizeLimit } from '../../../src/common/journal-limits.ts';
+import type { HiddenEntryRemover } from '../../../src/formats/deletion.ts';
+import { type ArchivedBatch, toHole } from '../../../src/formats/journal-batch.ts';
+import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
+import { nodeCompression } from '../../../src/storage/archive/compression.ts';
+import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
+import { listFrames } from '../../fixtures/archive-files.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { toAsync } from './archive-corruption.ts';
+import { flipEntry, listMissing } from './damage.ts';
+import { IndexedArchive, times } from './indexed-archive.ts';
+
+/** Returns batches of one entry with about 1 KB. The stream changes after every 40. */
+const createBatches = (count: number, getData = () => `["${'log line '.repeat(110)}"]`) =>
+  times(count, (at): ArchivedBatch => {
+    const [firstSeq, stream] = [at + 1, `logs/${Math.floor(at / 40) % 2}`];
+    const batch = { index: firstSeq, term: 1, wallMs: at, firstSeq, count: 1, stream };
+    return { ...batch, data: Buffer.from(getData()), ...(at % 7 === 0 && { trace: '{}' }) };
+  });
+
+/** Stores batches at a level, and counts the calls of zlib. */
+async function store(batches: readonly ArchivedBatch[], level = featureLevels.compressedArchive) {
+  const [disk, calls] = [new SimulatedFileSystem(), { deflate: 0, inflate: 0 }];
+  const compression: typeof nodeCompression = {
+    ...nodeCompression,
+    deflate(content) {
+      calls.deflate += 1;
+      return nodeCompression.deflate(content);
+    },
+    inflate(deflated, contentBytes) {
+      calls.inflate += 1;
+      return nodeCompression.inflate(deflated, contentBytes);
+    },
+  };
+  const archive = new JournalArchive(disk, '/data', undefined, {
+    compression,
+    fileMaxBytes: 400_000,
+  });
+  archive.adoptLevel(level);
+  await archive.add(toAsync(batches), batches.length);
+  return { disk, archive, calls };
+}
+
+const readAll = (archive: JournalArchive) => Array.fromAsync(archive.read(1));
+
+export const blockCases: readonly Case[] = [
+  {
+    title: 'a held level writes no block, and the limits count the same sizes with blocks',
+    async run() {
+      const batches = createBatches(1500);
+      const [plain, packed] = [await store(batches, servedLevelMin), await store(batches)];
+      assert.equal(plain.calls.deflate, 0);
+      assert.ok(packed.archive.sizeBytes < plain.archive.sizeBytes / 10);
+      const describe = async (disk: SimulatedFileSystem) => {
+        const archive = new JournalArchive(disk, '/data');
+        return {
+          batches: await readAll(archive),
+          sizes: archive.files.map(({ plainBytes }) => plainBytes),
+          limit: findSizeLimit(archive, 900_000),
+          extents: (await Array.fromAsync(archive.listExtents(1))).flat(),
+        };
+      };
+      const expected = await describe(plain.disk);
+      assert.deepEqual(expected.batches, batches);
+      assert.deepEqual(
+        expected.sizes,
+        plain.archive.files.map(({ sizeBytes }) => sizeBytes),
+      );
+      assert.deepEqual(await describe(packed.disk), expected);
+    },
+  },
+  {
+    title: 'single events of alternating streams, and data that does not shrink, stay plain',
+    async run() {
+      const alternating = createBatches(50).map((batch, at) => ({
+        ...batch,
+        stream: `s/${at % 2}`,
+      }));
+      const noise = createBatches(50, () => randomBytes(1000).toString('latin1')).map(batch => ({
+        ...batch,
+        data: Buffer.from(batch.data.toString(), 'latin1'),
+      }));
+      for (const batches of [alternating, noise]) {
+        const [plain, packed] = [await store(batches, servedLevelMin), await store(batches)];
+        assert.deepEqual(packed.archive.files, plain.archive.files);
+      }
+    },
+  },
+  {
+    title: 'a read inflates, and a deletion compresses again, nothing of other streams',
+    async run() {
+      const batches = createBatches(320);
+      const { archive, calls } = await store(batches);
+      const blockCount = calls.deflate;
+      const read = await archive.select({ stream: 'logs/1', firstSeq: 1, lastSeq: 320 }, 1000);
+      assert.deepEqual([read.batches.length, calls.inflate], [160, blockCount / 2]);
+      const hide = (batch: ArchivedBatch): ArchivedBatch =>
+        batch.stream === 'logs/1' && batch.firstSeq < 290
+          ? toHole(batch, batch.firstSeq, batch.firstSeq + 1)
+          : batch;
+      async function* remove(stored: AsyncIterable<ArchivedBatch>) {
+        for await (const batch of stored) yield hide(batch);
+      }
+      await archive.rewrite(1, remove as unknown as HiddenEntryRemover);
+      // Only the 31 remaining entries of the last run form new blocks.
+      assert.ok(calls.deflate - blockCount <= 3, `${calls.deflate - blockCount} new blocks`);
+      assert.deepEqual(await readAll(archive), batches.map(hide));
+    },
+  },
+  {
+    title: 'a block that loses its last batch is not copied as it was',
+    async run() {
+      const subject = await IndexedArchive.create();
+      subject.startCompressing();
+      await subject.addFile(times(40, () => ({ stream: 'a' })));
+      async function* removeLast(stored: AsyncIterable<ArchivedBatch>) {
+        for await (const batch of stored)
+          yield batch.firstSeq === 40 ? toHole(batch, 40, 41) : batch;
+      }
+      assert.equal(subject.findText('{"40":').length, 1);
+      await subject.archive.rewrite(1, removeLast as unknown as HiddenEntryRemover);
+      assert.deepEqual(subject.findText('{"40":'), []);
+    },
+  },
+  {
+    title: 'a read that starts or ends within a block returns each batch once, in both directions',
+    async run() {
+      const subject = await IndexedArchive.create();
+      subject.startCompressing();
+      await subject.addFile(
+        times(1500, at => ({ stream: `s/${Math.floor(at / 700)}`, wallMs: at })),
+      );
+      for (const isDescending of [false, true])
+        for (const filter of [
+          {},
+          { stream: 's/1' },
+          { prefix: 's/' },
+          { sinceMs: 33, untilMs: 77 },
+        ])
+          await subject.check({ ...filter, firstSeq: 20, lastSeq: 1480, isDescending }, 1500);
+      await subject.archive.close();
+    },
+  },
+  {
+    title: 'damage loses exactly the blocks that it hits, even if it wipes out whole ones',
+    async run() {
+      const stored = await store(createBatches(200));
+      const { disk, archive } = stored;
+      const file = archive.files[0] ?? assert.fail();
+      const intact = disk.content(file.path);
+      const frames = listFrames(intact);
+      const [second, third, fifth] = [1, 2, 4].map(at => frames[at] ?? assert.fail());
+      assert.ok(second && third && fifth);
+      for (let offset = second.start; offset < second.end; offset += 1) {
+        disk.overwrite(
+          file.path,
+          Buffer.from(intact).fill(intact.readUInt8(offset) ^ 4, offset, offset + 1),
+        );
+        await archive.verifyFile(file);
+        assert.equal(listMissing(archive), `${second.firstSeq}-${third.firstSeq - 1}`, `${offset}`);
+      }
+      disk.overwrite(file.path, Buffer.from(intact).fill(0, second.start + 9, fifth.start));
+      await archive.verifyFile(file);
+      assert.equal(listMissing(archive), `${second.firstSeq}-${fifth.firstSeq - 1}`);
+      disk.overwrite(file.path, intact);
+      flipEntry(stored, 200);
+      await archive.verifyFile(file);
+      await archive.mender.fill(createBatches(200));
+      assert.deepEqual(await readAll(archive), createBatches(200));
+    },
+  },
+  {
+    title: 'a batch of several megabytes is one block',
+    async run() {
+      const batches = createBatches(2, () => JSON.stringify(times(200_000, at => `entry ${at}`)));
+      const { archive, calls } = await store(batches);
+      assert.deepEqual([await readAll(archive), calls.deflate], [batches, 2]);
+    },
+  },
+];
