@@ -1,5 +1,6 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { type BatchSelection, isFiltered, type StreamFilter } from '../../common/journal-filter.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { toFloorKey } from '../../machines/journal/floors.ts';
 import { findGroup } from '../../machines/journal/groups.ts';
@@ -7,7 +8,6 @@ import { skipQuietRange } from '../../machines/journal/overtaking.ts';
 import type { QuietRange, Unread } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { toNameRange } from '../../machines/journal/streams.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import {
   firstRetainedSeq,
   getJournalState,

@@ -1,5 +1,6 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Scheduler } from '../../common/scheduling/scheduler.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type {
   Entry,
@@ -12,7 +13,6 @@ import type {
 } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
 

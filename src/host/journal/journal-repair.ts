@@ -1,8 +1,8 @@
+import { findGaps, type SeqRange } from '../../common/seq-range.ts';
 import type { NodeId } from '../../common/types.ts';
 import { limitFloor } from '../../formats/deletion.ts';
 import { type ArchivedBatch, isHole, measureFrame, toHole } from '../../formats/journal-batch.ts';
 import { listLostParts } from '../../machines/journal/lost-ranges.ts';
-import { findGaps, type SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { Observer, SnapshotStore } from '../core/environment.ts';
 import type { Host } from '../core/host.ts';
 import { waitAtMost } from '../core/wait-at-most.ts';

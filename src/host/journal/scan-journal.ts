@@ -1,5 +1,5 @@
+import type { SeqRange } from '../../common/seq-range.ts';
 import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import {
   findJournalGap,
   firstRetainedSeq,

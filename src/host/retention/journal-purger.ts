@@ -1,8 +1,8 @@
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { GroupFloor } from '../../machines/journal/groups.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { TrimState } from '../../storage/metadata/metadata-document.ts';
 import { createRemover } from '../journal/deletions.ts';
 import { nameTrimState } from '../journal/holes-state.ts';

@@ -1,9 +1,9 @@
+import type { SeqRange } from '../../common/seq-range.ts';
 import { type BatchExtent, estimateFrameBytes } from '../../formats/journal-batch.ts';
 import { findGroupFloor, listPrefixes } from '../../machines/journal/groups.ts';
 import { findSkipped, skipUnused } from '../../machines/journal/histories.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { waitAtMost } from '../core/wait-at-most.ts';
 import {
   firstRetainedSeq,

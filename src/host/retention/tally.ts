@@ -1,8 +1,8 @@
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { BatchExtent } from '../../formats/journal-batch.ts';
 import { findGroup } from '../../machines/journal/groups.ts';
 import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { findEntryStart } from '../journal/trimmed-entries.ts';
 
 /** A file's tally keeps only the first parts of names that hold this share of it. */

@@ -1,6 +1,6 @@
+import { overlaps, type SeqRange } from '../../common/seq-range.ts';
 import { countTrims } from '../../machines/journal/retention-state.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import { overlaps, type SeqRange } from '../../storage/archive/archive-manifest.ts';
 
 /** Returns the ranges in which the trims of streams after the first `count` have hidden entries. */
 export function listTrimmedRanges(journal: JournalState, count: number): SeqRange[] {

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import type { ClientReadableStream } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { ClusterId, Envelope, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FetchedSnapshot, PeerTrims } from '../../host/core/environment.ts';
 import { storeOfferedJournal } from '../../host/journal/journal-transfer.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { isOutOfSpace, type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { installFetchedSnapshot } from '../../storage/snapshot/snapshot-file.ts';

@@ -1,3 +1,4 @@
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type {
@@ -12,7 +13,6 @@ import {
   readForRepair,
   storeOfferedJournal,
 } from '../../host/journal/journal-transfer.ts';
-import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { isOutOfSpace } from '../../storage/fs/file-system.ts';
 import { requireFreeSpace } from '../../storage/fs/free-space.ts';
 import type { MemoryStore } from '../../storage/log/memory-store.ts';

@@ -1,3 +1,4 @@
+import { findGaps, overlaps, type SeqRange } from '../../common/seq-range.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
@@ -7,7 +8,6 @@ import {
   listArchiveFiles,
   withoutReplacedFiles,
 } from './archive-file.ts';
-import { findGaps, overlaps, type SeqRange } from './archive-manifest.ts';
 import type { ArchiveOptions } from './archive-options.ts';
 import { ArchiveIndex } from './index/archive-index.ts';
 import type { IndexedFiles } from './index/run-store.ts';

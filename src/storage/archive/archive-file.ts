@@ -1,8 +1,8 @@
 import { basename, join } from 'node:path';
 import { binarySearch } from '../../common/collections/binary-search.ts';
+import { findGaps, type SeqRange } from '../../common/seq-range.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
-import { findGaps, type SeqRange } from './archive-manifest.ts';
 
 /* A journal archive file is a sequence of frames, each holding a batch or a block of batches. */
 export const archiveMagic = Buffer.from('GRAFTJNL');

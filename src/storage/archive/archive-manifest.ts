@@ -1,11 +1,6 @@
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { GetPatch } from '../metadata/metadata.ts';
 import type { ArchiveManifest } from '../metadata/metadata-document.ts';
-
-/** An inclusive range of journal sequence numbers. */
-export type SeqRange = { readonly firstSeq: number; readonly lastSeq: number };
-
-export const overlaps = (a: SeqRange, b: SeqRange): boolean =>
-  a.firstSeq <= b.lastSeq && b.firstSeq <= a.lastSeq;
 
 /** Persists the range that the archive should contain. Implemented by `Metadata`. */
 export type ArchiveManifestStore = {
@@ -41,17 +36,4 @@ export function computeManifest(
   // Files beyond the manifest count too, because it can be older than they are.
   const firstSeq = storedManifest?.firstSeq ?? files[0]?.firstSeq ?? 1;
   return { ...storedManifest, firstSeq, lastSeq, throughIndex };
-}
-
-/** Returns the parts of `bounds` that the ascending `ranges` do not cover. */
-export function findGaps(bounds: SeqRange, ranges: readonly SeqRange[]): SeqRange[] {
-  const gaps: SeqRange[] = [];
-  let nextSeq = bounds.firstSeq;
-  for (const { firstSeq, lastSeq } of ranges) {
-    if (firstSeq > bounds.lastSeq) break;
-    if (firstSeq > nextSeq) gaps.push({ firstSeq: nextSeq, lastSeq: firstSeq - 1 });
-    nextSeq = Math.max(nextSeq, lastSeq + 1);
-  }
-  if (nextSeq <= bounds.lastSeq) gaps.push({ firstSeq: nextSeq, lastSeq: bounds.lastSeq });
-  return gaps;
 }

@@ -1,3 +1,4 @@
+import { findGaps, overlaps, type SeqRange } from '../../common/seq-range.ts';
 import {
   type ArchivedBatch,
   type BatchTransform,
@@ -7,7 +8,6 @@ import {
 } from '../../formats/journal-batch.ts';
 import { type ArchiveFile, findFileFrom } from './archive-file.ts';
 import type { ArchiveFileSet } from './archive-file-set.ts';
-import { findGaps, overlaps, type SeqRange } from './archive-manifest.ts';
 import type { ArchiveWriter } from './archive-writer.ts';
 import type { Compression } from './compression.ts';
 import { decodeFrame } from './read-frames.ts';

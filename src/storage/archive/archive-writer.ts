@@ -1,8 +1,8 @@
 import { join } from 'node:path';
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import { type ArchiveFile, toFileName } from './archive-file.ts';
-import type { SeqRange } from './archive-manifest.ts';
 import type { ArchiveOptions } from './archive-options.ts';
 import { BrokenTransfer } from './broken-transfer.ts';
 import { FileEncoder } from './file-encoder.ts';

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { ReaderHolds } from '../../common/collections/reader-holds.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
+import { findGaps, type SeqRange } from '../../common/seq-range.ts';
 import { type BatchChunk, readChunks } from '../../formats/batch-chunks.ts';
 import { type HiddenEntryRemover, type JournalFloor, limitFloor } from '../../formats/deletion.ts';
 import {
@@ -18,8 +19,6 @@ import {
   type ArchiveManifestStore,
   computeManifest,
   createMemoryManifestStore,
-  findGaps,
-  type SeqRange,
 } from './archive-manifest.ts';
 import { ArchiveMender } from './archive-mender.ts';
 import { type ArchiveOptions, defaultArchiveOptions } from './archive-options.ts';

@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import type { SeqRange } from '../../common/seq-range.ts';
 import { type ArchivedBatch, decodeBatch, holeFrameBytes } from '../../formats/journal-batch.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import type { FileTimers } from '../fs/file-timers.ts';
@@ -10,7 +11,6 @@ import {
   openFrame,
 } from '../fs/frames.ts';
 import { type ArchiveFile, archiveMagic } from './archive-file.ts';
-import type { SeqRange } from './archive-manifest.ts';
 import { inflateBlock, isBlock, readCount, readFirstSeq, readPreviousCrc } from './block.ts';
 import type { Compression } from './compression.ts';
 

@@ -1,6 +1,7 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
+import type { SeqRange } from '../../../src/common/seq-range.ts';
 import type { Entry, LogIndex, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { createCounters } from '../../../src/host/core/counters.ts';
@@ -31,7 +32,6 @@ import type { Result } from '../../../src/machines/runtime/result.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import type { SeqRange } from '../../../src/storage/archive/archive-manifest.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { MemoryStore } from '../../../src/storage/log/memory-store.ts';
 import { openArchive } from '../../storage/archive/archive-corruption.ts';

@@ -1,9 +1,9 @@
 import { type ByteString, encodeUtf8 } from '../../../common/codec/byte-string.ts';
 import { sortLazily } from '../../../common/collections/sort-lazily.ts';
+import { findGaps, type SeqRange } from '../../../common/seq-range.ts';
 import type { Steps } from '../../../common/steps.ts';
 import { type ArchivedBatch, measureFrame } from '../../../formats/journal-batch.ts';
 import type { FramePosition } from '../../fs/frames.ts';
-import { findGaps, type SeqRange } from '../archive-manifest.ts';
 import { allBatchesName, type Place, type RunIdentity } from './format.ts';
 import { RunWriter } from './run-writer.ts';
 

@@ -1,7 +1,7 @@
+import { overlaps, type SeqRange } from '../../../common/seq-range.ts';
 import { type ArchivedBatch, decodeBatch } from '../../../formats/journal-batch.ts';
 import { frameHeaderBytes, joinPayloads } from '../../fs/frames.ts';
 import { type ArchiveFile, requireFile } from '../archive-file.ts';
-import { overlaps, type SeqRange } from '../archive-manifest.ts';
 import { inflateBlock, isBlock } from '../block.ts';
 import type { Compression } from '../compression.ts';
 import { isUncheckedHole } from '../read-frames.ts';

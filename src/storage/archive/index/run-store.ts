@@ -1,11 +1,11 @@
 import { LRUCache } from 'lru-cache';
+import type { SeqRange } from '../../../common/seq-range.ts';
 import { mebibyte } from '../../../common/types.ts';
 import type { FileSystem, LogFile } from '../../fs/file-system.ts';
 import { frameHeaderBytes } from '../../fs/frames.ts';
 import { requireFreeSpace } from '../../fs/free-space.ts';
 import type { RangeReader } from '../../fs/range-reader.ts';
 import { type ArchiveFile, findFileFrom } from '../archive-file.ts';
-import type { SeqRange } from '../archive-manifest.ts';
 import type { ArchiveOptions } from '../archive-options.ts';
 import { isBlock } from '../block.ts';
 import { type ArchiveFrame, decodeFrame } from '../read-frames.ts';

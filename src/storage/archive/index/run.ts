@@ -3,10 +3,10 @@ import type { ByteString } from '../../../common/codec/byte-string.ts';
 import { decode, type ValueOf } from '../../../common/codec/codec.ts';
 import { binarySearch } from '../../../common/collections/binary-search.ts';
 import { type BatchSelection, overlapsPeriod } from '../../../common/journal-filter.ts';
+import type { SeqRange } from '../../../common/seq-range.ts';
 import { mebibyte } from '../../../common/types.ts';
 import { CorruptFileError } from '../../fs/frames.ts';
 import type { ArchiveFile } from '../archive-file.ts';
-import type { SeqRange } from '../archive-manifest.ts';
 import {
   checksumOffset,
   computePageCrc,
