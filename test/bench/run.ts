@@ -4,6 +4,7 @@ import { runNamed } from './run-named.ts';
 
 await runNamed('bench', {
   account: () => import('./account.ts'),
+  archive: () => import('./archive.ts'),
   backup: () => import('./continuous-backup.ts'),
   bullmq: async args => (await import('./bullmq.ts')).benchBullMq(...args),
   careless: async args => (await import('./comparison/careless.ts')).benchCareless(...args),

@@ -57,6 +57,7 @@ const exclusive = [
   'e2e/etcd/kubernetes.',
   'e2e/failover.',
   'e2e/job-workers.',
+  'e2e/journal/bad-bits.',
   'e2e/journal/lost-start.',
   'e2e/journal/new-member.',
   'e2e/journal/orders-and-logs.',

@@ -1,11 +1,16 @@
 import { findGaps, type SeqRange } from '../../common/seq-range.ts';
 import type { NodeId } from '../../common/types.ts';
 import { limitFloor } from '../../formats/deletion.ts';
-import { type ArchivedBatch, isHole, measureFrame, toHole } from '../../formats/journal-batch.ts';
+import {
+  type ArchivedBatch,
+  isHole,
+  isSelected,
+  measureFrame,
+  toHole,
+} from '../../formats/journal-batch.ts';
 import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import type { Observer, SnapshotStore } from '../core/environment.ts';
 import type { Host } from '../core/host.ts';
-import { waitAtMost } from '../core/wait-at-most.ts';
 import { getCommittedFloor } from './deletions.ts';
 import { nameHoles, nameTrimState } from './holes-state.ts';
 import {
@@ -20,8 +25,6 @@ import { removeTrimmed } from './trimmed-entries.ts';
 import { waitForReaders } from './wait-for-readers.ts';
 
 const repairIntervalMs = 5000;
-/** The parts of this many gaps are stored together, so that a file is seldom rewritten twice. */
-const gapsPerStep = 16;
 
 export type JournalRepairOptions = {
   readonly host: Pick<Host, 'view' | 'isStopped'>;
@@ -37,8 +40,8 @@ export class JournalRepair {
   /** The peer that last had the entries. It is asked first. */
   #source: NodeId | undefined;
   #pass: Promise<void> | undefined;
-  /** The gaps for which the last pass found no source. */
-  #unfilled: readonly SeqRange[] = [];
+  /** The gaps that the last pass has left. */
+  #oldGaps: readonly SeqRange[] = [];
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
 
@@ -72,6 +75,7 @@ export class JournalRepair {
       .catch(({ message }: Error) => this.#warnOnce(message, message))
       .finally(() => {
         this.#pass = undefined;
+        this.#oldGaps = this.#listGaps();
       });
     return this.#pass;
   }
@@ -83,12 +87,9 @@ export class JournalRepair {
     return hasStored;
   }
 
-  /** Repairs newly found damage at once. Resolves to whether there was any, after at most `waitMs`. */
-  async hurry(waitMs: number): Promise<boolean> {
-    const isNew = (gap: SeqRange): boolean => findGaps(gap, this.#unfilled).length > 0;
-    if (!this.#listGaps().some(isNew)) return false;
-    await waitAtMost(this.#options.sources.timers, waitMs, this.run());
-    return true;
+  /** Whether this server lacks entries for which it has yet to ask its peers. */
+  get hasNewGaps(): boolean {
+    return this.#listGaps().some(gap => findGaps(gap, this.#oldGaps).length > 0);
   }
 
   #schedule(delayMs: number): void {
@@ -115,13 +116,9 @@ export class JournalRepair {
     const unarchived = findJournalGap(sources);
     if (unarchived !== undefined && this.#isActive) await archive.skip(unarchived);
     const unfilled: SeqRange[] = [];
-    try {
-      await this.#fillGaps(unfilled);
-      if (this.#isActive) await archive.mender.recheck(this.#prepare);
-      await this.#fillGaps(unfilled);
-    } finally {
-      this.#unfilled = unfilled;
-    }
+    await this.#fillGaps(unfilled);
+    if (this.#isActive) await archive.mender.recheck(this.#prepare);
+    await this.#fillGaps(unfilled);
   }
 
   /** Tries each gap that `unfilled` does not list, and adds those to it for which it finds no source. */
@@ -129,15 +126,22 @@ export class JournalRepair {
     while (this.#isActive) {
       await this.#revive();
       // Reads and the scrubber find more damage during a pass.
-      const gaps = this.#listGaps()
-        .flatMap(gap => findGaps(gap, unfilled))
-        .slice(0, gapsPerStep);
+      const gaps = this.#takeFirstFile(this.#listGaps().flatMap(gap => findGaps(gap, unfilled)));
       if (gaps.length === 0) return;
       if ((await this.#fillLost(gaps)) || (await this.#fillFromPeers(gaps))) continue;
       for (const gap of gaps) await this.#giveUpExpired(gap);
       unfilled.push(...gaps);
       unfilled.sort((a, b) => a.firstSeq - b.firstSeq);
     }
+  }
+
+  /** The gaps of a file are filled together, so that it is rewritten once for each source. */
+  #takeFirstFile(gaps: readonly SeqRange[]): SeqRange[] {
+    const startSeq = gaps[0]?.firstSeq ?? 0;
+    const file = this.#options.sources.archive.files.findLast(
+      ({ firstSeq }) => firstSeq <= startSeq,
+    );
+    return gaps.filter(({ firstSeq }) => firstSeq <= Math.max(startSeq, file?.lastSeq ?? 0));
   }
 
   async #revive(): Promise<void> {
@@ -172,6 +176,8 @@ export class JournalRepair {
       );
     const isPreferred = (peer: NodeId): number => Number(peer === this.#source);
     for (const source of host.view().peers.toSorted((a, b) => isPreferred(b) - isPreferred(a))) {
+      // A download that was cancelled by shutdown must not be retried on the next peer.
+      if (!this.#isActive) return false;
       const batches = await this.#download(source, gaps);
       const [first, last] = [batches[0], batches.at(-1)];
       if (!first || !last || !this.#isActive || !(await this.supply(batches))) continue;
@@ -183,30 +189,23 @@ export class JournalRepair {
     return false;
   }
 
-  /** Returns what has arrived, even if the peer fails. */
+  /** Asks for all gaps at once, and returns what has arrived of them, even if the peer fails. */
   async #download(source: NodeId, gaps: readonly SeqRange[]): Promise<ArchivedBatch[]> {
     const { sources, store } = this.#options;
+    const span = { firstSeq: gaps[0]?.firstSeq ?? 1, lastSeq: gaps.at(-1)?.lastSeq ?? 0 };
     const received: ArchivedBatch[] = [];
-    let [sizeBytes, isFull] = [0, false];
+    let sizeBytes = 0;
     const collect = async (batches: AsyncIterable<ArchivedBatch>): Promise<void> => {
       for await (const batch of batches) {
         // A file ends only between log entries.
-        isFull =
-          sizeBytes > sources.archive.fileMaxBytes && batch.index > (received.at(-1)?.index ?? 0);
-        if (isFull) return;
+        const isNextEntry = batch.index > (received.at(-1)?.index ?? 0);
+        if (sizeBytes > sources.archive.fileMaxBytes && isNextEntry) return;
+        if (!gaps.some(gap => isSelected(gap, batch))) continue;
         received.push(batch);
         sizeBytes += measureFrame(batch);
       }
     };
-    for (const gap of gaps) {
-      // A download that was cancelled by shutdown must not be retried.
-      if (isFull || !this.#isActive) break;
-      const hasFailed = await store.fetchEntries(source, gap, collect).then(
-        () => false,
-        () => true,
-      );
-      if (hasFailed) break;
-    }
+    await store.fetchEntries(source, span, collect).catch(() => undefined);
     return received;
   }
 

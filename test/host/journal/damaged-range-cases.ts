@@ -45,10 +45,10 @@ export const damagedRangeCases: readonly Case[] = [
       server.disk.remove(server.archive.files[1]?.path ?? '');
       await server.restart();
       const repair = createRepair(server, fetchFrom(await createDamaged(6)));
-      assert.ok(await repair.hurry(0));
+      assert.ok(repair.hasNewGaps);
       await repair.run();
       assert.equal(listMissing(server.archive), '6-6');
-      assert.ok(!(await repair.hurry(0)));
+      assert.ok(!repair.hasNewGaps);
     },
   },
   {
