@@ -9,6 +9,8 @@ export type TailReader = {
   readonly asOf?: number | undefined;
   /** The tail also ends if the first stream of its name that began after this entry is deleted. */
   readonly beganAfter?: number | undefined;
+  /** Whether the tail's position must remain an entry of its stream, so that it needs no progress. */
+  readonly continuesStream?: boolean | undefined;
   readonly allowTruncated?: boolean | undefined;
   /** For a stream that tails share: reports removals by name instead of ending. */
   readonly isShared?: boolean | undefined;
@@ -25,6 +27,14 @@ export type RemovedScope = { readonly key: string; readonly last: number };
 
 /** The server has checked a tail against the removals up to `asOf`. Only a shared one has `removed`. */
 export type RemovalReport = { readonly asOf: number; readonly removed: readonly RemovedScope[] };
+
+/** Whether a tail ends when its stream is deleted, even if it has all of that stream's entries. */
+export const endsWithStream = (
+  options: { readonly [Name in 'stream' | 'from' | 'after' | 'allowTruncated']?: unknown },
+): boolean =>
+  options.stream !== undefined &&
+  (options.from ?? options.after) !== undefined &&
+  !options.allowTruncated;
 
 /** Returns the reason why the other options of a read do not go with its `after`, if there is one. */
 export function findAfterConflict(

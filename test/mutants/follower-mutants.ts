@@ -35,14 +35,14 @@ export const followerMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'unread tails: a connection follows a later stream of the same name',
-    inFile(
-      'sdk/client/journal/journal-entries.ts',
-      'uncheckedSeq !== undefined',
-      'uncheckedSeq === 0',
-    ),
+    inFile('host/journal/journal-queries.ts', 'beganAfter: knownOrigin', 'beganAfter: undefined'),
   ),
   gatewayMutant(
     'unread tails: the first page is that of a later stream of the same name',
-    inFile('sdk/client/journal/journal-backlog.ts', 'page.entries[0]?.seq !== firstSeq', 'false'),
+    inFile('sdk/client/journal/journal-backlog.ts', '(page.entries[0]?.seq ?? 0) <= last', 'true'),
+  ),
+  gatewayMutant(
+    'resumed tails: a tail with from continues in a later stream of the same name',
+    inFile('sdk/client/journal/journal-entries.ts', 'lastSeq <= beganAfter', 'false'),
   ),
 ];

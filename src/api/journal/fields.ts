@@ -10,7 +10,7 @@ import {
   type StreamFilter,
   streamNameRule,
 } from '../../common/journal-filter.ts';
-import { findAfterConflict } from '../../common/journal-position.ts';
+import { endsWithStream, findAfterConflict } from '../../common/journal-position.ts';
 import { booleanParam, customParam, integerParam, pageLimitParam } from '../core/fields.ts';
 import { checkReadOptions, readOptionFields, stalenessMaxMs } from '../kv/key-parameters.ts';
 
@@ -115,9 +115,13 @@ const tailFields = {
   since: timeParam.optional(),
 };
 export const tailQuery = z
-  .strictObject(tailFields)
+  .strictObject({ ...tailFields, beganAfter: seqParam(0).optional() })
   .superRefine(checkStreamFilter)
-  .superRefine(checkAfter);
+  .superRefine(checkAfter)
+  .refine(query => query.beganAfter === undefined || endsWithStream(query), {
+    path: ['beganAfter'],
+    error: 'which needs "stream" with "from" or "after", and no "allowTruncated"',
+  });
 export type TailQuery = z.output<typeof tailQuery>;
 
 export const pageQuery = z
@@ -193,9 +197,13 @@ export const consumerWaitSchema = z
 export type ConsumerWait = z.output<typeof consumerWaitSchema>;
 
 const eventSeq = seqParam(0);
-/** The ID of a tail's event: a sequence number, perhaps with its history. */
+/** The ID of a tail's event: a sequence number, perhaps with its history and its stream's origin. */
 export const tailEventId = customParam(id => {
-  const [, digits, history] = /^([^@]+)(?:@([\w-]{1,16}))?$/.exec(id) ?? [];
+  const [, digits, history, origin] =
+    /^([^@]+)(?:@([\w-]{1,16})(?:\.(\d{1,16}))?)?$/.exec(id) ?? [];
   const seq = eventSeq.safeParse(digits).data;
-  return seq === undefined ? undefined : { seq, history };
+  return seq === undefined
+    ? undefined
+    : { seq, history, beganAfter: eventSeq.safeParse(origin).data };
 }, 'the ID of an event, such as 17 or 17@0');
+export type TailEventId = z.output<typeof tailEventId>;

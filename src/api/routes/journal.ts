@@ -132,6 +132,8 @@ export const journalGroup = {
       inputs: {
         from: 'The first sequence number. Without it, `after` and `since`, only new entries are sent.',
         ...positionInputs,
+        beganAfter:
+          'The `began_after` of an earlier `start` event. The tail fails if that stream has been deleted.',
       },
       responses: ({ entry }) => ({ 200: eventStream({ entry, position: positionEvent }) }),
       errors: ['forgotten', 'restored', 'level'],

@@ -41,7 +41,13 @@ export const endEvent = named(
 export const eventStream = (events: Readonly<Record<string, z.ZodType>>) => ({
   description: 'Server-sent events. Reconnect with `Last-Event-ID` to resume.',
   events: {
-    start: z.object({ after: integer, history: text.optional().describe('Only for the journal.') }),
+    start: z.object({
+      after: integer,
+      history: text.optional().describe('Only for the journal.'),
+      began_after: integer
+        .optional()
+        .describe('For a tail that ends with its stream: the number after which the stream began.'),
+    }),
     ...events,
     progress: z.object({ through: integer }),
     unavailable: z

@@ -2,7 +2,7 @@ import { pipeline } from 'node:stream/promises';
 import { logTimeSchema } from '../../api/services/log-period.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
-import { acceptGap, createTruncatedError } from '../../common/journal-position.ts';
+import { acceptGap, createTruncatedError, endsWithStream } from '../../common/journal-position.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { getSeq } from '../../sdk/client/journal/journal-entries.ts';
 import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
@@ -99,16 +99,21 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
   // Without --from, the output starts at whatever the first page finds.
   let isFixed = options.from !== undefined;
   let asOf: number | undefined;
+  let lastSeq: number | undefined;
   while (from !== null && from >= 1 && from <= last) {
     const start = isFixed || reverse || from > 1 ? from : undefined;
     const position = { from: start, history, asOf: isFixed || reverse ? asOf : bounds.as_of };
     const page: TextPage = await readPage(api, { ...query, ...position }, patience);
     checkStart(page, options);
     last = Math.min(last, page.last);
-    yield page.entries.filter(entry => getSeq(entry) <= last);
+    const entries = page.entries.filter(entry => getSeq(entry) <= last);
+    yield entries;
+    if (entries.length > 0) lastSeq = getSeq(entries.at(-1) as string);
     [from, history, asOf, isFixed] = [page.next, page.history, page.as_of, true];
   }
-  if (follow === true) yield* tailEntries(api, filter, { from: last + 1, history });
+  if (follow !== true) return;
+  const position = { from: last + 1, history, lastSeq, endsWithStream: endsWithStream(options) };
+  yield* tailEntries(api, filter, position);
 }
 
 /** Yields the entries of a stream after a known one. The server checks each page for a loss. */
@@ -123,8 +128,9 @@ async function* readAfter(
     // Unlike the tail, this read fails if the cluster cannot be reached.
     const { history, entries, last } = await readPage(api, { ...filter, after, limit: 1 });
     const firstSeq = entries[0] === undefined ? last + 1 : getSeq(entries[0]);
-    const position = { from: after + 1, history, continuesStream: true, firstSeq };
-    return yield* tailEntries(api, filter, position);
+    const beganAfter = after === 0 ? firstSeq - 1 : undefined;
+    const position = { from: after + 1, history, continuesStream: true, beganAfter };
+    return yield* tailEntries(api, filter, { ...position, endsWithStream: true });
   }
   const query = { ...filter, limit: Math.min(pageLimit, limit), grouped: true };
   let page = await readPage(api, { ...query, after });

@@ -48,6 +48,7 @@ const journalRangeFields = {
   history: codecSchema(historyCodec).optional(),
   continuesStream: z.boolean().optional(),
   asOf: integerSchema(0).optional(),
+  beganAfter: integerSchema(0).optional(),
   allowTruncated: z.boolean().optional(),
 } satisfies FieldSchemas<JournalRange>;
 const hasContinuableStream = z.refine<{ readonly [Name in keyof JournalRange]?: unknown }>(
@@ -128,6 +129,7 @@ const checkWatch = createArgumentCheck('ClusterClient.watch', {
     reader: optionsSchema({
       asOf: integerSchema(0).optional(),
       beganAfter: integerSchema(0).optional(),
+      continuesStream: z.boolean().optional(),
       allowTruncated: z.boolean().optional(),
     }).optional(),
     onChanges: functionSchema,

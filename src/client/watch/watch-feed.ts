@@ -123,7 +123,7 @@ export class WatchFeed {
   reportProgress(): void {
     if (this.#reportedAsOf !== this.#asOf)
       for (const subscriber of this.#subscribers)
-        if (subscriber.spec.reader?.beganAfter === undefined) this.#unreported.add(subscriber);
+        if (!subscriber.spec.reader?.continuesStream) this.#unreported.add(subscriber);
     this.#reportedAsOf = this.#asOf;
     for (const subscriber of this.#unreported.values().take(progressBatchMax).toArray()) {
       if (!this.#unreported.delete(subscriber)) continue;

@@ -11,27 +11,23 @@ export const tailRoutes: readonly Route[] = [
     journalGroup,
     'GET /v1/entries/tail',
     async (ctx, context, { query, headers, deadlineMs }) => {
-      // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
-      const last = headers['Last-Event-ID'];
-      const seq = Math.min(last?.seq ?? 0, Number.MAX_SAFE_INTEGER - 1);
-      const position = last && {
-        ...(query.after === undefined ? { from: seq + 1 } : { after: seq }),
-        history: last.history ?? query.history,
-      };
       const { after, history, ...feed } = await prepareTail(
         context.client,
-        { ...query, ...position },
+        query,
         deadlineMs,
+        headers['Last-Event-ID'],
       );
+      const { beganAfter } = feed.reader;
+      const resumeSuffix = beganAfter === undefined ? history : `${history}.${beganAfter}`;
       const probe: AccessProbe = (caller, ...options) => readBounds(caller, query, ...options);
       // Clients that do not ask for events, such as the SDK, expect every ID to be a number.
-      const idHistory = acceptsEvents(ctx.req) ? history : undefined;
+      const idHistory = acceptsEvents(ctx.req) ? resumeSuffix : undefined;
       const subject = { ...feed, history: idHistory, serialize: serializeJournalEvent };
       const stream = {
         subject,
         probe,
         sendsProgress: false,
-        startFields: { history },
+        startFields: { history, began_after: beganAfter },
         initialEvents: formatResumeId(after, idHistory),
       };
       await streamEventsFrom(ctx, context, stream, { seen: after, deadlineMs });

@@ -23,7 +23,7 @@ export type WatchSubject<Name extends WatchName> = {
   readonly reader?: TailReader;
   readonly bounds?: TailBounds;
   readonly serialize: EventSerializer<WatchChange<Name>, object | string>;
-  /** The journal's history. If set, a `position` event with it follows each event. */
+  /** What a tail's event ID has after its `@`. If set, a `position` event follows each event. */
   readonly history?: string | undefined;
 };
 
@@ -147,7 +147,7 @@ export class PacedWatch<Name extends WatchName> {
     const changes = this.#queue.splice(0, count);
     const message = encodeChanges(changes, { before, through }, subject.serialize, subject.history);
     // The position of a tail with `after` must remain an entry of its stream.
-    const isSilent = message.isProgress && subject.reader?.beganAfter !== undefined;
+    const isSilent = message.isProgress && subject.reader?.continuesStream;
     onMessage(isSilent ? { ...message, bytes: Buffer.alloc(0) } : message);
     if (this.#queue.length > 0 || this.isSuspended || this.#error !== undefined) this.resume();
   }

@@ -123,7 +123,7 @@ test.serial(
 );
 
 test.serial(
-  'a deletion ends only the tails with after of its stream, also shared ones',
+  'a deletion ends only the tails with a position in its stream, also shared ones',
   async t => {
     const { logs, log, say } = await start(t);
     await say('old', 'x');
@@ -131,12 +131,15 @@ test.serial(
     const others = Array.from({ length: 70 }, (_, at) => `chat/1${at}`);
     for (const stream of ['chat/1', ...others]) await say(stream, 'a');
     const open = (start: object) => logs.map(each => follow(each, start));
-    const dedicated = open({ stream: 'chat/1', after: 0 });
+    const openBoth = () =>
+      [{ after: 0 }, { from: 1 }].flatMap(start => open({ stream: 'chat/1', ...start }));
+    const dedicated = openBoth();
     await settle(dedicated, 'a');
     const spared = others.flatMap(stream => open({ stream, after: 0 }));
     await settle(spared, 'a');
-    const ended = [...dedicated, ...open({ stream: 'chat/1', after: 0 })];
-    spared.push(...open({ stream: 'chat/1', from: 1 }));
+    const ended = [...dedicated, ...openBoth()];
+    spared.push(...open({ stream: 'chat/1', from: 1, allowTruncated: true }));
+    spared.push(...open({ stream: 'chat/1', since: new Date(0) }));
     t.deepEqual(await settle([...ended, ...spared], 'a'), ['a']);
     await log.trim({ stream: 'chat/1' });
     t.deepEqual(await settle(ended, 'b'), ['a forgotten']);
@@ -171,6 +174,44 @@ test.serial('a tail that is first read after a deletion fails, whatever its star
   await say('renewed', 'b');
   for (const tail of tails) await t.throwsAsync(tail.next(), { code: 'forgotten' });
   for (const tail of later) t.like(await tail.next(), { value: { data: { text: 'b' } } });
+});
+
+/** Connects like an EventSource, and returns the ID that it would have after an entry or the start. */
+async function readEventId(url: string, lastId?: string, text = ''): Promise<string> {
+  const headers = { Accept: 'text/event-stream', ...(lastId && { 'Last-Event-ID': lastId }) };
+  const response = await fetch(url, { headers });
+  if (!response.ok) return Object(await response.json()).code;
+  let events = '';
+  for await (const chunk of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    events += chunk;
+    const id = /id:(.*)\nevent:position\n.*\n\n$/.exec(events)?.[1];
+    if (id !== undefined && events.includes(text)) return id;
+  }
+  return events;
+}
+
+test.serial('an EventSource resumes only in the stream that it began with', async t => {
+  const { cluster, log, say } = await start(t);
+  const toUrl = (query: string) => `${cluster.url}/v1/entries/tail?${query}`;
+  for (const position of ['after=0', 'from=1']) {
+    const stream = position.slice(0, 4);
+    const url = toUrl(`stream=${stream}&${position}`);
+    const beforeEntry = await readEventId(url);
+    await say('other', 'x');
+    await log.trim({ stream: 'other' });
+    await say(stream, 'old');
+    const afterEntry = await readEventId(url, beforeEntry, 'old');
+    t.is(await readEventId(url, afterEntry), afterEntry);
+    await log.trim({ stream });
+    for (const isRenewed of [false, true]) {
+      if (isRenewed) await say(stream, 'new');
+      for (const id of [beforeEntry, afterEntry]) t.is(await readEventId(url, id), 'forgotten');
+    }
+    // A tail without a position lacks no entry.
+    t.regex(await readEventId(toUrl(`stream=${stream}`), afterEntry, 'new'), /^\d+@[\w-]+$/);
+  }
+  t.is(await readEventId(toUrl('stream=from&after=0&beganAfter=0')), 'forgotten');
+  t.is((await fetch(toUrl('prefix=from&from=1&beganAfter=0'))).status, 400);
 });
 
 for (const [kind, idleCount] of Object.entries({ 'its own': 0, 'a shared': 70 }))

@@ -247,6 +247,21 @@ export const streamSocketCases: readonly Case[] = [
       }),
   },
   {
+    title: 'a tail with from ends if its stream was deleted between its pages and its connection',
+    run: () =>
+      withClients(async ({ admin }) => {
+        const stream = 'chat';
+        await admin.log.append([{ text: 'old' }], { stream });
+        // These entries make the tail begin with a page.
+        await admin.log.append(range(2000).map(() => ({})));
+        const tail = admin.log.tail({ stream, from: 1 });
+        assert.deepEqual((await tail.next()).value.data, { text: 'old' });
+        await admin.log.trim({ stream });
+        await admin.log.append([{ text: 'new' }], { stream });
+        await assert.rejects(tail.next(), { code: 'forgotten' });
+      }),
+  },
+  {
     title: 'tails use event streams where the socket is refused',
     run: () =>
       withClients(async ({ gateway, admin, connect, connections }) => {

@@ -1,6 +1,5 @@
 import type { ClientSession } from '../transport/transport.ts';
 import {
-  getPendingStart,
   type LogEntry,
   type LogPage,
   type PageRequest,
@@ -14,8 +13,8 @@ const pageEntries = 2000;
 /** After this time without a page, the event stream takes over. It needs no leader. */
 const pageTimeoutMs = 5000;
 
-export const hasBacklog = (position: TailPosition, last: number): boolean =>
-  (getPendingStart(position) ?? position.from) + pageEntries <= last;
+export const hasBacklog = ({ from, beganAfter = 0 }: TailPosition, last: number): boolean =>
+  Math.max(from, beganAfter + 1) + pageEntries <= last;
 
 /**
  * Yields the entries that a tail has yet to read, in pages, and advances `position`. It stops near
@@ -43,20 +42,18 @@ export async function* readBacklog<Data>(
     // The server builds the next page while this one is parsed.
     ahead = isPredictable && expectedNext <= last ? startRead(expectedNext) : undefined;
     const page = await read.page;
-    if (page === undefined || page.history !== history || page.last < last) return;
-    if (hasOtherStart(position, page)) return;
+    if (page === undefined || !isBacklog(page, history, last)) return;
     yield page.entries;
+    position.lastSeq = page.entries.at(-1)?.seq ?? position.lastSeq;
     position.from = page.next ?? findEnd(position, page) + 1;
     if (page.next === undefined) return;
     isPredictable = page.next === expectedNext;
   }
 }
 
-/** Whether the page may be that of a later stream with the same name. */
-function hasOtherStart(position: TailPosition, page: LogPage<unknown>): boolean {
-  const firstSeq = getPendingStart(position);
-  return firstSeq !== undefined && page.entries[0]?.seq !== firstSeq;
-}
+/** A page that begins after `last` may be that of a later stream with the same name. */
+const isBacklog = (page: LogPage<unknown>, history: string | undefined, last: number): boolean =>
+  page.history === history && page.last >= last && (page.entries[0]?.seq ?? 0) <= last;
 
 /** Returns the position of a tail that has read the last page. */
 const findEnd = ({ from, continuesStream }: TailPosition, page: LogPage<unknown>): number =>

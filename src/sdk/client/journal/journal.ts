@@ -1,7 +1,7 @@
 import { copyOptions } from '../../../common/copy-arguments.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { guardMethods } from '../../../common/errors/surplus-arguments.ts';
-import { createTruncatedError } from '../../../common/journal-position.ts';
+import { createTruncatedError, endsWithStream } from '../../../common/journal-position.ts';
 import {
   type StreamCall,
   type StreamOptions,
@@ -194,7 +194,8 @@ export class Journal {
   /**
    * Streams entries as they commit, each once and in order, also across failovers. The loop throws
    * `forgotten` if an entry was removed before the tail had received it, or if a stream has lost
-   * first entries that `since` may select. It throws `restored` if a restore has taken back an entry
+   * first entries that `since` may select. With `stream` and `from` or `after`, it also throws that
+   * when the stream is deleted. It throws `restored` if a restore has taken back an entry
    * that it has passed.
    * @example for await (const { seq, data } of client.log.tail({ prefix: 'orders/' })) console.log(seq, data);
    */
@@ -295,12 +296,20 @@ export class Journal {
     const { entries, last, history } = page;
     const foundSeq = entries[0]?.seq ?? last + 1;
     const from = start ?? foundSeq;
-    const firstSeq = after === 0 ? foundSeq : undefined;
+    const beganAfter = after === 0 ? foundSeq - 1 : undefined;
     // A tail that starts at a time accepts the earlier removals. Others need no such number.
     const asOf =
       isSearch && (start === undefined || options.asOf !== undefined) ? page.asOf : options.asOf;
     if (from <= last + 1)
-      return { from, history, asOf, continuesStream: after !== undefined, firstSeq, last };
+      return {
+        from,
+        history,
+        asOf,
+        continuesStream: after !== undefined,
+        beganAfter,
+        endsWithStream: endsWithStream(options),
+        last,
+      };
     throw new ClusterError(
       'future',
       `cannot tail from entry ${from}: the next entry will be ${last + 1}`,
