@@ -20,7 +20,16 @@ export type TailReader = {
 export type TailBounds = {
   readonly asOf?: number | undefined;
   readonly lastSeq?: number | undefined;
+  /** Set for a tail that ends with its stream: it has no entry between its position and this one. */
+  readonly quietThrough?: number | undefined;
 };
+
+/**
+ * Returns the reader of a watch that starts at or after `quietThrough`. The tail's first read has
+ * checked the earlier removals, so it can join a shared stream without asking a server again.
+ */
+export const toCheckedReader = (reader: TailReader, bounds: TailBounds = {}): TailReader =>
+  bounds.quietThrough === undefined ? reader : { ...reader, asOf: bounds.asOf };
 
 /** Entries up to `last` may be gone from the streams under a key, which is like that of a floor. */
 export type RemovedScope = { readonly key: string; readonly last: number };

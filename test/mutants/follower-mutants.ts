@@ -35,7 +35,7 @@ export const followerMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'unread tails: a connection follows a later stream of the same name',
-    inFile('host/journal/journal-queries.ts', 'beganAfter: knownOrigin', 'beganAfter: undefined'),
+    inFile('host/journal/journal-queries.ts', ': request.beganAfter', ': undefined'),
   ),
   gatewayMutant(
     'unread tails: the first page is that of a later stream of the same name',

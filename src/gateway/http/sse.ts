@@ -47,7 +47,8 @@ export async function streamEvents<Name extends WatchName>(
   ctx.status = 200;
   const { res } = ctx;
   res.writeHead(200, { 'Content-Type': 'text/event-stream', ...streamHeaders });
-  const reader = new SseResponse(res, after, holdForRequest(ctx, 'response'));
+  const seen = subject.bounds?.quietThrough ?? after;
+  const reader = new SseResponse(res, seen, holdForRequest(ctx, 'response'));
   // If the client disconnected during the revision lookup, `close` will not fire again.
   if (ctx.method === 'HEAD' || res.closed) {
     res.end();

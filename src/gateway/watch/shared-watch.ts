@@ -2,7 +2,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { toResumeFields } from '../../api/core/problem.ts';
 import { sliceEventsAfter, type WatchMessage } from '../../api/watch-events.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { TailBounds } from '../../common/journal-position.ts';
+import { type TailBounds, toCheckedReader } from '../../common/journal-position.ts';
 import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -124,9 +124,11 @@ export class SharedWatch<Name extends WatchName> {
   }
 
   #openUpstream(): PacedWatch<Name> {
+    // A reader that catches up may have been checked against fewer removals than the first one.
+    const { reader, bounds } = this.#subject;
     return new PacedWatch({
       open: this.#openWatch,
-      subject: this.#subject,
+      subject: reader ? { ...this.#subject, reader: toCheckedReader(reader, bounds) } : this.#subject,
       after: this.#lastRevision,
       owner: this.#owner,
       isReady: () => this.#readers.size > 0,
