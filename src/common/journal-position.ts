@@ -14,6 +14,8 @@ export type TailReader = {
   readonly allowTruncated?: boolean | undefined;
   /** For a stream that tails share: reports removals by name instead of ending. */
   readonly isShared?: boolean | undefined;
+  /** For such a stream: the server may leave out the entries of streams that this does not admit. */
+  readonly streamBitmap?: Uint8Array | undefined;
 };
 
 /** The journal's count of removals and its end when a tail began. Empty if no leader told them. */

@@ -2,6 +2,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const gatewayMutant = withFocus('gateway');
 const channel = 'gateway/calls/stream-channel.ts';
+const group = 'client/watch/watch-group.ts';
 
 /** Mutants of the streams on a socket, and of the streams that watches share. */
 export const followerMutants: readonly Mutant[] = [
@@ -32,6 +33,14 @@ export const followerMutants: readonly Mutant[] = [
   gatewayMutant(
     'shared watches: a watch that leaves its own stream repeats its changes',
     inFile('client/watch/watch-multiplexer.ts', 'watch.through = through;', ''),
+  ),
+  gatewayMutant(
+    'shared watches: a new tail joins a stream that leaves out its entries',
+    inFile(group, '!this.#carriesChangesOf(subscriber)', 'false'),
+  ),
+  gatewayMutant(
+    'shared watches: a new tail replays the buffer of a narrowed stream',
+    inFile(group, 'this.#feed?.startAfter(this.#position.through ?? 0);', ''),
   ),
   gatewayMutant(
     'unread tails: a connection follows a later stream of the same name',

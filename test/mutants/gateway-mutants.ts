@@ -49,7 +49,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'replay buffers: a shared stream replays removed entries',
-    inFile(feed, 'this.#startAfter(this.#publishedRevision);', ''),
+    inFile(feed, 'this.startAfter(this.#publishedRevision);', ''),
   ),
   gatewayMutant(
     'replay buffers: a gateway replays removed entries',
@@ -197,7 +197,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'watch feed: dropped changes still count as buffered',
-    inFile(feed, 'this.#startAfter(this.#routing.revision(change));', ''),
+    inFile(feed, 'this.startAfter(this.#routing.revision(change));', ''),
   ),
   gatewayMutant(
     'watch feed: the last revision is delivered twice',

@@ -73,8 +73,8 @@ export class WatchFeed {
     // The buffer may hold removed entries, which the report need not name, and may lack later ones.
     this.#buffer = [];
     this.#bufferBytes = 0;
-    this.#startAfter(this.#publishedRevision);
-    for (const { last } of removed) this.#startAfter(last);
+    this.startAfter(this.#publishedRevision);
+    for (const { last } of removed) this.startAfter(last);
     return [...concerned];
   }
 
@@ -105,14 +105,22 @@ export class WatchFeed {
     subscriber.asOf = Math.max(subscriber.asOf ?? 0, this.#asOf);
   }
 
-  publish(changes: readonly AnyChange[], throughRevision: number): void {
-    for (const [subscriber, batch] of this.#groupBySubscriber(changes)) {
+  /** Returns whether a subscriber wanted any of the changes. */
+  publish(changes: readonly AnyChange[], throughRevision: number): boolean {
+    const batches = this.#groupBySubscriber(changes);
+    for (const [subscriber, batch] of batches) {
       // An earlier callback may have closed or paused this subscriber.
       if (this.has(subscriber)) deliverChanges(subscriber, batch, throughRevision);
     }
     // Advance only now: a subscriber that leaves during the loop has not seen these changes.
     this.#publishedRevision = throughRevision;
     this.#append(changes);
+    return batches.size > 0;
+  }
+
+  /** Lets no subscriber join before this revision, because the buffer lacks changes up to it. */
+  startAfter(revision: number): void {
+    this.#bufferStartRevision = Math.max(this.#bufferStartRevision, revision);
   }
 
   /**
@@ -127,7 +135,7 @@ export class WatchFeed {
     this.#reportedAsOf = this.#asOf;
     for (const subscriber of this.#unreported.values().take(progressBatchMax).toArray()) {
       if (!this.#unreported.delete(subscriber)) continue;
-      if (!this.#routing.keepsPosition?.(subscriber.spec.filter)) this.#unreported.add(subscriber);
+      if (this.#routing.getStream?.(subscriber.spec.filter) === undefined) this.#unreported.add(subscriber);
       deliverChanges(subscriber, [], this.#publishedRevision);
     }
   }
@@ -156,10 +164,6 @@ export class WatchFeed {
     return this.#routing.revision(change) > subscriber.through;
   }
 
-  #startAfter(revision: number): void {
-    this.#bufferStartRevision = Math.max(this.#bufferStartRevision, revision);
-  }
-
   #append(changes: readonly AnyChange[]): void {
     for (const change of changes) {
       this.#buffer.push(change);
@@ -172,7 +176,7 @@ export class WatchFeed {
       if (this.#bufferBytes <= this.#bufferMaxBytes / 2) break;
       droppedCount += 1;
       this.#bufferBytes -= this.#routing.sizeBytes(change);
-      this.#startAfter(this.#routing.revision(change));
+      this.startAfter(this.#routing.revision(change));
     }
     this.#buffer = this.#buffer.slice(droppedCount);
   }

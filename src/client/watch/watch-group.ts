@@ -1,8 +1,9 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { system, type Timer } from '../../common/platform/system.ts';
+import { admitsStream, createStreamBitmap } from '../../common/stream-bitmap.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import { deliverChanges, type FeedSubscriber, WatchFeed } from './watch-feed.ts';
-import { watchRouting } from './watch-routing.ts';
+import { type WatchRouting, watchRouting } from './watch-routing.ts';
 import type { OpenWatchStream, WatchControl, WatchSpec } from './watch-stream.ts';
 
 export type WatchGroupLimits = {
@@ -13,11 +14,18 @@ export type WatchGroupLimits = {
    * If no history replay can start for this long, the watches that are queued for one are ended.
    */
   readonly catchUpStallMs: number;
+  /**
+   * After this many replies that no member wanted, a stream of the journal is narrowed to its members'
+   * streams. They cost more than the two requests that narrow it and widen it again.
+   */
+  readonly unwantedRepliesMax: number;
 };
 
 export type StreamSource = Pick<WatchSpec<WatchName>, 'machine' | 'filter' | 'token'>;
 
 const progressIntervalMs = 1000;
+/** Listing this many members' streams costs about as much as one reply. */
+const membersPerReply = 100;
 
 /**
  * Serves many watches from one stream, which is open while the group has members. A watch that
@@ -35,6 +43,11 @@ export class WatchGroup {
   #stream: WatchControl | undefined;
   /** Undefined until the server has sent the revision at which the stream starts. */
   #feed: WatchFeed | undefined;
+  /** Where the stream continues if it is replaced. */
+  #position: { through?: number; asOf?: number } = {};
+  /** Set while the stream is narrowed. It admits the streams of all subscribers. */
+  #streamBitmap: Uint8Array | undefined;
+  #unwantedCount = 0;
   #progressTimer: Timer | undefined;
   #stallTimer: Timer | undefined;
 
@@ -53,7 +66,8 @@ export class WatchGroup {
 
   add(subscriber: FeedSubscriber): void {
     this.#subscribers.add(subscriber);
-    if (this.#stream === undefined) this.#start();
+    if (this.#stream === undefined) this.#open();
+    else if (!this.#carriesChangesOf(subscriber)) this.#widen();
     // Callbacks must not run before the caller has its handle, or in the middle of a publish.
     queueMicrotask(() => this.#attachToFeed(subscriber));
   }
@@ -65,22 +79,53 @@ export class WatchGroup {
     if (this.#subscribers.size === 0) this.#stop();
   }
 
-  #start(): void {
-    let startAsOf = 0;
+  /** Opens the shared stream, or replaces it without a gap. */
+  #open(streamBitmap?: Uint8Array): void {
+    const position = this.#position;
+    this.#stream?.close();
+    this.#streamBitmap = streamBitmap;
+    this.#unwantedCount = 0;
     this.#stream = this.#openStream({
       ...this.#source,
-      after: undefined,
-      reader: { isShared: true },
+      after: position.through,
+      reader: { isShared: true, asOf: position.asOf, streamBitmap },
       onRemovals: report => {
-        startAsOf = report.asOf;
+        position.asOf = report.asOf;
         for (const tail of this.#feed?.removeConcerned(report) ?? []) this.#queueCatchUp(tail);
       },
       onChanges: (changes, through) => {
-        if (this.#feed === undefined) this.#createFeed(through, startAsOf);
-        else this.#feed.publish(changes, through);
+        position.through = through;
+        if (this.#feed === undefined) this.#createFeed(through, position.asOf ?? 0);
+        else if (!this.#feed.publish(changes, through) && changes.length > 0) this.#countUnwanted();
       },
       onEnd: error => this.#onStreamFailure(error),
     });
+  }
+
+  #getStream({ spec }: FeedSubscriber): string | undefined {
+    const routing: WatchRouting<WatchName> = watchRouting[this.#source.machine];
+    return routing.getStream?.(spec.filter);
+  }
+
+  #carriesChangesOf(subscriber: FeedSubscriber): boolean {
+    if (this.#streamBitmap === undefined) return true;
+    const stream = this.#getStream(subscriber);
+    return stream !== undefined && admitsStream(this.#streamBitmap, stream);
+  }
+
+  #widen(): void {
+    this.#feed?.startAfter(this.#position.through ?? 0);
+    this.#open();
+  }
+
+  #countUnwanted(): void {
+    if (this.#streamBitmap !== undefined) return;
+    this.#unwantedCount += 1;
+    const { size } = this.#subscribers;
+    if (this.#unwantedCount < this.#limits.unwantedRepliesMax + Math.floor(size / membersPerReply)) return;
+    this.#unwantedCount = 0;
+    const streams = [...this.#subscribers].map(subscriber => this.#getStream(subscriber));
+    if (streams.every(stream => stream !== undefined)) this.#open(createStreamBitmap(streams));
   }
 
   #createFeed(after: number, asOf: number): void {
@@ -100,6 +145,7 @@ export class WatchGroup {
     this.#stream?.close();
     this.#stream = undefined;
     this.#feed = undefined;
+    this.#position = {};
   }
 
   /**
@@ -109,7 +155,7 @@ export class WatchGroup {
   #onStreamFailure(error: ClusterError): void {
     const hadStarted = this.#feed !== undefined;
     this.#stop();
-    if (hadStarted) this.#start();
+    if (hadStarted) this.#open();
     else for (const subscriber of [...this.#subscribers]) this.#endWatch(subscriber, error);
   }
 

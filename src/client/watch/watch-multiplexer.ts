@@ -31,6 +31,7 @@ const defaultLimits: MultiplexerLimits = {
   unsharedMax: 4096,
   catchUpsMax: 128,
   catchUpStallMs: 30_000,
+  unwantedRepliesMax: 100,
   bufferMaxBytes: 8 * mebibyte,
 };
 

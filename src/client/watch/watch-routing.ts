@@ -18,8 +18,11 @@ export type WatchRouting<Name extends WatchName> = {
   widen(filter: WatchFilter<Name>): WatchFilter<Name>;
   /** Like `widen`, for a caller who may read only a part. Undefined if no grant covers the filter. */
   widenWithin?(filter: WatchFilter<Name>, grants: readonly Grant[]): WatchFilter<Name> | undefined;
-  /** Whether a watch can resume at its last change however old that is, unless entries are removed. */
-  keepsPosition?(filter: WatchFilter<Name>): boolean;
+  /**
+   * Returns the journal stream to which a filter is limited. Such a watch can resume at its last
+   * change however old that is, unless entries are removed.
+   */
+  getStream?(filter: WatchFilter<Name>): string | undefined;
   /**
    * Returns the routing key prefix of a filter. Every change that matches the filter has a routing
    * key (see `topics`) with this prefix.
@@ -126,7 +129,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
       const prefix = findShortest(readable.map(grant => grant.prefix));
       return prefix ? { stream: undefined, prefix, sinceMs: undefined, history } : undefined;
     },
-    keepsPosition: ({ stream }) => stream !== undefined,
+    getStream: ({ stream }) => stream,
     topicPrefix: ({ stream, prefix }) => stream ?? prefix ?? '',
     topics: ({ stream = '' }) => [stream],
     matches: matchesFilter,

@@ -40,14 +40,28 @@ export function narrowToStream(
   return withRange(selection, Math.max(firstSeq, first), Math.min(lastSeq, last));
 }
 
-/** Returns false if the tables in memory prove that the selection is empty. */
-export function maySelectAny(sources: JournalSources, selection: BatchSelection): boolean {
-  if (!isFiltered(selection) || selection.firstSeq < firstSelectableSeq(sources, selection))
-    return true;
+/** More batches than this are read without asking whether their streams are wanted. */
+const testedBatchesMax = 256;
+
+/**
+ * Returns false if the tables in memory prove that the selection is empty, or that it has no stream
+ * that `isWanted`.
+ */
+export function maySelectAny(
+  sources: JournalSources,
+  selection: BatchSelection,
+  isWanted?: (stream: string | undefined) => boolean,
+): boolean {
+  if (!isFiltered(selection) && isWanted === undefined) return true;
+  if (selection.firstSeq < firstSelectableSeq(sources, selection)) return true;
   const range = narrowToStream(sources, selection);
   if (range.firstSeq > range.lastSeq) return false;
   const { places } = getJournal(sources.state);
-  return !places.covers(range.firstSeq) || places.select(range, 1).length > 0;
+  if (!places.covers(range.firstSeq)) return true;
+  if (isWanted === undefined) return places.select(range, 1).length > 0;
+  const found = places.select(range, testedBatchesMax + 1);
+  // A place from a snapshot has no size, and no label.
+  return found.length > testedBatchesMax || found.some(place => place.sizeBytes === 0 || isWanted(place.stream));
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { JournalFilter } from '../../common/journal-filter.ts';
 import type { RemovedScope, TailReader } from '../../common/journal-position.ts';
+import { admitsStream } from '../../common/stream-bitmap.ts';
 import { isHole } from '../../formats/journal-batch.ts';
 import { findLoss, listNewRemovals } from '../../machines/journal/losses.ts';
 import { countRemovals } from '../../machines/journal/removals.ts';
@@ -27,6 +28,7 @@ export class JournalWatch {
   readonly #sources: JournalSources;
   readonly #filter: JournalFilter;
   readonly #reader: TailReader;
+  readonly #isWanted: ((stream: string | undefined) => boolean) | undefined;
   readonly #onFailure: (error: unknown) => void;
   /** All entries up to this sequence number have been sent. */
   #cursor: number;
@@ -49,6 +51,8 @@ export class JournalWatch {
     this.#sources = sources;
     this.#filter = watch.filter ?? {};
     this.#reader = watch.reader ?? {};
+    const bitmap = this.#reader.streamBitmap;
+    this.#isWanted = bitmap?.length ? stream => stream !== undefined && admitsStream(bitmap, stream) : undefined;
     this.#onFailure = watch.onFailure;
     this.#asOf =
       watch.after === undefined ? countRemovals(getJournalState(sources.state)) : this.#reader.asOf;
@@ -80,7 +84,8 @@ export class JournalWatch {
     if (removed === undefined) return false;
     if (this.#reader.isShared && this.#asOf !== asOf) this.#send([], removed);
     if (this.#cursor >= lastSeq) return false;
-    if (maySelectAny(this.#sources, { ...this.#filter, firstSeq: this.#cursor + 1, lastSeq }))
+    const selection = { ...this.#filter, firstSeq: this.#cursor + 1, lastSeq };
+    if (maySelectAny(this.#sources, selection, this.#isWanted))
       return this.#watcher.waitingBytes <= defaultWatchLimits.backlogMaxBytes;
     this.#cursor = lastSeq;
     return false;
@@ -97,7 +102,7 @@ export class JournalWatch {
       if (removed === undefined) return;
       this.#cursor = next - 1;
       this.#send(
-        entries.filter(entry => !isHole(entry)),
+        entries.filter(entry => !isHole(entry) && (this.#isWanted?.(entry.stream) ?? true)),
         removed,
       );
     } while (this.#prepareRead());

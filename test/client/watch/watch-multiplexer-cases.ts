@@ -12,6 +12,7 @@ import type { Operation, WatchFilter } from '../../../src/machines/runtime/regis
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { LogHarness } from '../../machines/runtime/log-harness.ts';
+import { narrowingCases } from './narrowing-cases.ts';
 import { sharedGrantCases } from './shared-grant-cases.ts';
 
 type Filter = WatchFilter<'keys'>;
@@ -154,6 +155,7 @@ const matchesServerFiltering = fc.property(fc.array(step, { minLength: 60 }), as
 
 export const watchMultiplexerCases: readonly Case[] = [
   ...sharedGrantCases,
+  ...narrowingCases,
   {
     title: 'a watch that moves from its own stream to a shared one receives each change once',
     async run() {

@@ -262,6 +262,33 @@ export const streamSocketCases: readonly Case[] = [
       }),
   },
   {
+    title: 'shared tails get all entries while the server leaves out those of other streams',
+    run: () =>
+      withClients(async ({ admin }) => {
+        const say = (stream: string, text: unknown) => admin.log.append([{ text }], { stream });
+        const names = range(70).map(id => `chat/${id}`);
+        const followers = names.map(name => followStream(admin, name));
+        const expected = names.map((): unknown[] => []);
+        const sayToAll = async (text: string): Promise<void> => {
+          await Promise.all(names.map(name => say(name, text)));
+          for (const texts of expected) texts.push(text);
+          await expectSeen(followers, expected);
+        };
+        await sayToAll('a');
+        const unwanted = range(200);
+        for (const text of unwanted) await say('quiet', text);
+        await sayToAll('b');
+        await admin.log.trim({ stream: names.shift() as string });
+        await expectSeen(followers.splice(0, 1), [['a', 'b', 'forgotten']]);
+        expected.shift();
+        names.push('quiet');
+        followers.push(followStream(admin, 'quiet'));
+        expected.push(unwanted);
+        await expectSeen(followers, expected);
+        await sayToAll('c');
+      }),
+  },
+  {
     title: 'tails use event streams where the socket is refused',
     run: () =>
       withClients(async ({ gateway, admin, connect, connections }) => {

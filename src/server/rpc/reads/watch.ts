@@ -3,6 +3,7 @@ import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
 import type { JournalFilter } from '../../../common/journal-filter.ts';
 import type { TailReader } from '../../../common/journal-position.ts';
 import { system } from '../../../common/platform/system.ts';
+import { streamBitmapMaxBytes } from '../../../common/stream-bitmap.ts';
 import { MachineWatch, type Watcher } from '../../../host/core/machine-watch.ts';
 import { rejectIfDiverged } from '../../../host/core/rejection.ts';
 import { whenRestoreFinished } from '../../../host/core/restore-finisher.ts';
@@ -57,6 +58,9 @@ function openWatch(context: ServerContext, call: Call): void {
   const name = call.request.machine as WatchName;
   try {
     const filter = decodeFilter(name, call.request.filter);
+    const bitmapBytes = call.request.reader?.streamBitmap?.length ?? 0;
+    if (bitmapBytes > streamBitmapMaxBytes)
+      throw new MalformedBytes(`the bitmap of streams has ${bitmapBytes} bytes; the limit is ${streamBitmapMaxBytes}`);
     const caller = new RpcCaller(call).forward(call.request.token);
     const rule: AccessRule = {
       authorize: (at, principal) => authorizeWatch(at, principal, name, filter),
