@@ -47,13 +47,14 @@ export const overlapsPeriod = (filter: JournalFilter, minMs: number, maxMs: numb
   (filter.sinceMs === undefined || maxMs >= filter.sinceMs) &&
   (filter.untilMs === undefined || minMs < filter.untilMs);
 
+export const matchesStream = (filter: StreamFilter, stream: string | undefined): boolean =>
+  (filter.stream === undefined || stream === filter.stream) &&
+  (filter.prefix === undefined || stream?.startsWith(filter.prefix) === true);
+
 export const matchesFilter = (
   filter: JournalFilter,
   { stream, wallMs }: { readonly stream?: string | undefined; readonly wallMs: number },
-): boolean =>
-  (filter.stream === undefined || stream === filter.stream) &&
-  (filter.prefix === undefined || stream?.startsWith(filter.prefix) === true) &&
-  overlapsPeriod(filter, wallMs, wallMs);
+): boolean => matchesStream(filter, stream) && overlapsPeriod(filter, wallMs, wallMs);
 
 /** Returns a selection of another range. */
 export const withRange = (

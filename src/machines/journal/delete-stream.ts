@@ -1,5 +1,6 @@
 import { flag } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { matchesStream } from '../../common/journal-filter.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { getState } from '../contract/draft.ts';
 import { stepwiseOperation } from '../contract/machine.ts';
@@ -50,8 +51,4 @@ export const deleteStream = stepwiseOperation({
 });
 
 const listReaders = ({ consumers }: JournalState, name: string): Consumer[] =>
-  consumers
-    .values()
-    .filter(({ stream, prefix = '' }) =>
-      stream === undefined ? name.startsWith(prefix) : name === stream,
-    );
+  consumers.values().filter(consumer => matchesStream(consumer, name));
