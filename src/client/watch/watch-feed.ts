@@ -135,7 +135,8 @@ export class WatchFeed {
     this.#reportedAsOf = this.#asOf;
     for (const subscriber of this.#unreported.values().take(progressBatchMax).toArray()) {
       if (!this.#unreported.delete(subscriber)) continue;
-      if (this.#routing.getStream?.(subscriber.spec.filter) === undefined) this.#unreported.add(subscriber);
+      if (this.#routing.getStream?.(subscriber.spec.filter) === undefined)
+        this.#unreported.add(subscriber);
       deliverChanges(subscriber, [], this.#publishedRevision);
     }
   }

@@ -122,7 +122,8 @@ export class WatchGroup {
     if (this.#streamBitmap !== undefined) return;
     this.#unwantedCount += 1;
     const { size } = this.#subscribers;
-    if (this.#unwantedCount < this.#limits.unwantedRepliesMax + Math.floor(size / membersPerReply)) return;
+    if (this.#unwantedCount < this.#limits.unwantedRepliesMax + Math.floor(size / membersPerReply))
+      return;
     this.#unwantedCount = 0;
     const streams = [...this.#subscribers].map(subscriber => this.#getStream(subscriber));
     if (streams.every(stream => stream !== undefined)) this.#open(createStreamBitmap(streams));

@@ -128,7 +128,9 @@ export class SharedWatch<Name extends WatchName> {
     const { reader, bounds } = this.#subject;
     return new PacedWatch({
       open: this.#openWatch,
-      subject: reader ? { ...this.#subject, reader: toCheckedReader(reader, bounds) } : this.#subject,
+      subject: reader
+        ? { ...this.#subject, reader: toCheckedReader(reader, bounds) }
+        : this.#subject,
       after: this.#lastRevision,
       owner: this.#owner,
       isReady: () => this.#readers.size > 0,

@@ -61,7 +61,10 @@ export function maySelectAny(
   if (isWanted === undefined) return places.select(range, 1).length > 0;
   const found = places.select(range, testedBatchesMax + 1);
   // A place from a snapshot has no size, and no label.
-  return found.length > testedBatchesMax || found.some(place => place.sizeBytes === 0 || isWanted(place.stream));
+  return (
+    found.length > testedBatchesMax ||
+    found.some(place => place.sizeBytes === 0 || isWanted(place.stream))
+  );
 }
 
 /**

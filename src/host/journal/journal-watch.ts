@@ -52,7 +52,9 @@ export class JournalWatch {
     this.#filter = watch.filter ?? {};
     this.#reader = watch.reader ?? {};
     const bitmap = this.#reader.streamBitmap;
-    this.#isWanted = bitmap?.length ? stream => stream !== undefined && admitsStream(bitmap, stream) : undefined;
+    this.#isWanted = bitmap?.length
+      ? stream => stream !== undefined && admitsStream(bitmap, stream)
+      : undefined;
     this.#onFailure = watch.onFailure;
     this.#asOf =
       watch.after === undefined ? countRemovals(getJournalState(sources.state)) : this.#reader.asOf;

@@ -7,7 +7,6 @@ import type { Endpoints } from './attempt.ts';
 import type { CallOptions } from './call-options.ts';
 import { CallSlots } from './call-slots.ts';
 import { ClientClosedError } from './client-closed-error.ts';
-import { FirstReads } from './first-reads.ts';
 import { ReconnectPolicy } from './reconnect-policy.ts';
 import {
   type Call,
@@ -17,6 +16,7 @@ import {
   sendWithRetries,
 } from './retry.ts';
 import { Semaphore } from './semaphore.ts';
+import { StartPacer } from './start-pacer.ts';
 
 export type SessionOptions = {
   readonly timeoutMs: number;
@@ -52,7 +52,7 @@ export class Session<Transport extends Endpoints = Endpoints> {
   readonly #options: SessionOptions;
   readonly #permits: Semaphore;
   readonly #slots = new CallSlots();
-  readonly #firstReads = new FirstReads();
+  readonly #firstReads = new StartPacer();
   readonly #closing = new AbortController();
   readonly #closed = new AbortController();
   readonly #cleanUps = new Set<Promise<unknown>>();
@@ -154,11 +154,18 @@ export class Session<Transport extends Endpoints = Endpoints> {
   }
 
   /** Runs the read that fixes the start of a stream, in turn with those of other streams. */
-  readStart<Result>(
+  async readStart<Result>(
     { signal, timeoutMs = this.timeoutMs }: CallOptions & { readonly signal: AbortSignal },
     read: () => Promise<Result>,
   ): Promise<Result> {
-    return this.#firstReads.run(read, timeoutMs, signal);
+    const endTurn = await this.#firstReads.enter(signal, timeoutMs);
+    try {
+      const result = await read();
+      endTurn(false);
+      return result;
+    } finally {
+      endTurn(true);
+    }
   }
 
   /**

@@ -1,10 +1,7 @@
-import { type BackoffLimits, computeBackoffMs } from '../../common/platform/backoff.ts';
 import { system } from '../../common/platform/system.ts';
 import type { OpenSocket } from '../http/gateway-socket.ts';
 import { CallSocket, type SocketOwner, socketIdleMs } from './call-socket.ts';
-
-/** Limits the attempts at a proxy or a gateway that refuses the upgrade. */
-export const refusalBackoff: BackoffLimits = { firstMs: 1000, maxMs: 60_000 };
+import { SocketConnector } from './socket-connector.ts';
 
 /**
  * Keeps the socket of one endpoint. It connects when a call follows soon after a plain response, so
@@ -13,23 +10,26 @@ export const refusalBackoff: BackoffLimits = { firstMs: 1000, maxMs: 60_000 };
 export class SocketKeeper {
   readonly #url: string;
   readonly #open: OpenSocket;
-  readonly #isDeposed: SocketOwner['isDeposed'];
+  readonly #owner: SocketOwner;
+  readonly #connector = new SocketConnector();
   #socket: CallSocket | undefined;
   #respondedAtMs = Number.NEGATIVE_INFINITY;
-  #connectAtMs = Number.NEGATIVE_INFINITY;
-  #refusalCount = 0;
+  #isClosed = false;
 
   constructor(url: string, open: OpenSocket, isDeposed: SocketOwner['isDeposed']) {
     this.#url = url;
     this.#open = open;
-    this.#isDeposed = isDeposed;
+    this.#owner = { isDeposed, onRetired: this.#onRetired };
   }
 
   /** Returns the socket if it is open. No call waits for it. */
   get(nowMs: number): CallSocket | undefined {
     if (this.#socket?.isUsable(nowMs)) return this.#socket;
     const isInUse = nowMs - this.#respondedAtMs < socketIdleMs;
-    if (this.#socket === undefined && isInUse && nowMs >= this.#connectAtMs) this.#connect();
+    if (this.#socket === undefined && isInUse && !this.#isClosed)
+      this.#socket = this.#connector.connect(
+        () => new CallSocket(this.#url, this.#open, this.#owner),
+      );
     return undefined;
   }
 
@@ -41,23 +41,13 @@ export class SocketKeeper {
   /** Open calls run to their end, and later ones use plain requests. */
   close(): void {
     this.#socket?.retire();
-    this.#connectAtMs = Number.POSITIVE_INFINITY;
-  }
-
-  #connect(): void {
-    const owner = { isDeposed: this.#isDeposed, onRetired: this.#onRetired };
-    try {
-      this.#socket = new CallSocket(this.#url, this.#open, owner);
-    } catch {
-      // A bundler may have left out `ws`.
-      this.#onRetired(false);
-    }
+    this.#isClosed = true;
   }
 
   readonly #onRetired = (wasUseful: boolean): void => {
     this.#socket = undefined;
     this.#respondedAtMs = Number.NEGATIVE_INFINITY;
-    if (wasUseful) this.#refusalCount = 0;
-    else this.#connectAtMs = system.now() + computeBackoffMs(this.#refusalCount++, refusalBackoff);
+    if (wasUseful) this.#connector.recordSuccess();
+    else this.#connector.recordRefusal();
   };
 }

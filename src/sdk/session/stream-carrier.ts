@@ -1,11 +1,9 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { onAbort } from '../../common/platform/abort.ts';
-import { computeBackoffMs } from '../../common/platform/backoff.ts';
-import { system } from '../../common/platform/system.ts';
 import type { StreamFetch } from '../http/event-stream.ts';
 import type { GatewayNetwork } from '../http/gateway-socket.ts';
 import { pathMaxLength } from './sharing-policy.ts';
-import { refusalBackoff } from './socket-keeper.ts';
+import { SocketConnector } from './socket-connector.ts';
 import { StreamSocket } from './stream-socket.ts';
 
 export const createNoLeaderError = (url: string): ClusterError =>
@@ -19,12 +17,11 @@ export class StreamCarrier {
   readonly #url: string;
   readonly #network: GatewayNetwork;
   readonly #hasAlternative: boolean;
+  readonly #connector = new SocketConnector();
   #socket: StreamSocket | undefined;
   #plainCount = 0;
   /** Whether a plain stream has started since the last socket closed. */
   #isServing = false;
-  #refusalCount = 0;
-  #connectAtMs = Number.NEGATIVE_INFINITY;
 
   /** With `hasAlternative`, the streams leave a gateway that knows no leader. */
   constructor(url: string, network: GatewayNetwork, hasAlternative: boolean) {
@@ -50,27 +47,21 @@ export class StreamCarrier {
   };
 
   #getSocket(): StreamSocket | undefined {
-    if (this.#socket !== undefined || this.#plainCount === 0 || system.now() < this.#connectAtMs)
-      return this.#socket;
-    try {
-      this.#socket = new StreamSocket(this.#url, this.#network.openSocket, {
-        onNoLeader: () =>
-          this.#hasAlternative && this.#socket?.close(createNoLeaderError(this.#url)),
-        onClosed: wasOpen => this.#onClosed(wasOpen),
-      });
-    } catch {
-      // A bundler may have left out `ws`.
-      this.#onClosed(false);
-    }
+    if (this.#plainCount > 0) this.#socket ??= this.#connector.connect(this.#createSocket);
     return this.#socket;
   }
 
+  readonly #createSocket = (): StreamSocket =>
+    new StreamSocket(this.#url, this.#network.openSocket, {
+      onNoLeader: () => this.#hasAlternative && this.#socket?.close(createNoLeaderError(this.#url)),
+      onClosed: wasOpen => this.#onClosed(wasOpen),
+    });
+
   #onClosed(wasOpen: boolean): void {
     this.#socket = undefined;
-    if (wasOpen) this.#refusalCount = 0;
+    if (wasOpen) this.#connector.recordSuccess();
     // An outage is no refusal. After it, every stream would get a connection of its own.
-    else if (this.#isServing)
-      this.#connectAtMs = system.now() + computeBackoffMs(this.#refusalCount++, refusalBackoff);
+    else if (this.#isServing) this.#connector.recordRefusal();
     this.#isServing = false;
   }
 }

@@ -103,7 +103,11 @@ export const sharedGrantCases: readonly Case[] = [
     title: 'an idle tail of one stream gets progress after it has joined, and after a removal',
     run() {
       const feed = new WatchFeed(watchRouting['journal.select'] as never, 0, 0);
-      const tails = [tail(undefined, 'a'), tail('a'), { ...tail('a'), reader: { beganAfter: 0, continuesStream: true } }];
+      const tails = [
+        tail(undefined, 'a'),
+        tail('a'),
+        { ...tail('a'), reader: { beganAfter: 0, continuesStream: true } },
+      ];
       const reports = tails.map(subject => {
         const seen: number[] = [];
         const spec = { ...subject, onChanges: (_: unknown, through: number) => seen.push(through) };

@@ -60,7 +60,9 @@ function openWatch(context: ServerContext, call: Call): void {
     const filter = decodeFilter(name, call.request.filter);
     const bitmapBytes = call.request.reader?.streamBitmap?.length ?? 0;
     if (bitmapBytes > streamBitmapMaxBytes)
-      throw new MalformedBytes(`the bitmap of streams has ${bitmapBytes} bytes; the limit is ${streamBitmapMaxBytes}`);
+      throw new MalformedBytes(
+        `the bitmap of streams has ${bitmapBytes} bytes; the limit is ${streamBitmapMaxBytes}`,
+      );
     const caller = new RpcCaller(call).forward(call.request.token);
     const rule: AccessRule = {
       authorize: (at, principal) => authorizeWatch(at, principal, name, filter),
