@@ -44,7 +44,7 @@ export const followerMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'unread tails: a connection follows a later stream of the same name',
-    inFile('host/journal/journal-queries.ts', ': request.beganAfter', ': undefined'),
+    inFile('sdk/client/journal/journal-entries.ts', 'history, beganAfter };', 'history };'),
   ),
   gatewayMutant(
     'unread tails: the first page is that of a later stream of the same name',
