@@ -9,6 +9,7 @@ import {
   scheduleTakenText,
 } from './jobs/job-problems.ts';
 import { consumerProblemTexts } from './journal/consumer-problems.ts';
+import { removalProblemBuilders } from './journal/removal-problems.ts';
 
 type ProblemText = readonly [
   code: RequestProblemCode,
@@ -262,31 +263,7 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     `a consumer cannot be beyond the end of the journal: the next entry will be ${nextSeq}`,
     `To skip every existing entry, pass ${nextSeq}.`,
   ],
-  futureEntry: nextSeq => [
-    'badParameter',
-    `cannot trim entries that do not exist yet: the next entry will be ${nextSeq}`,
-    `Nothing was trimmed. To trim every entry, pass ${nextSeq}.`,
-  ],
-  cannotSkip: lastSeq => [
-    'aborted',
-    `cannot skip journal numbers after entry ${lastSeq}`,
-    'Nothing was changed. Restore into a new cluster that nothing else writes to.',
-  ],
-  tooManyLostRanges: max => [
-    'badParameter',
-    `the journal already has ${max} lost ranges`,
-    'Declare one range that covers several of them, or trim the journal past the oldest.',
-  ],
-  tooManyRules: max => [
-    'badParameter',
-    `the journal already has ${max} retention rules`,
-    'Remove a rule, or give the streams with the same retention a common prefix.',
-  ],
-  ruleConflict: prefix => [
-    'badParameter',
-    `this rule conflicts with the one for "${prefix}": one prefix starts with the other, so the longer prefix must not have the greater age`,
-    'Change one of the two ages, or give the streams that must be kept for longer a separate prefix.',
-  ],
+  ...removalProblemBuilders,
   nowhereToGo: reasons => [
     'cannotMove',
     `the instance cannot be moved: ${reasons}`,

@@ -64,7 +64,7 @@ const clientCommands = [
   ...['kv', 'lock', 'lease', 'job', 'queue', 'schedule', 'worker', 'deploy', 'service', 'node'],
   'volume',
   ...['status', 'doctor', 'put', 'log', 'leader', 'member', 'backup', 'restore', 'import'],
-  ...['trim', 'retention', 'stream', 'consumer', 'snapshot'],
+  ...['trim', 'retention', 'stream', 'consumer', 'journal', 'snapshot'],
 ];
 
 /** Reformats a commander error as one line, like all other CLI errors. */

@@ -74,6 +74,6 @@ export function createTruncatedError(
   const snapshot = stream === undefined ? '' : 'pass "after" to continue from a snapshot, or ';
   return new ClusterError(
     'forgotten',
-    `${subject} has lost its first entries to a trim or to retention, and this read may need them; ${snapshot}${acceptGap}`,
+    `${subject} has lost its first entries to a trim or to retention, or others to damage, and this read may need them; ${snapshot}${acceptGap}`,
   );
 }

@@ -62,7 +62,8 @@ export type MemberChange =
       readonly address: string;
       readonly isForced?: boolean;
     }
-  | { readonly type: 'remove'; readonly id: NodeId }
+  /** With `isForced`, the member leaves even if it may have the only copy of journal entries. */
+  | { readonly type: 'remove'; readonly id: NodeId; readonly isForced?: boolean }
   /** Declares a data directory lost. It stops voting, and the server may join with a new one. */
   | { readonly type: 'replace'; readonly id: NodeId; readonly directoryId: DirectoryId }
   /** Promotes a non-voter once it has caught up, or demotes a member to a permanent non-voter. */

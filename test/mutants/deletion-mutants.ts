@@ -64,7 +64,23 @@ export const deletionMutants: readonly Mutant[] = [
   ),
   retentionMutant(
     'deletion: the leader commits a start before all voters have reported theirs',
-    inFile(journalStart, ' || !this.#haveAllVotersReported()', ''),
+    inFile(journalStart, ' || !this.#mayDecide()', ''),
+  ),
+  retentionMutant(
+    'deletion: the leader commits a start without waiting for the non-voters',
+    inFile(
+      journalStart,
+      '({ id }) => reported.has(id)',
+      '({ id, isVoter }) => !isVoter || reported.has(id)',
+    ),
+  ),
+  retentionMutant(
+    'deletion: the leader commits a start during a hold',
+    inFile(journalStart, 'view.membersBelow(undecidedLevelMax + 1).length > 0', 'false'),
+  ),
+  retentionMutant(
+    'deletion: the leader expires a damaged start after the upgrade',
+    inFile(journalStart, 'if (hasCommittedStart(sources.state)) return false;', ''),
   ),
   retentionMutant(
     'deletion: the leader never commits the start that all voters share',

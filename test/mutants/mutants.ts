@@ -36,6 +36,7 @@ import { legacyMutants } from './legacy-mutants.ts';
 import { limitMutants } from './limit-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { lossMutants } from './loss-mutants.ts';
+import { lostRangeMutants } from './lost-range-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import { midEntryMutants } from './mid-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
@@ -106,6 +107,7 @@ export const mutants: readonly Mutant[] = [
   ...quotaMutants,
   ...limitMutants,
   ...lossMutants,
+  ...lostRangeMutants,
   ...bufferMutants,
   ...seamMutants,
   ...admissionMutants,

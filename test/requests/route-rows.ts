@@ -63,6 +63,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
   'POST /v1/consumers/wait': constant,
   'GET /v1/consumers': constant,
   'POST /v1/entries/trim': coveredBy('query journal.planTrim'),
+  'POST /v1/entries/lost': coveredBy('operation journal.declareLost'),
   ...each('GET /v1/retention, PUT /v1/retention, DELETE /v1/retention', constant),
 
   'PUT /v1/kv/*key': load('empty', () => ['/v1/kv/new/0', jsonText(bodyMaxBytes)], consumes),

@@ -37,6 +37,7 @@ export const rpcRows: Readonly<Record<string, Row<Messages>>> = {
   ...each('PrepareSnapshot, TakeSnapshot', coveredBy('http POST /v1/snapshots')),
   // The campaign sends every operation and condition with these two.
   ...each('PutEntries, AckEntries', coveredBy('operation journal.append')),
+  CheckArchive: load('streams', [{ verified: { firstSeq: 1, lastSeq: 2 ** 52 } }]),
   RecordTokenUse: serversOnly,
   ListRevocations: serversOnly,
   // It passes on the bytes of other calls without decoding them.

@@ -39,7 +39,7 @@ const replaceSchema = z
   .strictObject({
     with: serverNameSchema.optional(),
     address: addressSchema.optional(),
-    /** Replaces the member even if it is still running, or its replacement has too little memory. */
+    /** Replaces the member even if it is still running or needed, or its replacement is too small. */
     force: z.boolean().default(false),
   })
   .superRefine(({ with: other, address }, context) => {
@@ -195,8 +195,10 @@ export const clusterGroup = {
       permission: 'cluster:admin',
       params: memberParamsSchema,
       retryHint: membersRetryHint,
+      query: z.strictObject({ force: booleanParam().optional() }),
+      inputs: { force: 'Remove the member even if it may have the only copy of journal entries.' },
       responses: ({ accepted }) => ({ 202: accepted }),
-      errors: ['unknownServer', 'unsafeChange', 'stillNeeded'],
+      errors: ['unknownServer', 'unsafeChange', 'stillNeeded', 'verifying'],
     },
     'POST /v1/members/{id}/replace': {
       id: 'replaceMember',
@@ -210,10 +212,11 @@ export const clusterGroup = {
       }),
       inputs: {
         with: 'The name of the replacement server. Omit it to replace the data directory.',
-        force: 'Abandon the data directory even if the member still runs with it.',
+        force:
+          'Abandon the data directory even if the member still runs with it, or it may have the only copy of journal entries.',
       },
       responses: ({ accepted }) => ({ 202: accepted }),
-      errors: ['unknownServer', 'unsafeChange', 'stillThere', 'alreadyMember'],
+      errors: ['unknownServer', 'unsafeChange', 'stillThere', 'alreadyMember', 'verifying'],
     },
     'GET /livez': {
       id: 'checkLiveness',

@@ -10,6 +10,7 @@ import {
   tailEventId,
   tailQuery,
 } from '../journal/fields.ts';
+import { lostRangeSchema } from '../journal/lost-range.ts';
 import { entriesBody } from '../journal/ndjson.ts';
 import { retentionRuleSchema, trimSchema } from '../journal/trim.ts';
 import { eventStream, integer, leader } from '../schemas/fields.ts';
@@ -208,6 +209,31 @@ export const journalGroup = {
           first_kept: integer.describe('The oldest sequence number that is not trimmed.'),
           last: integer.describe('The newest sequence number.'),
           leader,
+        }),
+      }),
+    },
+    'POST /v1/entries/lost': {
+      id: 'declareEntriesLost',
+      summary: 'Give up a range of entries that no server can read',
+      isEssential: true,
+      permission: 'cluster:admin',
+      body: jsonBody(lostRangeSchema, '{"first":1,"last":20000}'),
+      isWrite: true,
+      retryHint: 'The request is safe to retry.',
+      description:
+        'Every member first verifies the range. Afterwards, a reader that may need one of the entries fails with `forgotten`.',
+      errors: ['notLost'],
+      inputs: {
+        first: 'The first sequence number of the range.',
+        last: 'The last sequence number of the range.',
+        dryRun: 'Check the range, and change nothing.',
+        force: 'Ask no member, and delete the entries from those that still have them.',
+      },
+      responses: () => ({
+        200: z.object({
+          first: integer,
+          last: integer,
+          declared: z.boolean().describe('False with `dryRun`.'),
         }),
       }),
     },

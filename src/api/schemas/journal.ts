@@ -38,7 +38,7 @@ export const entryPage = z.object({
   truncated: flag
     .optional()
     .describe(
-      'True if a stream has lost its first entries, and the read may lack them or shows the rest.',
+      'True if the read may lack removed or lost entries, or shows a stream without its first ones.',
     ),
   truncated_stream: text.optional().describe('One such stream, unless the read has `stream`.'),
   history: text

@@ -62,6 +62,7 @@ function addMemberCommands(program: Command): void {
     .command('remove')
     .description('remove a server from the cluster')
     .argument('<name>', 'server name')
+    .option('--force', 'remove the server even if it may have the only copy of journal entries')
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())
@@ -80,7 +81,7 @@ function addMemberCommands(program: Command): void {
     .option('--address <address>', 'host:port of the new server (default: from the configuration)')
     .option(
       '--force',
-      'proceed even if the member is still running, or the new server is too small',
+      'proceed even if the member is still running or has the only copy of journal entries, or the new server is too small',
     )
     .addOption(configOption())
     .addOption(waitOption())

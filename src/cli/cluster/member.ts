@@ -84,10 +84,13 @@ export const setVoter = (id: string, voter: boolean, options: ChangeOptions): Pr
   changeMembers(options, api => putMember(api, id, { voter }));
 
 /** `gossip-raft member remove NAME` */
-export const removeMember = (id: string, options: ChangeOptions): Promise<void> =>
-  changeMembers(options, api =>
-    api.call('DELETE /v1/members/{id}', { params: { id }, expects: 'accepted' }, repeatable),
-  );
+export function removeMember(
+  id: string,
+  options: ChangeOptions & { readonly force?: boolean },
+): Promise<void> {
+  const call = { params: { id }, query: { force: options.force }, expects: 'accepted' } as const;
+  return changeMembers(options, api => api.call('DELETE /v1/members/{id}', call, repeatable));
+}
 
 /**
  * `gossip-raft member replace NAME`: lets the member rejoin with an empty data directory, or swaps
@@ -195,10 +198,27 @@ async function changeMembers(
   addedId?: string,
 ): Promise<void> {
   await withMembers(options, async api => {
-    await submit(api);
+    await awaitVerification(options, () => submit(api));
     if (options.wait) await showProgress(api, options, addedId);
     else printResult(options, { done: false }, 'accepted; GET /v1/cluster shows the progress');
   });
+}
+
+/** Repeats a request for as long as the members verify their archives, which can take hours. */
+async function awaitVerification(
+  options: ClientOptions,
+  submit: () => Promise<unknown>,
+): Promise<unknown> {
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await submit();
+    } catch (error) {
+      const isRefusal = error instanceof ClusterError || error instanceof RequestProblem;
+      if (!isRefusal || error.code !== 'verifying') throw error;
+      if (isFirst) printProgress(options, error.message);
+    }
+    await wait(pollIntervalMs);
+  }
 }
 
 /** Prints pending membership changes until all complete. Throws if progress stalls, or if the

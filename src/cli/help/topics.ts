@@ -15,6 +15,7 @@ export const topics: Readonly<Record<string, readonly string[]>> = {
     'retention',
     'stream',
     'consumer',
+    'journal',
   ],
   Jobs: ['job', 'queue', 'schedule', 'worker'],
   Services: ['deploy', 'service', 'volume', 'node'],

@@ -2,8 +2,9 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { yesOption } from '../support/accept-loss.ts';
 import { configOption, integerParser } from '../support/options.ts';
+import { addDamageCommands } from './damage-commands.ts';
 
-/** Registers `put`, `log`, `trim`, `retention`, `stream` and `consumer`. */
+/** Registers `put`, `log`, `trim`, `retention`, `stream`, `consumer` and `journal`. */
 export function addJournalCommands(program: Command): void {
   program
     .command('put')
@@ -32,6 +33,7 @@ export function addJournalCommands(program: Command): void {
   addLogCommand(program);
   addTrimCommands(program);
   addAdminCommands(program);
+  addDamageCommands(program);
 }
 
 function addLogCommand(program: Command): void {

@@ -67,7 +67,7 @@ const memberChangeSchema = z.discriminatedUnion('type', [
     address: stringSchema,
     isForced: z.boolean().optional(),
   }),
-  optionsSchema({ type: z.literal('remove'), id: idSchema }),
+  optionsSchema({ type: z.literal('remove'), id: idSchema, isForced: z.boolean().optional() }),
   optionsSchema({ type: z.literal('replace'), id: idSchema, directoryId: stringSchema }),
   optionsSchema({ type: z.literal('setVoter'), id: idSchema, isVoter: z.boolean() }),
 ]);

@@ -38,6 +38,7 @@ export type MemberView = {
   /** The server lost log entries and does not vote until it has recovered them. */
   readonly isRecovering: boolean;
   readonly damagedFiles: readonly string[];
+  readonly missingEntries?: ServerDescription['missingEntries'];
   readonly isDiskFull: boolean;
   /** The server has no disk space to catch up. */
   readonly isDiskTooSmall?: boolean;
@@ -106,6 +107,7 @@ export function buildMemberView(
     isFollowing: assessFollowing(id, config, description, leader),
     isRecovering: description?.isRecovering ?? false,
     damagedFiles: description?.damagedFiles ?? [],
+    missingEntries: description?.missingEntries,
     isDiskFull: description?.isDiskFull ?? false,
     isDiskTooSmall: description?.conditions.some(({ code }) => code === 'diskTooSmall') ?? false,
     diskSpace: description?.diskSpace,

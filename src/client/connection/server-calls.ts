@@ -244,6 +244,7 @@ const isRetryable = (refused: Refused): boolean =>
   isWrongServer(refused) ||
   refused.reason === 'REFUSAL_TRANSFERRING' ||
   refused.reason === 'REFUSAL_EMPTYING' ||
+  refused.reason === 'REFUSAL_VERIFYING' ||
   refused.reason === 'REFUSAL_UNVERIFIED' ||
   refused.reason === 'REFUSAL_TOO_STALE';
 
@@ -256,6 +257,7 @@ const refusalCodes: Readonly<Partial<Record<Refused['reason'], ClusterErrorCode>
   REFUSAL_NOT_LEADER: 'noLeader',
   REFUSAL_TRANSFERRING: 'noLeader',
   REFUSAL_EMPTYING: 'stillNeeded',
+  REFUSAL_VERIFYING: 'verifying',
   REFUSAL_TOO_STALE: 'tooStale',
   REFUSAL_FORGOTTEN: 'forgotten',
   REFUSAL_RESTORED: 'restored',

@@ -1,4 +1,5 @@
 import type { ActiveCondition } from '../../common/conditions/condition.ts';
+import type { SeqRanges } from '../../common/seq-range.ts';
 import type { Config, GossipEntry } from '../../consensus/state/types.ts';
 import type { Caller__Output as Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { Counters__Output as Counters } from '../../transport/generated/gossipraft/Counters.ts';
@@ -35,6 +36,8 @@ export type ServerDescription = {
   readonly isRecovering: boolean;
   /** Descriptions of the server's corrupt or missing files. */
   readonly damagedFiles: readonly string[];
+  /** The journal entries that the server should have, but cannot read. A long list is truncated. */
+  readonly missingEntries?: SeqRanges;
   /** The server has no disk space for new writes. */
   readonly isDiskFull: boolean;
   /** The space on the data directory's disk; undefined if the server does not report it. */
@@ -86,6 +89,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   openChanges: description.openChanges,
   isRecovering: description.isRecovering,
   damagedFiles: description.damagedFiles,
+  missingEntries: description.missingEntries?.ranges ?? [],
   isDiskFull: description.isDiskFull,
   diskSpace: description.diskTotalBytes
     ? { freeBytes: description.diskFreeBytes, totalBytes: description.diskTotalBytes }

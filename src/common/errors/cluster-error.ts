@@ -71,6 +71,12 @@ export const clusterErrors = {
     title: 'Server is draining its services',
     hint: 'Retry. The server is removed once its services have moved, or after 20 s.',
   },
+  verifying: {
+    status: 503,
+    outcome: 'rejected',
+    title: 'Servers are verifying their archives',
+    hint: 'Retry. The member can be removed once the others have read their journal archives.',
+  },
   cannotTransfer: {
     status: 409,
     outcome: 'rejected',

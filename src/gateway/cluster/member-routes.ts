@@ -42,10 +42,10 @@ export const memberRoutes: readonly Route[] = [
   route(
     clusterGroup,
     'DELETE /v1/members/{id}',
-    async (ctx, context, { params: { id }, deadlineMs }) => {
+    async (ctx, context, { params: { id }, query: { force }, deadlineMs }) => {
       const deadline = Date.now() + deadlineMs;
       await context.client.member(id, deadlineMs);
-      await submitChanges(ctx, context, id, [{ type: 'remove', id }], deadline);
+      await submitChanges(ctx, context, id, [withForce({ type: 'remove', id }, force)], deadline);
     },
   ),
   route(

@@ -1,4 +1,5 @@
 import { journalGroup } from '../../api/routes/journal.ts';
+import { declareLost } from '../../requests/journal-lost.ts';
 import { listRetention } from '../../requests/journal-retention.ts';
 import { runTrim } from '../../requests/journal-trim.ts';
 import { type Route, route } from '../http/route.ts';
@@ -9,6 +10,14 @@ export const trimRoutes: readonly Route[] = [
   route(journalGroup, 'POST /v1/entries/trim', async (ctx, context, { body, ...options }) => {
     ctx.body = await runTrim(context.client, body, options.deadlineMs, (transaction, deadlineMs) =>
       transact(ctx, context, transaction, { ...options, deadlineMs }),
+    );
+  }),
+  route(journalGroup, 'POST /v1/entries/lost', async (ctx, context, { body, ...options }) => {
+    ctx.body = await declareLost(
+      context.client,
+      body,
+      options.deadlineMs,
+      (operation, deadlineMs) => runOperation(ctx, context, operation, { ...options, deadlineMs }),
     );
   }),
   route(journalGroup, 'GET /v1/retention', async (ctx, { client }, { deadlineMs }) => {

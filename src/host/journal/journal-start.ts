@@ -1,4 +1,3 @@
-import { getVoters } from '../../consensus/state/quorum.ts';
 import type { Observer } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
@@ -17,8 +16,8 @@ export type JournalStartOptions = {
 
 /**
  * Releases up to 0.9.0 dropped old entries without a record, by their limits or by mistake. Each
- * server therefore gossips where its journal starts, and the leader commits the lowest start. From
- * feature level 18 on, a server that starts later is damaged.
+ * server therefore gossips where its journal starts, and the leader commits the lowest start as the
+ * last step before feature level 18. From then on, a server that starts later is damaged.
  */
 export class JournalStart {
   readonly #context: HostContext;
@@ -41,7 +40,9 @@ export class JournalStart {
 
   /** Whether the leader has yet to commit a start. */
   get #isUndecided(): boolean {
-    const committedSeq = findCommittedStart(this.#options.sources);
+    const { sources } = this.#options;
+    if (hasCommittedStart(sources.state)) return false;
+    const committedSeq = findCommittedStart(sources);
     return this.#ownStart > 1 && (this.#findLowestPeer()?.seq ?? Infinity) > committedSeq;
   }
 
@@ -68,10 +69,9 @@ export class JournalStart {
     // Below level 16, the start can still rise.
     const isFinal = recordsExpiry(sources.state) && host.view().divergence === undefined;
     const seq = isFinal ? this.#ownStart : undefined;
-    if (seq !== this.#publishedSeq) {
-      this.#publishedSeq = seq;
-      host.dispatch({ type: 'journalStart', seq });
-    }
+    const isDecided = hasCommittedStart(sources.state);
+    // A leader of 0.10.0 would expire the entries that all voters have lost, at any level.
+    this.#publish(isDecided ? undefined : seq);
     if (seq === undefined || seq === 1) return;
     this.#cancelTimer ??= timers.after(pollIntervalMs, () => {
       this.#cancelTimer = undefined;
@@ -80,14 +80,20 @@ export class JournalStart {
     // Until it has applied an entry of its term, a leader may not know the committed floor.
     if (isCurrentLeader(this.#context)) void this.#commitLowestStart(seq);
     const committedSeq = findCommittedStart(sources);
-    if (!hasCommittedStart(sources.state) || committedSeq === this.#repairedFrom) return;
+    if (!isDecided || committedSeq === this.#repairedFrom) return;
     this.#repairedFrom = committedSeq;
     repair();
   }
 
+  #publish(seq: number | undefined): void {
+    if (seq === this.#publishedSeq) return;
+    this.#publishedSeq = seq;
+    this.#context.host.dispatch({ type: 'journalStart', seq });
+  }
+
   async #commitLowestStart(ownSeq: number): Promise<void> {
     const { sources, observer } = this.#options;
-    if (this.#isProposing || !this.#isUndecided || !this.#haveAllVotersReported()) return;
+    if (this.#isProposing || !this.#isUndecided || !this.#mayDecide()) return;
     const committedSeq = findCommittedStart(sources);
     const before = Math.min(ownSeq, this.#findLowestPeer()?.seq ?? ownSeq);
     this.#isProposing = true;
@@ -97,14 +103,16 @@ export class JournalStart {
     if (!isApplied) return;
     observer.journalRepairReported(
       'warn',
-      `no voter has journal entries ${committedSeq} to ${before - 1}, so they now count as expired`,
+      `no member has journal entries ${committedSeq} to ${before - 1}, so they now count as expired`,
     );
   }
 
-  #haveAllVotersReported(): boolean {
+  /** The decision is final, so it waits for every copy, and for the end of a hold on the level. */
+  #mayDecide(): boolean {
     const view = this.#context.host.view();
+    if (view.membersBelow(undecidedLevelMax + 1).length > 0) return false;
     const reported = new Set([view.identity.id, ...this.#listPeers().map(({ id }) => id)]);
-    return getVoters(view.config).every(({ id }) => reported.has(id));
+    return view.config?.members.every(({ id }) => reported.has(id)) === true;
   }
 
   #listPeers() {

@@ -26,7 +26,7 @@ export const declareLost = stepwiseOperation({
   *apply(draft, range) {
     const journal = draft.get(journalSlot);
     const [firstSeq, lastSeq] = [Math.max(range.firstSeq, journal.firstSeq), range.lastSeq];
-    draft.require(lastSeq <= journal.lastSeq, `futureEntry ${journal.lastSeq + 1}`);
+    draft.require(lastSeq <= journal.lastSeq, `futureLoss ${journal.lastSeq}`);
     const added = withoutLost(journal, { firstSeq, lastSeq });
     if (added.length === 0) return {};
     // A trim of the whole journal has made the older ranges unnecessary.

@@ -1,5 +1,6 @@
 import { count, fields } from '../../common/codec/codecs.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
+import { subtractRanges } from '../../common/seq-range.ts';
 import { persistedList } from './retention-state.ts';
 import { type StreamTable, toNameRange } from './streams.ts';
 
@@ -24,17 +25,8 @@ export const listLostParts = (journal: LostRanges, { firstSeq, lastSeq }: LostRa
     }));
 
 /** Returns the parts of a range that are not lost. */
-export function withoutLost(journal: LostRanges, range: LostRange): LostRange[] {
-  const parts: LostRange[] = [];
-  let { firstSeq } = range;
-  for (const lost of listLostParts(journal, range)) {
-    parts.push({ firstSeq, lastSeq: lost.firstSeq - 1 });
-    firstSeq = lost.lastSeq + 1;
-  }
-  return [...parts, { firstSeq, lastSeq: range.lastSeq }].filter(
-    part => part.firstSeq <= part.lastSeq,
-  );
-}
+export const withoutLost = ({ lostRanges }: LostRanges, range: LostRange): LostRange[] =>
+  subtractRanges([range], lostRanges);
 
 /** Yields the lost parts of a range in which a filter may have had an entry, with one such stream. */
 export function* listLostFor(

@@ -11,6 +11,8 @@ import type { MachineCode } from '../../transport/generated/gossipraft/MachineCo
 import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
 import type { Transport } from '../../transport/peer/transport.ts';
 import type { AccessControl } from '../access/access-control.ts';
+import type { ArchiveChecker } from '../journal/archive-checker.ts';
+import type { RemovalGuard } from '../journal/removal-guard.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
 import type { ServerSecurity } from '../security/server-security.ts';
 import type { Telemetry } from '../telemetry/telemetry.ts';
@@ -31,6 +33,8 @@ export type ServerContext = CreatedHost & {
   readonly startedAtWallMs: number;
   /** Holds the journal entries that were compacted out of the log. */
   readonly archive: JournalArchive;
+  readonly archiveChecker: ArchiveChecker;
+  readonly removalGuard: RemovalGuard;
   readonly transport: Transport;
   /** Counts of the messages dropped or delayed by fault injection. */
   readonly faults: InjectedFaultCounts;

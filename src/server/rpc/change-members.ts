@@ -50,6 +50,7 @@ export function changeMembers(
     }
     const action = `MEMBERS ${changes.map(formatChange).join(', ')}`;
     const refusal =
+      (await guardJournal(context, changes)) ??
       (await new Promise<Refused | undefined>(done => auditor.record(caller, action, done))) ??
       (await endAccess(context, idsWithType('remove')));
     if (refusal !== undefined) return reply({ refused: refusal });
@@ -78,6 +79,17 @@ function readChanges({ changes }: ChangeMembersRequest): MemberChange[] | string
   }
 }
 
+async function guardJournal(
+  { host, removalGuard }: ServerContext,
+  changes: readonly MemberChange[],
+): Promise<Refused | undefined> {
+  const { role, leader } = host.view();
+  if (role !== 'leader') return notLeaderRefusal(leader);
+  const objection = await removalGuard.check(changes);
+  const reason = objection?.isPending ? 'REFUSAL_VERIFYING' : 'REFUSAL_UNSAFE';
+  return objection && createRefusal(reason, objection.problem);
+}
+
 /** Ends the invitations and certificates with which a removed machine could return. */
 async function endAccess(
   context: ServerContext,
@@ -103,7 +115,7 @@ function formatChange(change: MemberChange): string {
   if (change.type === 'put')
     return `put ${change.id}=${change.address}${change.isForced === true ? ' forced' : ''}`;
   if (change.type === 'setVoter') return `${change.isVoter ? 'promote' : 'demote'} ${change.id}`;
-  return `${change.type} ${change.id}`;
+  return `${change.type} ${change.id}${change.type === 'remove' && change.isForced ? ' forced' : ''}`;
 }
 
 /** Checks only the names that are not members yet, because earlier releases allowed any. */

@@ -5,6 +5,7 @@ import { getIdempotencyMetrics } from '../../host/core/admission.ts';
 import { findLevelHold } from '../../host/core/feature-level.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { describeUpgradeOutage } from '../../host/core/upgrading.ts';
+import { listMissingEntries } from '../../host/journal/journal-inventory.ts';
 import { listBackupFigures } from '../../host/time/backup-age.ts';
 import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runtime/metrics.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
@@ -20,6 +21,7 @@ import { describeQueues } from './jobs/queue-activity.ts';
 import { getReadiness } from './reads/readiness.ts';
 
 const reportedCallersMax = 1000;
+const reportedRangesMax = 1000;
 /** Maximum time that one request waits for this server to become leader. */
 const leaderWaitMaxMs = 2000;
 
@@ -104,6 +106,7 @@ function describeBriefly(context: ServerContext): Description {
 function describeFully(context: ServerContext, leaseRemainingMs: number): Description {
   const { host, transport, startedAtWallMs, counters, foreignPeers } = context;
   const { openChanges, isRecovering, damagedFiles } = context;
+  const { state } = context.applyLoop;
   const disk = context.diskStatus();
   const { leader, facts } = host.view().describe(host.now());
   const upgradeOutage = describeUpgradeOutage(context);
@@ -129,6 +132,9 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
     openChanges: [...openChanges],
     isRecovering: isRecovering(),
     damagedFiles: [...damagedFiles()],
+    missingEntries: {
+      ranges: listMissingEntries({ ...context, state }).slice(0, reportedRangesMax),
+    },
     isDiskFull: disk.level === 'full',
     diskFreeBytes: disk.freeBytes,
     diskTotalBytes: disk.totalBytes,

@@ -67,6 +67,7 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   RecordBackup: () => backupRule,
   PrepareSnapshot: () => adminRule,
   TakeSnapshot: () => adminRule,
+  CheckArchive: () => adminOrServerRule,
   RecordTokenUse: () => toAccessRule(needs.identified(needs.server())),
   ListRevocations: () => ({
     ...toAccessRule(needs.identified(needs.server())),

@@ -1,9 +1,9 @@
-import { getGossipTimeoutMs, isLargeCluster } from '../../consensus/state/topology.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { mayBeRunning } from '../../machines/services/instance.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
+import { isReachable } from '../core/reachability.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
 /** After this time the member is removed even if it still runs instances, but not with data. */
@@ -58,7 +58,7 @@ export class MemberDrainer {
    * Counts the instances to drain. Returns 0 for an unreachable member, which is not waited for.
    */
   #countInstances(id: NodeId): number {
-    if (!this.#isReachable(id)) return 0;
+    if (!isReachable(this.#context, id)) return 0;
     let instanceCount = 0;
     for (const [, instance] of this.#servicesState.instances.entries()) {
       if (instance.node === id && mayBeRunning(instance)) instanceCount += 1;
@@ -71,7 +71,7 @@ export class MemberDrainer {
    * may still be rolled back.
    */
   #findVolume(id: NodeId): Volume | undefined {
-    if (!this.#isReachable(id)) return undefined;
+    if (!isReachable(this.#context, id)) return undefined;
     const { volumes, moves } = this.#servicesState;
     const sources = moves
       .values()
@@ -79,18 +79,6 @@ export class MemberDrainer {
     return [...volumes.values(), ...sources].find(
       ({ node, isMovable }) => node === id && isMovable,
     );
-  }
-
-  #isReachable(id: NodeId): boolean {
-    const { transport, nodeId, host } = this.#context;
-    if (id === nodeId || transport.connectedPeers().includes(id)) return true;
-    // In a large cluster, the leader has no link to a healthy non-voter.
-    const view = host.view();
-    const memberCount = view.peers.length + 1;
-    if (!isLargeCluster(memberCount)) return false;
-    const timeoutMs = getGossipTimeoutMs(view.timings, memberCount);
-    const { links } = view.describeLinks(host.now());
-    return links.some(({ peer, factAgeMs }) => peer === id && factAgeMs <= timeoutMs);
   }
 
   /** Returns the pending removal of a member, unless the caller has stopped retrying it. */

@@ -130,12 +130,13 @@ export class PodReconciler {
     const plan = (mayMove: boolean) => planPodChanges(pods, host.view(), host.now(), mayMove);
     if (plan(true).length > 0) this.#mayMove ||= await this.#doAddressesResolve();
     const changes = plan(this.#mayMove);
+    const objection = await this.#context.removalGuard.check(changes);
     if (this.#isRequestPending || this.#isStopped) return;
     const selectIds = (wanted: MemberChange['type']) =>
       changes.filter(({ type }) => type === wanted).map(({ id }) => id);
-    const drainProblem = this.#drainer.drain(selectIds('remove'));
-    if (changes.length === 0 || drainProblem !== undefined) {
-      this.#showProblem(pods, drainProblem);
+    const problem = objection?.problem ?? this.#drainer.drain(selectIds('remove'));
+    if (changes.length === 0 || problem !== undefined) {
+      this.#showProblem(pods, problem);
       return;
     }
     this.#drainer.undrain(selectIds('put'));

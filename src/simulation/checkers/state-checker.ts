@@ -14,7 +14,7 @@ import type { ModelJournalEntry } from '../models/journal-data.ts';
 import { getJournalData, isTrimmed, selectModelEntries } from '../models/journal-model.ts';
 import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys/data.ts';
 import { getLeases } from '../models/keys/leases-model.ts';
-import { judgeTruncation } from '../models/lost-starts.ts';
+import { judgeTruncation, passesAny } from '../models/lost-starts.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import {
   ModelLog,
@@ -371,12 +371,21 @@ export class StateChecker {
     const starts = new Map<string | undefined, number>(
       streams.map(({ name, first }) => [name, first]),
     );
+    const { cuts = [], declared = [] } = Object.groupBy(trims, ({ from }) =>
+      from === undefined ? 'cuts' : 'declared',
+    );
     const lost = this.#journal
       .slice(0, lastSeq)
       .filter(entry => entry.seq >= (starts.get(entry.stream) ?? Infinity))
-      .filter(entry => entry.seq < firstKept || isTrimmed(trims, entry));
+      .filter(entry => entry.seq < firstKept || isTrimmed(cuts, entry));
     const { must, may } = judgeTruncation(this.#journal, lost, request, { ...page, entries });
-    assertInvariant(page.isTruncated ? may : !must, `${read} misreports a truncated stream`);
+    const passed = selectModelEntries(this.#journal.slice(firstKept - 1, lastSeq), request).filter(
+      entry => isTrimmed(declared, entry) && !isTrimmed(cuts, entry),
+    );
+    const isRight = page.isTruncated
+      ? may || declared.length > 0
+      : !must && !passesAny(this.#journal, passed, request, page);
+    assertInvariant(isRight, `${read} misreports a truncated stream`);
   }
 
   /** Returns the history offset of the first change after `revision`. */

@@ -18,16 +18,32 @@ export function judgeTruncation(
   read: Read,
   page: Page,
 ): { readonly must: boolean; readonly may: boolean } {
-  const { stream, prefix, sinceMs = -Infinity, untilMs = Infinity } = read;
+  const { stream, prefix } = read;
   const own = selectModelEntries(lost, { stream, prefix, from: 1 });
-  // An entry can hide behind one that a clock has dated out of order.
-  const isInOrder = ({ seq }: ModelJournalEntry): boolean =>
-    all.every(other => (other.seq > seq ? other.wallMs >= sinceMs : other.wallMs < untilMs));
   const isMissing = selectModelEntries(own, read)
     .filter(({ seq }) => !read.isDescending || seq > (page.next ?? 0))
-    .some(isInOrder);
+    .some(entry => isInOrder(all, entry, read));
   const isShown =
     (read.sinceMs ?? read.untilMs) === undefined &&
     own.some(gone => [read, ...page.entries].some(shown => shown.stream === gone.stream));
   return { must: isMissing || isShown, may: own.length > 0 };
 }
+
+/** Returns whether a page reaches past one of the selected entries that were declared lost. */
+export const passesAny = (
+  all: readonly ModelJournalEntry[],
+  lost: readonly ModelJournalEntry[],
+  read: Read,
+  { next }: Pick<Page, 'next'>,
+): boolean =>
+  lost
+    .filter(({ seq }) => next === undefined || (read.isDescending ? seq > next : seq < next))
+    .some(entry => isInOrder(all, entry, read));
+
+/** An entry can hide behind one that a clock has dated out of order. */
+const isInOrder = (
+  all: readonly ModelJournalEntry[],
+  { seq }: ModelJournalEntry,
+  { sinceMs = -Infinity, untilMs = Infinity }: Read,
+): boolean =>
+  all.every(other => (other.seq > seq ? other.wallMs >= sinceMs : other.wallMs < untilMs));

@@ -12,6 +12,7 @@ import {
 } from '../../host/journal/journal-reader.ts';
 import { scanReplayedJournal } from '../../host/journal/scan-journal.ts';
 import { findEntryStart } from '../../host/journal/trimmed-entries.ts';
+import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import { captureBackup } from '../../machines/runtime/encoding/snapshot-records.ts';
 import { applyEntry } from '../../machines/runtime/replicated-state.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
@@ -58,7 +59,9 @@ export async function readForRecovery(
       batch.index <= snapshotIndex
         ? checker.journal?.findMismatch(
             batch,
-            ({ seq, stream }) => seq < findEntryStart(getJournalState(state), stream),
+            ({ seq, stream }) =>
+              seq < findEntryStart(getJournalState(state), stream) ||
+              listLostParts(getJournalState(state), { firstSeq: seq, lastSeq: seq }).length > 0,
           )
         : batch.term !== log.entryAt(batch.index)?.term &&
           `has entry ${batch.firstSeq} of another log`;

@@ -17,7 +17,7 @@ export function writeMemberChange(change: MemberChange): WireChange {
         ...(change.isForced && { isForced: true }),
       };
     case 'remove':
-      return { id, remove: true };
+      return { id, remove: true, ...(change.isForced && { isForced: true }) };
     case 'replace':
       return { id, replaceDirectoryId: change.directoryId };
     case 'setVoter':
@@ -40,7 +40,8 @@ export function readMemberChange(
       ...(wireChange.isForced && { isForced: true }),
     };
   }
-  if (wireChange.change === 'remove' && wireChange.remove === true) return { type: 'remove', id };
+  if (wireChange.change === 'remove' && wireChange.remove === true)
+    return { type: 'remove', id, ...(wireChange.isForced && { isForced: true }) };
   if (wireChange.change === 'setVoter')
     return { type: 'setVoter', id, isVoter: wireChange.setVoter === true };
   if (wireChange.change !== 'replaceDirectoryId') {

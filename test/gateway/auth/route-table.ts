@@ -118,6 +118,7 @@ export const routeTable: readonly Row[] = [
   [writers, 'DELETE /v1/schedules/:id'],
   [admins, 'POST /v1/kv/compact', { revision: 1 }],
   [admins, 'POST /v1/entries/trim', { olderThanMs: 86_400_000 }],
+  [admins, 'POST /v1/entries/lost', { first: 1, last: 1, dryRun: true }],
   [monitors, 'GET /v1/retention'],
   [admins, 'PUT /v1/retention', { prefix: 'logs/', maxAgeMs: 86_400_000 }],
   [admins, 'DELETE /v1/retention?prefix=logs/'],

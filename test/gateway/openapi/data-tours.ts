@@ -30,6 +30,7 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('GET /v1/entries', { query: 'server=n1' });
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
+  await api.call('POST /v1/entries/lost', { body: { first: 1, last: 1 } });
   await api.call('POST /v1/txn', {
     body: Object.fromEntries([['then', [{ op: 'delete_stream', stream: 'a' }]]]),
   });

@@ -23,16 +23,18 @@ async function createOldServer(): Promise<JournalFixture> {
   return server;
 }
 
-/** Returns what that server proposes as the leader, once its two peers have gossiped these starts. */
-async function listProposals(n1: number, n2: number | undefined): Promise<Operation[]> {
+/** Starts that server as the leader, once the voter n1 and the non-voter n2 have gossiped these starts. */
+async function lead(n1: number, n2: number | undefined, { isHeld = false, level = 17 } = {}) {
   const { sources } = await createOldServer();
+  sources.state.level = level;
   const starts = Object.entries({ n1, n2 });
   const view = {
     role: 'leader',
     term: 1,
     positionAt: () => ({ term: 1 }),
     identity: { id: 'n0' },
-    config: { members: ['n0', 'n1', 'n2'].map(id => ({ id, isVoter: true })) },
+    config: { members: ['n0', 'n1', 'n2'].map(id => ({ id, isVoter: id !== 'n2' })) },
+    membersBelow: () => (isHeld ? ['n1'] : []),
     memberFacts: () => starts.map(([owner, journalStart]) => ({ owner, journalStart })),
   };
   const proposed: Operation[] = [];
@@ -40,34 +42,50 @@ async function listProposals(n1: number, n2: number | undefined): Promise<Operat
     for (const command of payloads.map(decodeCommand))
       if (command.type === 'tick') proposed.push(...command.operations);
   };
+  const published: unknown[] = [];
   const context = {
-    host: { view: () => view, dispatch: ignore },
+    host: { view: () => view, dispatch: (event: unknown) => published.push(event) },
     applyLoop: { state: sources.state },
     timers: { after: () => ignore },
     requests: { onAdvance: () => ignore, propose },
   } as unknown as HostContext;
   const observer = { journalRepairReported: ignore };
-  new JournalStart(context, { sources, observer, repair: ignore }).start();
-  return proposed;
+  const start = new JournalStart(context, { sources, observer, repair: ignore });
+  start.start();
+  return { proposed, published, levelMax: start.levelMax };
 }
+
+const listProposals = async (...args: Parameters<typeof lead>): Promise<Operation[]> =>
+  (await lead(...args)).proposed;
 
 const ignore = (): void => undefined;
 
 export const journalStartCases: readonly Case[] = [
   {
-    title: "the leader of old data commits the lowest start among the voters' journals",
+    title: "the leader of old data commits the lowest start among the members' journals",
     async run() {
       assert.deepEqual(await listProposals(9, 11), [{ op: 'journal.expire', before: 9 }]);
       assert.deepEqual(await listProposals(9, 5), [{ op: 'journal.expire', before: 5 }]);
     },
   },
   {
-    title: 'the leader of old data commits no start if a voter has every entry',
+    title: 'the leader of old data commits no start if a non-voter has every entry',
     run: async () => assert.deepEqual(await listProposals(9, 1), []),
   },
   {
-    title: 'the leader of old data commits no start until every voter has reported its own',
+    title: 'the leader of old data commits no start until every member has reported its own',
     run: async () => assert.deepEqual(await listProposals(9, undefined), []),
+  },
+  {
+    title: 'the leader of old data commits no start while the feature level is held',
+    run: async () => assert.deepEqual(await listProposals(9, 9, { isHeld: true }), []),
+  },
+  {
+    title: 'from level 18 on, a start that every member lacks is not expired, and holds no level',
+    async run() {
+      const expected = { proposed: [], published: [], levelMax: Number.POSITIVE_INFINITY };
+      assert.deepEqual(await lead(9, 9, { level: featureLevels.committedJournalStart }), expected);
+    },
   },
   {
     title: 'a server that has dropped entries without a record does not offer that as a floor',

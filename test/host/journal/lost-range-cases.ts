@@ -205,7 +205,7 @@ export const lostRangeCases: readonly Case[] = [
       const server = await createServer();
       const lastSeq = 2 * lostRangesMax + 10;
       server.run(putMany('a', lastSeq));
-      assert.equal(server.run(lose(1, lastSeq + 1)), `futureEntry ${lastSeq + 1}`);
+      assert.equal(server.run(lose(1, lastSeq + 1)), `futureLoss ${lastSeq}`);
       server.run(lose(7, 8), lose(1, 2), lose(4, 4), lose(5, 6));
       assert.equal(getRanges(server), '1-2,4-8');
       for (let count = 2; count < lostRangesMax; count += 1)

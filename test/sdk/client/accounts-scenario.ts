@@ -14,9 +14,14 @@ import { connectToFixture } from './journal-server.ts';
  * and moves its journal. A state is the list of its events' IDs, so that no two errors cancel out.
  */
 
-type Event = { readonly id: number; readonly seq: number };
+type Event = { readonly id: number; readonly seq: number; isLost?: boolean };
 /** All events since the stream began, and the number before which a trim has covered it. */
-type Stream = { readonly events: Event[]; keptFrom: number };
+type Stream = {
+  readonly events: Event[];
+  keptFrom: number;
+  /** The last lost number that lay within the stream when it was declared. */
+  lastLost?: number;
+};
 type Model = {
   readonly streams: Map<string, Stream>;
   /** Includes the events of deleted streams. */
@@ -25,6 +30,7 @@ type Model = {
   readonly histories: string[];
   lastSeq: number;
   hasRule: boolean;
+  readonly lostSeqs: Set<number>;
 };
 type Change = (server: JournalFixture) => unknown;
 type Snapshot = { readonly version: number; readonly history?: string | undefined; ids: number[] };
@@ -46,13 +52,22 @@ const createModel = (history: string): Model => ({
   histories: [history],
   lastSeq: 0,
   hasRule: false,
+  lostSeqs: new Set(),
 });
 const createTable = (): Table => ({ next: 0, history: null, ids: [], passedOver: new Set() });
 const listKept = ({ events, keptFrom }: Stream): Event[] =>
-  events.filter(({ seq }) => seq >= keptFrom);
-const isWhole = (stream: Stream): boolean => listKept(stream).length === stream.events.length;
+  events.filter(({ seq, isLost }) => seq >= keptFrom && !isLost);
+const isWhole = (stream: Stream): boolean =>
+  listKept(stream).length === stream.events.length && stream.lastLost === undefined;
 const toIds = (events: readonly Event[]): number[] => events.map(({ id }) => id);
 const sort = (ids: readonly number[]): number[] => ids.toSorted((a, b) => a - b);
+
+function loseEvent(stream: Stream, seq: number): void {
+  const { events, lastLost = 0 } = stream;
+  if (events.some(event => event.seq <= seq) && events.some(event => event.seq >= seq))
+    stream.lastLost = Math.max(lastLost, seq);
+  for (const event of events) event.isLost ||= event.seq === seq;
+}
 
 /** Returns the code of an error that reports a loss. */
 function toLoss(error: unknown): string {
@@ -62,9 +77,12 @@ function toLoss(error: unknown): string {
 }
 
 /** Runs one seed, and returns the outcomes that it has reached. */
-export async function runAccounts(seed: number): Promise<ReadonlySet<string>> {
+export async function runAccounts(
+  seed: number,
+  losesEntries = false,
+): Promise<ReadonlySet<string>> {
   const scenario = new Scenario(seed);
-  await scenario.run();
+  await scenario.run(losesEntries);
   return scenario.outcomes;
 }
 
@@ -91,7 +109,7 @@ class Scenario {
     ]);
   }
 
-  async run(): Promise<void> {
+  async run(losesEntries: boolean): Promise<void> {
     const random = this.#random;
     const steps: readonly (readonly [weight: number, run: () => unknown])[] = [
       [14, () => this.#append(random.pick([...accounts, 'logs']), this.#createIds())],
@@ -104,6 +122,7 @@ class Scenario {
       [1, () => this.#server.save()],
       [1, () => this.#backUp()],
       [1, () => (random.chance(0.7) ? this.#restore() : this.#move())],
+      [Number(losesEntries), () => this.#declareLost()],
     ];
     const choices = steps.flatMap(([weight, run]) => Array.from({ length: weight }, () => run));
     await this.#move();
@@ -143,7 +162,7 @@ class Scenario {
   #remove(isCovered: (name: string) => boolean, before: number): void {
     for (const [name, stream] of this.#model.streams) {
       if (isCovered(name)) stream.keptFrom = Math.max(stream.keptFrom, before);
-      if (listKept(stream).length === 0) this.#model.streams.delete(name);
+      if (stream.events.every(({ seq }) => seq < stream.keptFrom)) this.#model.streams.delete(name);
     }
   }
 
@@ -171,6 +190,20 @@ class Scenario {
     ] as const);
     this.#change(server => server.run(operation));
     this.#remove(other => operation.op === 'journal.trim' || other.startsWith(name), before);
+  }
+
+  #declareLost(): void {
+    const { streams, lostSeqs, lastSeq: end } = this.#model;
+    const firstSeq = this.#pickSeq();
+    const lastSeq = firstSeq + this.#random.below(3);
+    if (lastSeq > end) return;
+    this.#change(server => server.run({ op: 'journal.declareLost', firstSeq, lastSeq }));
+    const start = Math.max(firstSeq, getJournalState(this.#server.state).firstSeq);
+    for (let seq = start; seq <= lastSeq; seq += 1) {
+      if (lostSeqs.has(seq)) continue;
+      lostSeqs.add(seq);
+      for (const stream of streams.values()) loseEvent(stream, seq);
+    }
   }
 
   #applyRule(): void {
@@ -247,6 +280,7 @@ class Scenario {
     return (
       stream?.events.some(({ id, seq }) => seq === version && id === ids.at(-1)) === true &&
       stream.keptFrom <= version + 1 &&
+      (stream.lastLost ?? 0) <= version &&
       this.#model.histories.includes(history ?? '')
     );
   }
@@ -284,7 +318,8 @@ class Scenario {
     this.#server.run({ op: 'journal.removeConsumer', name: 'table' });
     const [loss, streams] = [await this.#project(), this.#listSelected()];
     const hasLostUnnamed =
-      Object.keys(this.#filter).length === 0 && getJournalState(this.#server.state).firstSeq > 1;
+      Object.keys(this.#filter).length === 0 &&
+      (getJournalState(this.#server.state).firstSeq > 1 || this.#model.lostSeqs.size > 0);
     assert.equal(loss, streams.every(isWhole) && !hasLostUnnamed ? undefined : 'forgotten');
     if (loss !== undefined) await this.#project(true);
     const kept = toIds(streams.flatMap(listKept));

@@ -26,3 +26,8 @@ test('every load from a snapshot and every rebuild gives the state of the model,
     ],
   );
 });
+
+test('loads and rebuilds are exact or report a loss when ranges are declared lost', async t => {
+  for (let seed = 1; seed <= seedCount; seed += 1)
+    await t.notThrowsAsync(runAccounts(seed, true), `replay with runAccounts(${seed}, true)`);
+});

@@ -82,6 +82,7 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['RecordBackup', ['admin', 'backup'], {}],
   ['PrepareSnapshot', ['admin'], {}],
   ['TakeSnapshot', ['admin'], { index: 2 ** 60 }],
+  ['CheckArchive', ['admin', 'server'], {}],
   ['DescribeServer', authenticatedCallers, { isBrief: true }],
   ['DescribeServer', ['admin', 'monitor', 'gateway', 'embedded', 'server'], {}],
   ['Authorize', authenticatedCallers, { permission: 'authenticated' }],

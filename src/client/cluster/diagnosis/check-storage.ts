@@ -1,7 +1,8 @@
 import { formatQuotaSetters } from '../../../common/conditions/quota-report.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
+import { formatRanges, intersectRanges, type SeqRanges } from '../../../common/seq-range.ts';
 import type { DiskProbe__Output as DiskProbe } from '../../../transport/generated/gossipraft/DiskProbe.ts';
-import type { MemberView } from '../member-view.ts';
+import { isEstablished, type MemberView } from '../member-view.ts';
 import { findHighestUsage, listBudgets } from '../memory-status.ts';
 import { isLowOnSpace } from './disk-space.ts';
 import { type Check, error, type Finding, noDataResult, warning } from './finding.ts';
@@ -18,7 +19,8 @@ export const checkDisk: Check = ({ members }, { servers }) => {
       ...checkSync(member, findDisk(member.id)),
       ...checkSpace(member, findDisk(member.id)),
       ...checkFiles(member),
-    ]);
+    ])
+    .concat(checkLostEntries(members));
   const disks = members.flatMap(({ id }) => findDisk(id) ?? []);
   if (disks.length === 0) return noDataResult(findings);
   const syncMs = Math.max(...disks.map(disk => disk.syncMs));
@@ -61,8 +63,31 @@ function checkFiles({ id, damagedFiles }: MemberView): Finding[] {
   const [firstFile] = damagedFiles;
   if (firstFile === undefined) return [];
   const others = damagedFiles.length > 1 ? ` and ${damagedFiles.length - 1} more` : '';
-  const remedy = `Check the disk. Archives and metadata are repaired from peers; for a log file, restart ${id}. If every server lacks the same entries, restore a backup.`;
+  const remedy = `Check the disk. Archives and metadata are repaired from peers; for a log file, restart ${id}.`;
   return [error('corruptFiles', [id], `${id} has corrupt files: ${firstFile}${others}`, remedy)];
+}
+
+/** Names the journal entries that no reachable member has, which no repair can fetch. */
+function checkLostEntries(members: readonly MemberView[]): Finding[] {
+  // A member that has yet to catch up reports no gap, although it lacks the entries too.
+  const holders = members.filter(({ standing }) => isEstablished(standing));
+  const reachable = holders.filter(member => member.reachable);
+  const [own = [], ...others] = reachable.map(({ missingEntries = [] }) => missingEntries);
+  const ranges = others.reduce<SeqRanges>(intersectRanges, own);
+  const [first] = ranges;
+  if (first === undefined) return [];
+  const ids = reachable.map(({ id }) => id);
+  const silent = holders.flatMap(({ id, reachable }) => (reachable ? [] : id)).join(', ');
+  const entries = `journal entries ${formatRanges(ranges)}`;
+  if (silent !== '') {
+    const remedy = `Start ${silent}, which may have the only copy.`;
+    return [error('corruptFiles', ids, `no reachable member has ${entries}`, remedy)];
+  }
+  const command = `journal declare-lost ${first.firstSeq} ${first.lastSeq}`;
+  const remedy =
+    'Fill them from a backup with "gossip-raft journal repair --from BACKUP". If no backup has ' +
+    `them, give up each range, starting with "gossip-raft ${command}".`;
+  return [error('corruptFiles', ids, `no member has ${entries}`, remedy)];
 }
 
 /** Summarizes the use of the memory quota. Its problems are conditions. */

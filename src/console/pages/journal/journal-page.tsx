@@ -27,7 +27,7 @@ const EntryTime = ({ time }: Entry) => (
 );
 
 const describeTruncation = (stream: string | undefined): string =>
-  `Incomplete: retention or a trim has deleted the first entries of ${stream === undefined ? 'some of these streams' : 'this stream'}.`;
+  `Incomplete: retention or a trim has deleted the first entries of ${stream === undefined ? 'some of these streams' : 'this stream'}, or others were declared lost.`;
 
 export function JournalPage() {
   const [readablePrefix] = useAccess().prefixes('journal:read');

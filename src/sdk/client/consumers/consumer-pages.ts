@@ -79,7 +79,7 @@ export class ConsumerPages {
 
 function createOvertakenError(name: string, next: number, oldest?: number): ClusterError {
   const entries = next === 0 ? 'the first entries of its streams' : `entries from ${next} on`;
-  const cause = `a deletion, a trim or retention has removed ${entries} before the consumer "${name}" processed them`;
+  const cause = `a deletion, a trim, damage or retention has removed ${entries} before the consumer "${name}" processed them`;
   const remedy = 'to continue without them, pass allowTruncated: true';
   return new ClusterError('forgotten', `${cause}; ${remedy}`, { oldest });
 }
