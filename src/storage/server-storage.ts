@@ -58,7 +58,8 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     const openStores = async () => {
       const loadedSnapshot = await options.load(path);
       const archive = new JournalArchive(diskSpace.withHalfReserve(), path, directory.metadata, {
-        getKeptBytes: () => diskSpace.getKeptBytes(),
+        // A full disk takes writes again only with a margin, which the index must not use up.
+        getKeptBytes: () => diskSpace.getKeptBytes() + diskSpace.reserveBytes,
       });
       const openedLog = await WriteAheadLog.open({
         directory: path,
