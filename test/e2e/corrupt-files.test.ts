@@ -13,7 +13,9 @@ const batchCount = 60;
 async function readAll(cluster: TestCluster, server = ''): Promise<string | undefined> {
   const found: unknown[] = [];
   while (found.length < batchSize * batchCount) {
-    const path = `/v1/entries?from=${found.length + 1}&limit=1000${server}`;
+    // A server that is catching up returns short pages, and later entries follow these.
+    const limit = Math.min(1000, batchSize * batchCount - found.length);
+    const path = `/v1/entries?from=${found.length + 1}&limit=${limit}${server}`;
     const { status, body } = await cluster.get<Page>(path);
     if (status !== 200 || body.entries.length === 0) return undefined;
     const isInOrder = body.entries.every(({ seq }, index) => seq === found.length + index + 1);

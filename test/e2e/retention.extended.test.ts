@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { findFilesWith } from '../fixtures/find-text.ts';
+import { createNoise } from '../fixtures/log-lines.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 import { mountSmallDisk } from '../fixtures/small-disk.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -58,7 +59,7 @@ for (const remedy of ['a size limit and a restart', 'a trim'] as const) {
     cluster.startGateway();
     await cluster.leader();
     await cluster.put([{ text: secret }]);
-    const append = async () => (await cluster.put([{ text: 'x'.repeat(250_000) }])).status;
+    const append = async () => (await cluster.put([{ text: createNoise(250_000) }])).status;
     await until('the disk to be full', async () => (await append()) === 507, 60_000);
 
     if (remedy === 'a trim') {

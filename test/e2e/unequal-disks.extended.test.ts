@@ -2,6 +2,7 @@ import { mkdirSync, rmSync, statfsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
+import { createNoise } from '../fixtures/log-lines.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 import { fillDisk, mountSmallDisk } from '../fixtures/small-disk.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -32,7 +33,7 @@ async function startFixture(t: ExecutionContext) {
     /** Appends an order after each mebibyte. */
     async append(stream: string, sizeMiB: number): Promise<void> {
       for (let done = 0; done < sizeMiB; done += 1) {
-        await post(`/put_all?stream=${stream}`, Array(16).fill({ text: 'x'.repeat(65_000) }));
+        await post(`/put_all?stream=${stream}`, Array(16).fill({ text: createNoise(65_000) }));
         await post('/put_all?stream=orders', [{ order: orderCount++ }]);
       }
     },
