@@ -72,7 +72,7 @@ export class JournalRepair {
   /** Runs a pass, or joins the current one so that nothing is restored twice. Never rejects. */
   run(): Promise<void> {
     this.#pass ??= this.#repairAll()
-      .catch(({ message }: Error) => this.#warnOnce(message, message))
+      .catch(this.#warnOfError)
       .finally(() => {
         this.#pass = undefined;
         this.#oldGaps = this.#listGaps();
@@ -89,8 +89,10 @@ export class JournalRepair {
 
   /** Whether this server lacks entries for which it has yet to ask its peers. */
   get hasNewGaps(): boolean {
-    return this.#listGaps().some(gap => findGaps(gap, this.#oldGaps).length > 0);
+    return this.#listGaps().some(this.#isNew);
   }
+
+  readonly #isNew = (gap: SeqRange): boolean => findGaps(gap, this.#oldGaps).length > 0;
 
   #schedule(delayMs: number): void {
     this.#cancelTimer = this.#options.sources.timers.after(delayMs, () => {
@@ -128,20 +130,29 @@ export class JournalRepair {
       // Reads and the scrubber find more damage during a pass.
       const gaps = this.#takeFirstFile(this.#listGaps().flatMap(gap => findGaps(gap, unfilled)));
       if (gaps.length === 0) return;
-      if ((await this.#fillLost(gaps)) || (await this.#fillFromPeers(gaps))) continue;
+      // A file that cannot be written now must not hold up the others.
+      if (await this.#fillSome(gaps).catch(this.#warnOfError)) continue;
       for (const gap of gaps) await this.#giveUpExpired(gap);
       unfilled.push(...gaps);
       unfilled.sort((a, b) => a.firstSeq - b.firstSeq);
     }
   }
 
-  /** The gaps of a file are filled together, so that it is rewritten once for each source. */
+  /**
+   * The new gaps of a file are filled together, so that it is rewritten once for each source. An old
+   * one goes alone, because a download also carries the entries between its gaps.
+   */
   #takeFirstFile(gaps: readonly SeqRange[]): SeqRange[] {
-    const startSeq = gaps[0]?.firstSeq ?? 0;
-    const file = this.#options.sources.archive.files.findLast(
-      ({ firstSeq }) => firstSeq <= startSeq,
-    );
-    return gaps.filter(({ firstSeq }) => firstSeq <= Math.max(startSeq, file?.lastSeq ?? 0));
+    const [first, ...others] = gaps;
+    if (first === undefined || !this.#isNew(first)) return gaps.slice(0, 1);
+    const { files } = this.#options.sources.archive;
+    const endSeq = files.findLast(({ firstSeq }) => firstSeq <= first.firstSeq)?.lastSeq ?? 0;
+    return [first, ...others.filter(({ firstSeq }) => firstSeq <= endSeq)];
+  }
+
+  /** Resolves to whether it has stored any entry or hole. */
+  async #fillSome(gaps: readonly SeqRange[]): Promise<boolean> {
+    return (await this.#fillLost(gaps)) || (await this.#fillFromPeers(gaps));
   }
 
   async #revive(): Promise<void> {
@@ -182,6 +193,8 @@ export class JournalRepair {
       const [first, last] = [batches[0], batches.at(-1)];
       if (!first || !last || !this.#isActive || !(await this.supply(batches))) continue;
       this.#source = source;
+      // A peer that has returned may have the other gaps too.
+      this.#oldGaps = [];
       const range = `${first.firstSeq} to ${last.firstSeq + last.count - 1}`;
       observer.journalRepairReported('info', `restored journal entries ${range} from ${source}`);
       return true;
@@ -233,6 +246,8 @@ export class JournalRepair {
     sources.archive.expireBefore(floor);
     await sources.archive.drop();
   }
+
+  readonly #warnOfError = ({ message }: Error): void => this.#warnOnce(message, message);
 
   #warnOnce(key: string | number, text: string): void {
     if (this.#warnings.has(key) || this.#isStopped) return;

@@ -52,6 +52,33 @@ export const damagedRangeCases: readonly Case[] = [
     },
   },
   {
+    title: 'later passes ask only for the entries that no peer had, not for those between them',
+    async run() {
+      const [server, peer] = [await scrub(await createDamaged(5, 8)), await createDamaged(5, 8)];
+      const requests = new Set<string>();
+      const repair = createRepair(server, {
+        fetchEntries(source, range, store) {
+          requests.add(`${range.firstSeq}-${range.lastSeq}`);
+          return fetchFrom(peer).fetchEntries(source, range, store);
+        },
+      });
+      await repair.run();
+      requests.clear();
+      await repair.run();
+      assert.deepEqual([...requests], ['5-5', '8-8']);
+    },
+  },
+  {
+    title: 'a file whose repair must wait for a backup does not hold up the others',
+    async run() {
+      const server = await scrub(await createDamaged(2, 10));
+      assert.equal(server.run({ op: 'journal.declareLost', firstSeq: 2, lastSeq: 2 }), undefined);
+      server.archive.hold(1);
+      await createRepair(server, fetchFrom(await createServer(4))).run();
+      assert.equal(listMissing(server.archive), '2-2');
+    },
+  },
+  {
     title: 'a missing range becomes a hole only as far as it is declared lost',
     async run() {
       const server = await scrub(await createDamaged(1, 6, 7, 8, 9));
