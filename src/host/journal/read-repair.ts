@@ -22,7 +22,7 @@ export const isUnreadable = (reply: object): reply is Refusal =>
 /** Repeats a read that has met damage. Returns `refusal` if the peers have already been asked in vain. */
 export async function serveAfterRepair<Reply extends object>(
   { timers, journalRepair }: RepairServices,
-  { consistency }: Pick<ConsistencyOptions, 'consistency'>,
+  { consistency, minIndex }: Pick<ConsistencyOptions, 'consistency'> & { minIndex: number },
   refusal: Refusal,
   serve: () => Promise<Reply>,
 ): Promise<Reply | Refusal> {
@@ -30,7 +30,8 @@ export async function serveAfterRepair<Reply extends object>(
   await waitAtMost(timers, repairWaitMaxMs, journalRepair.run());
   const reply = await serve();
   // A client asks a server again that is `tooStale`. If that is the leader, it asks no other.
-  if (!isUnreadable(reply) || consistency !== 'local' || !journalRepair.hasNewGaps) return reply;
+  const standsInForLeader = consistency === 'local' && minIndex > 0;
+  if (!isUnreadable(reply) || !standsInForLeader || !journalRepair.hasNewGaps) return reply;
   const detail = `${reply.refused.detail}; the server is fetching it from its peers`;
   return { answer: undefined, refused: { reason: 'tooStale', detail } };
 }
