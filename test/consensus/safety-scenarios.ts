@@ -177,23 +177,20 @@ const acknowledgements: readonly Scenario[] = [
 
 /**
  * Returns n0 with three entries, recovering from log loss, after it has received a heartbeat reply
- * with the given `commit` and `upTo` positions.
+ * from a server whose log ends at `last`. No entry of the leader's term is committed.
  */
-function recoveringServer({
-  commit,
-  from = 'n1',
-  upTo = commit,
-}: {
-  commit: Position;
+function recoveringServer(reply: {
+  last: Position;
   from?: 'n1' | 'n2';
-  upTo?: Position;
+  probeMs?: number;
 }): Replica {
   const server = replica({ terms: [1, 1, 2], remembered: { isRecovering: true } });
-  const fields = { term: 2, leader: nodeId('n1'), last: at(2, 4) } as const;
+  const { last, from = 'n1', probeMs = 55 } = reply;
+  const fields = { term: 2, leader: nodeId('n1'), last, commit: at(1, 2) } as const;
   receiveFacts(server, 50, nextFact('n1', { ...fields, role: 'leader' }));
   const role = from === 'n1' ? 'leader' : 'follower';
-  const answer = { type: 'heartbeatReply', probeMs: 55, staleMs: 0, upTo } as const;
-  receive(server, 60, answer, nextFact(from, { ...fields, role, commit }));
+  const answer = { type: 'heartbeatReply', probeMs, staleMs: 0, upTo: at(1, 2) } as const;
+  receive(server, 60, answer, nextFact(from, { ...fields, role }));
   return server;
 }
 
@@ -223,9 +220,9 @@ const recovery: readonly Scenario[] = [
     },
   },
   {
-    title: 'log-loss recovery ends once the leader’s commit position is durable locally',
+    title: 'log-loss recovery ends once the leader’s log is durable locally',
     holds: () => {
-      const server = recoveringServer({ commit: at(2, 4) });
+      const server = recoveringServer({ last: at(2, 4) });
       const isEarly = !server.recovery.isRecovering;
       deliver(server, 70, at(2, 3), [2]);
       const isVolatile = server.log.lastIndex === 4 && server.recovery.isRecovering;
@@ -234,21 +231,30 @@ const recovery: readonly Scenario[] = [
     },
   },
   {
-    title: 'log-loss recovery ends immediately if the log already has the leader’s commit position',
-    holds: () => !recoveringServer({ commit: at(2, 3) }).recovery.isRecovering,
+    title: 'log-loss recovery ends with the leader’s whole log, before that leader has committed',
+    holds: () => !recoveringServer({ last: at(2, 3) }).recovery.isRecovering,
   },
   {
-    title: 'log-loss recovery ignores a leader that has not committed an entry of its term',
-    holds: () => recoveringServer({ commit: at(1, 2) }).recovery.isRecovering,
+    title: 'log-loss recovery waits for the leader’s uncommitted entries too',
+    holds: () => recoveringServer({ last: at(2, 4) }).recovery.isRecovering,
   },
   {
-    title:
-      'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply reports a lower position',
-    holds: () => recoveringServer({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
+    title: 'log-loss recovery ignores the end of a follower’s log',
+    holds: () => recoveringServer({ last: at(2, 3), from: 'n2' }).recovery.isRecovering,
   },
   {
-    title: 'log-loss recovery ignores a commit position reported by a follower',
-    holds: () => recoveringServer({ commit: at(2, 3), from: 'n2' }).recovery.isRecovering,
+    title: 'log-loss recovery ignores the reply to a heartbeat from before the restart',
+    holds: () => recoveringServer({ last: at(2, 3), probeMs: -1 }).recovery.isRecovering,
+  },
+  {
+    title: 'log-loss recovery takes a new target from a later leader, which may lack the old one',
+    holds: () => {
+      const server = recoveringServer({ last: at(2, 9) });
+      const leader = { term: 3, role: 'leader', leader: nodeId('n2'), last: at(3, 4) } as const;
+      const answer = { type: 'heartbeatReply', probeMs: 65, staleMs: 0, upTo: at(1, 2) } as const;
+      receive(server, 70, answer, nextFact('n2', leader));
+      return server.recovery.target?.term === 3;
+    },
   },
 ];
 

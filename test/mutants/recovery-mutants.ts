@@ -39,17 +39,28 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   logLossMutant(
-    'log recovery targets a commit position from an older term',
-    inFile(recovery, 'fact.commit.term === fact.term', 'fact.commit.index >= 0'),
+    "log recovery targets the leader's commit position",
+    inFile(recovery, 'recovery.target = fact.last;', 'recovery.target = fact.commit;'),
+  ),
+  logLossMutant(
+    'log recovery waits for a commit that needs the recovering server',
+    inFile(
+      recovery,
+      'if (probeMs >= replica.bootedAt)',
+      'if (probeMs >= replica.bootedAt && fact.commit.term === term)',
+    ),
   ),
   logLossMutant(
     'log recovery accepts its target from a non-leader',
-    inFile(recovery, "fact?.role !== 'leader' || fact.term !== replica.term", 'fact === undefined'),
+    inFile(recovery, "fact?.role !== 'leader' || fact.term !== term", 'fact === undefined'),
   ),
   logLossMutant(
-    "log recovery targets a relayed position instead of the leader's commit position",
-    inFile(recovery, '  { probeMs }: HeartbeatReply,', '  { probeMs, upTo }: HeartbeatReply,'),
-    inFile(recovery, 'replica.recovery.target = fact.commit;', 'replica.recovery.target = upTo;'),
+    'log recovery accepts a reply from before the restart',
+    inFile(recovery, 'if (probeMs >= replica.bootedAt) ', ''),
+  ),
+  logLossMutant(
+    'log recovery keeps the target of a deposed leader',
+    inFile(recovery, 'recovery.target?.term === term', 'recovery.target !== undefined'),
   ),
   rollbackMutant(
     'a server keeps running on a rolled-back data directory',

@@ -13,8 +13,8 @@ import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from '../
  * them. Otherwise two servers with emptied logs could outvote the third and make it truncate
  * committed entries.
  *
- * The server does not vote or report a durable position until it reaches a commit position that a
- * leader confirmed after this boot. It cannot determine by itself how much it lost.
+ * The server does not vote or report a durable position until it holds the log that a
+ * leader has reported after this boot. It cannot determine by itself how much it lost.
  */
 
 /** Enters recovery because a peer knows that our log was once longer, up to `heldBefore`. */
@@ -29,30 +29,26 @@ export function beginRecovery(replica: Replica, step: StepContext, formerPositio
 }
 
 /**
- * Sets the log position that this server must reach to recover from log loss: the commit position
- * in the leader's reply to a heartbeat sent since our restart. That heartbeat made the leader
- * discard our earlier acknowledgements, so the position covers every entry they helped to commit.
+ * Sets the log position that this server must reach to recover from log loss: the end of the
+ * leader's log when it replied to a heartbeat sent since our restart. That log has every entry that
+ * our earlier acknowledgements have helped to commit, or still can.
  *
- * A relayed position is not enough, because the leader might still count those acknowledgements.
- * The reply's `upTo` field is not used either, because it can be too low after a clock jump.
+ * The leader's commit position would not do: a new leader may need this server to commit at all.
  */
 export function learnRecoveryTarget(
   replica: Replica,
   from: NodeId,
   { probeMs }: HeartbeatReply,
 ): void {
-  if (!replica.recovery.isRecovering || replica.recovery.target !== undefined) return;
+  const { recovery, term } = replica;
+  // A later leader may have truncated the end of an earlier leader's log, so it sets a new target.
+  if (!recovery.isRecovering || recovery.target?.term === term) return;
   const fact = replica.facts.get(from)?.fact;
-  if (fact?.role !== 'leader' || fact.term !== replica.term) return;
-  // Until an entry of its term commits, the leader's commit index may be too low.
-  const hasCommittedInTerm = fact.commit.term === fact.term;
-  if (hasCommittedInTerm && probeMs >= replica.bootedAt) replica.recovery.target = fact.commit;
+  if (fact?.role !== 'leader' || fact.term !== term) return;
+  if (probeMs >= replica.bootedAt) recovery.target = fact.last;
 }
 
-/**
- * Ends recovery from log loss once the leader's commit position (the target) is durable here. The
- * server then counts toward quorums again.
- */
+/** Ends recovery once the target is durable here. The server then counts toward quorums again. */
 export function advanceRecovery(replica: Replica, step: StepContext): void {
   const { log } = replica;
   const { target } = replica.recovery;

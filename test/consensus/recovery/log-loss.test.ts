@@ -35,7 +35,7 @@ let sequence = 500;
 /** Delivers a heartbeat reply to n0, by default from n1, the leader of term 1. */
 function receiveReply(
   server: Replica,
-  commit: Position,
+  last: Position,
   fields: { probeMs?: number; from?: string } = {},
 ) {
   sequence += 1;
@@ -46,7 +46,7 @@ function receiveReply(
     server,
     60,
     { type: 'heartbeatReply', probeMs: fields.probeMs ?? 50, staleMs: 0, upTo: at(1, 1) },
-    fact(from, { term: 1, sequence, role, leader: nodeId('n1'), last: at(1, 9), commit, seen }),
+    fact(from, { term: 1, sequence, role, leader: nodeId('n1'), last, commit: at(1, 2), seen }),
   );
 }
 
@@ -97,7 +97,7 @@ test('a server recovering from log loss does not report a durable log position',
   t.true(ownFact(server)?.isRecovering);
 });
 
-test('a server recovering from log loss acknowledges entries again once it has persisted the log up to the leader’s commit index', t => {
+test('a server recovering from log loss acknowledges entries again once it has persisted the leader’s log', t => {
   const server = recoveringReplica();
   receiveReply(server, at(1, 4));
   t.deepEqual(server.recovery.target, at(1, 4));

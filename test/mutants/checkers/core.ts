@@ -63,7 +63,7 @@ export const checkers: readonly Checker[] = [
 ];
 
 function exploreAll(): string | undefined {
-  const bounds = { timeouts: 2, proposals: 0, crashes: 1, gossips: 0, inFlightMax: 2 };
+  const bounds = { timeouts: 2, proposals: 0, crashes: 1, losses: 0, gossips: 0, inFlightMax: 2 };
   const { violation } = explore({ ...bounds, statesMax: 10_000 });
   return violation && `${violation.text}, after ${violation.path.length} actions`;
 }

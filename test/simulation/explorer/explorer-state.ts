@@ -36,6 +36,8 @@ export type ExploredServer = {
   readonly log: readonly Entry[];
   /** The log entries that survive a crash. */
   readonly durable: readonly Entry[];
+  /** The persisted mark of a server that has lost log entries. */
+  readonly isRecovering: boolean;
 };
 
 /** The leaders, votes and commits on the path to a state. Later steps must not contradict them. */
@@ -85,7 +87,11 @@ const initialConfig: Config = {
 export function createInitialState(): ExploredState {
   const vote = { term: 0 as Term, vote: undefined };
   const servers = serverIds.map(id =>
-    bootServer(id, { incarnation: 1, vote, config: initialConfig, durable: [] }, 0),
+    bootServer(
+      id,
+      { incarnation: 1, vote, config: initialConfig, durable: [], isRecovering: false },
+      0,
+    ),
   );
   return {
     nowMs: 0,
@@ -98,7 +104,7 @@ export function createInitialState(): ExploredState {
 /** Starts a server from its durable state. */
 export function bootServer(
   id: NodeId,
-  disk: Pick<ExploredServer, 'incarnation' | 'vote' | 'config' | 'durable'>,
+  disk: Pick<ExploredServer, 'incarnation' | 'vote' | 'config' | 'durable' | 'isRecovering'>,
   nowMs: number,
 ): ExploredServer {
   const replica = createReplica({
@@ -115,8 +121,7 @@ export function bootServer(
     persistent: {
       ...disk.vote,
       config: disk.config,
-      // With leases disabled, there is no additional metadata to restore.
-      metadata: emptyMetadata,
+      metadata: { ...emptyMetadata, isRecovering: disk.isRecovering },
       applied: noPosition,
       log: toRecoveredLog({ base: noPosition, entries: disk.durable }),
     },
@@ -160,7 +165,8 @@ export function dispatch(
   const effects = step(replica, event, draft.nowMs as MonotonicMs);
   const nextServer = { ...server, replica };
   const messages: Message[] = [];
-  const disk = { vote: server.vote, config: server.config, log: server.log };
+  const { vote, config, log, isRecovering } = server;
+  const disk = { vote, config, log, isRecovering };
   for (const effect of effects)
     runEffect(draft, { ...nextServer, ...disk }, effect, disk, messages);
   draft.servers[serverIndex] = { ...nextServer, ...disk };
@@ -181,7 +187,12 @@ function runEffect(
   draft: StateDraft,
   server: ExploredServer,
   effect: Effect,
-  disk: { vote: ExploredServer['vote']; config: Config; log: readonly Entry[] },
+  disk: {
+    vote: ExploredServer['vote'];
+    config: Config;
+    log: readonly Entry[];
+    isRecovering: boolean;
+  },
   messages: Message[],
 ): void {
   switch (effect.type) {
@@ -190,6 +201,9 @@ function runEffect(
       break;
     case 'persistConfig':
       disk.config = effect.config;
+      break;
+    case 'remember':
+      disk.isRecovering = effect.what.isRecovering ?? disk.isRecovering;
       break;
     case 'append':
       disk.log = [...disk.log, ...effect.entries];
@@ -268,6 +282,19 @@ function recordLeader(
     );
   }
   return recordedLeader === undefined ? new Map(leaders).set(term, identity.id) : leaders;
+}
+
+/** Checks that no majority of the servers that may vote lacks a committed entry. */
+export function assertCommitsHeld({ servers, history }: ExploredState): void {
+  for (const { index, term } of history.committed) {
+    const lacking = servers.filter(
+      ({ durable, isRecovering }) => !isRecovering && durable[index - 1]?.term !== term,
+    );
+    assertInvariant(
+      2 * lacking.length < servers.length,
+      `a majority lacks committed entry ${index}`,
+    );
+  }
 }
 
 const isSameEntry = (a: Entry, b: Entry): boolean =>

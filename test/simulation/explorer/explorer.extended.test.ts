@@ -1,7 +1,7 @@
 import test from 'ava';
 import { explore } from './explorer.ts';
 
-const none = { timeouts: 0, proposals: 0, crashes: 0, gossips: 0 };
+const none = { timeouts: 0, proposals: 0, crashes: 0, losses: 0, gossips: 0 };
 const electionSteps = [
   'n0 times out, n1 grants a pre-vote',
   'deliver requestVote n0 > n1',
@@ -39,4 +39,41 @@ test('Raft safety invariants hold in the first 30,000 model-checked states of an
   const { states, depth, violation } = explore({ ...bounds, statesMax: 30_000 }, electionSteps);
   t.log(`${states} states, up to ${depth} actions`);
   t.is(violation, undefined);
+});
+
+const acknowledgementSteps = [
+  ...electionSteps.slice(0, -1),
+  'deliver pullEntries n1 > n0',
+  'deliver pullBatch n0 > n1',
+  'sync 0',
+  'sync 1',
+];
+
+test('a server that loses its log during its acknowledgement and a write recovers safely in every interleaving', t => {
+  const bounds = { ...none, losses: 1, proposals: 1, gossips: 1, inFlightMax: 2 };
+  const { states, depth, isComplete, violation } = explore(
+    { ...bounds, statesMax: 100_000 },
+    acknowledgementSteps,
+  );
+  t.log(`${states} states, up to ${depth} actions`);
+  t.deepEqual({ isComplete, violation }, { isComplete: true, violation: undefined });
+});
+
+test('a server that has lost a committed entry recovers safely under a new leader, in every interleaving with another election', t => {
+  const steps = [
+    ...acknowledgementSteps,
+    'deliver updatePosition n1 > n0',
+    'n1 loses its log and restarts',
+    'n0 crashes and restarts',
+    'n0 times out, n2 grants a pre-vote',
+    'deliver requestVote n0 > n2',
+    'deliver requestVoteReply n2 > n0',
+  ];
+  const bounds = { ...none, timeouts: 1, gossips: 1, inFlightMax: 2 };
+  const { states, depth, isComplete, violation } = explore(
+    { ...bounds, statesMax: 100_000 },
+    steps,
+  );
+  t.log(`${states} states, up to ${depth} actions`);
+  t.deepEqual({ isComplete, violation }, { isComplete: true, violation: undefined });
 });

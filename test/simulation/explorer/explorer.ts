@@ -1,3 +1,4 @@
+import { noPosition } from '../../../src/consensus/state/position.ts';
 import type {
   ConfigId,
   Fact,
@@ -7,6 +8,7 @@ import type {
 } from '../../../src/consensus/state/types.ts';
 import { SimulationFailure } from '../../../src/simulation/core/failure.ts';
 import {
+  assertCommitsHeld,
   bootServer,
   completeDiskWrites,
   createDraft,
@@ -28,6 +30,8 @@ export type ExplorerBounds = {
   readonly timeouts: number;
   readonly proposals: number;
   readonly crashes: number;
+  /** The maximum number of restarts with an empty log. */
+  readonly losses: number;
   /** The maximum number of heartbeats. */
   readonly gossips: number;
   /** The maximum number of messages in flight. The oldest is dropped on overflow. */
@@ -44,7 +48,7 @@ export type ExplorerReport = {
   readonly violation: { readonly text: string; readonly path: readonly string[] } | undefined;
 };
 
-type Budget = Pick<ExplorerBounds, 'timeouts' | 'proposals' | 'crashes' | 'gossips'>;
+type Budget = Pick<ExplorerBounds, 'timeouts' | 'proposals' | 'crashes' | 'losses' | 'gossips'>;
 type SearchNode = {
   readonly state: ExploredState;
   readonly budget: Budget;
@@ -86,7 +90,7 @@ export function explore(
  * the exploration limits. Throws if an action is not possible in its state.
  */
 function replayActions(names: readonly string[], bounds: ExplorerBounds): SearchNode {
-  const replayBudget = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
+  const replayBudget = { timeouts: 9, proposals: 9, crashes: 9, losses: 9, gossips: 9 };
   let searchNode: SearchNode = {
     state: createInitialState(),
     budget: replayBudget,
@@ -133,7 +137,8 @@ function tryAction(
   const draft = createDraft(parent.state);
   draft.nowMs += 1;
   try {
-    const sentMessages = action.run(draft).filter(({ body }) => !isHeartbeatTraffic(body.type));
+    const sentMessages = action.run(draft).filter(message => !isOmitted(message, draft));
+    assertCommitsHeld(draft);
     draft.inFlight = [...draft.inFlight, ...sentMessages].slice(-inFlightMax);
     return { state: draft, budget: action.budget, parent, action: action.name };
   } catch (error) {
@@ -145,11 +150,14 @@ function tryAction(
 }
 
 /**
- * Whether the explorer omits this message type from its bounded set of in-flight messages.
- * Heartbeats would crowd out other messages, so they are explored as separate actions.
+ * Whether the explorer omits this message from its bounded set of in-flight messages. Heartbeats
+ * would crowd out other messages, so they are explored as separate actions. Only a recovering server
+ * needs their replies.
  */
-const isHeartbeatTraffic = (type: Message['body']['type']): boolean =>
-  type === 'heartbeat' || type === 'heartbeatReply' || type === 'updatePositionReply';
+const isOmitted = ({ envelope, body: { type } }: Message, { servers }: StateDraft): boolean =>
+  type === 'heartbeatReply'
+    ? servers[Number(envelope.to.slice(1))]?.isRecovering !== true
+    : type === 'heartbeat' || type === 'updatePositionReply';
 
 function pathTo(searchNode: SearchNode): string[] {
   const path: string[] = [];
@@ -192,6 +200,7 @@ function listServerActions(
   }
   if (budget.proposals > 0 && role === 'leader') actions.push(createProposeAction(index, budget));
   if (budget.crashes > 0) actions.push(createCrashAction(index, budget));
+  if (budget.losses > 0) actions.push(createLossAction(index, budget));
   if (budget.gossips > 0)
     actions.push(...peerIndexes.map(peerIndex => createHeartbeatAction(index, peerIndex, budget)));
   return actions;
@@ -243,18 +252,30 @@ const createProposeAction = (index: number, budget: Budget): Action => ({
 const createCrashAction = (index: number, budget: Budget): Action => ({
   name: `n${index} crashes and restarts`,
   budget: { ...budget, crashes: budget.crashes - 1 },
-  run: draft => {
-    const server = draft.servers[index];
-    if (server === undefined) return [];
-    const incarnation = server.incarnation + 1;
-    draft.servers[index] = bootServer(
-      server.replica.identity.id,
-      { incarnation, vote: server.vote, config: server.config, durable: server.durable },
-      draft.nowMs,
-    );
-    return [];
-  },
+  run: draft => restart(draft, index),
 });
+
+const createLossAction = (index: number, budget: Budget): Action => ({
+  name: `n${index} loses its log and restarts`,
+  budget: { ...budget, losses: budget.losses - 1 },
+  run: draft => restart(draft, index, { durable: [], isRecovering: true }),
+});
+
+function restart(
+  draft: StateDraft,
+  index: number,
+  damage: Partial<ExploredServer> = {},
+): Message[] {
+  const server = draft.servers[index];
+  if (server === undefined) return [];
+  const { incarnation, vote, config, durable, isRecovering } = { ...server, ...damage };
+  draft.servers[index] = bootServer(
+    server.replica.identity.id,
+    { incarnation: incarnation + 1, vote, config, durable, isRecovering },
+    draft.nowMs,
+  );
+  return [];
+}
 
 const createHeartbeatAction = (from: number, to: number, budget: Budget): Action => ({
   name: `n${from} sends a heartbeat to n${to}`,
@@ -289,6 +310,7 @@ function serverKey({ replica, log, durable, vote, config }: ExploredServer): str
   return [
     `${replica.identity.incarnation} ${configKey(config.id)}`,
     `${vote.term} ${vote.vote} ${replica.role} ${replica.leader} ${replica.election.preVote}`,
+    `${replica.recovery.isRecovering} ${positionKey(replica.recovery.target ?? noPosition)}`,
     formatEntries(log),
     formatEntries(durable),
     `${positionKey(replica.commit)} ${positionKey(replica.pendingCommit)} ${replica.durableIndex}`,
@@ -301,11 +323,19 @@ function serverKey({ replica, log, durable, vote, config }: ExploredServer): str
 
 /** Returns a key for deduplicating states. It ignores times and gossip sequence numbers. */
 function stateKey({ servers, inFlight }: ExploredState, budget: Budget): string {
-  const { timeouts, proposals, crashes, gossips } = budget;
+  const { timeouts, proposals, crashes, losses, gossips } = budget;
   const messages = inFlight.map(({ envelope, body }) => {
     const prevKey = 'prev' in body ? positionKey(body.prev) : '';
     const facts = envelope.facts.map(({ fact }) => factKey(fact)).join();
     return `${envelope.from} ${envelope.to} ${body.type} ${prevKey} ${facts}`;
   });
-  return [...servers.map(serverKey), ...messages, timeouts, proposals, crashes, gossips].join('#');
+  return [
+    ...servers.map(serverKey),
+    ...messages,
+    timeouts,
+    proposals,
+    crashes,
+    losses,
+    gossips,
+  ].join('#');
 }
