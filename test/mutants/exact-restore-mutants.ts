@@ -48,7 +48,7 @@ export const exactRestoreMutants: readonly Mutant[] = [
   mutant(
     'exact restore: entries that the point hides count as lost',
     inFile(
-      'backup/restore/unnamed-holes.ts',
+      'host/journal/stream-ends.ts',
       'findEntryStart(point, name)',
       'findEntryStart(base, name)',
     ),

@@ -1,6 +1,7 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { type ArchivedBatch, clipHole, isHole } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
+import { StreamEnds } from '../../host/journal/stream-ends.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { ObjectStore } from '../stores/store.ts';
@@ -15,7 +16,7 @@ import {
 } from '../target/catalog.ts';
 import { decodeBatches } from '../target/journal-object.ts';
 import { readObjects } from '../target/objects.ts';
-import { LaterHoleError, listHoleEdges, StreamEnds } from './unnamed-holes.ts';
+import { LaterHoleError, listHoleEdges } from './unnamed-holes.ts';
 
 type JournalInput = {
   readonly store: ObjectStore;

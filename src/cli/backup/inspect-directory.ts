@@ -4,6 +4,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { systemTimers } from '../../common/scheduling/system-timers.ts';
 import type { LogIndex, Position, Term } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
+import { HolesStateSearch } from '../../host/journal/holes-state.ts';
 import { getJournal, type JournalSources } from '../../host/journal/journal-reader.ts';
 import { indexLegacyJournal } from '../../host/journal/legacy-journal.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
@@ -41,6 +42,8 @@ export type DirectoryInspection = {
   readonly sources: JournalSources;
   /** The last journal entry that the snapshot covers. */
   readonly snapshotLastSeq: number;
+  /** Whether the state has the trims that the archive's manifest names for its holes. */
+  readonly hasReachedHolesState: boolean;
   /** One message for each missing or corrupt part. */
   readonly problems: readonly string[];
 };
@@ -100,7 +103,14 @@ export async function inspectDirectory(
   const sources = { state, log, archive, timers: systemTimers };
   await indexLegacyJournal(sources);
   const snapshotLastSeq = getJournal(state).lastSeq;
-  const lastPosition = applyLogEntries(loadedState, entries, problems);
+  const search = new HolesStateSearch(sources);
+  const lastPosition = applyLogEntries(loadedState, entries, search, problems);
+  if (search.missing !== undefined) {
+    problems.push(
+      `the journal's files reflect the trims up to log entry ${search.missing.index}, which the ` +
+        'log lacks, so streams may lack entries that the state still shows',
+    );
+  }
   // Callers expect the current state format, even if an older release wrote the directory.
   upgradeIfLegacy(state);
   return {
@@ -112,6 +122,7 @@ export async function inspectDirectory(
     position: lastPosition ?? loadedState.position,
     sources,
     snapshotLastSeq,
+    hasReachedHolesState: search.missing === undefined,
     problems,
   };
 }
@@ -192,6 +203,7 @@ async function readLogDirectoryId(directory: string): Promise<string> {
 function applyLogEntries(
   { state }: LoadedState,
   entries: readonly Entry[],
+  search: HolesStateSearch,
   problems: string[],
 ): Position | undefined {
   let lastPosition: Position | undefined;
@@ -210,6 +222,7 @@ function applyLogEntries(
       problems.push(`${error.message}; later log entries are ignored`);
       return lastPosition;
     }
+    search.observe();
     lastPosition = { term: entry.term, index: entry.index };
   }
   return lastPosition;

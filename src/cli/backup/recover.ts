@@ -14,6 +14,12 @@ import {
   firstRetainedSeq,
   getJournal,
 } from '../../host/journal/journal-reader.ts';
+import {
+  findLaterHoles,
+  findLaterStart,
+  type LaterHoles,
+  recordLaterTrims,
+} from '../../host/journal/later-trims.ts';
 import { scanReplayedJournal } from '../../host/journal/scan-journal.ts';
 import { recordsExpiry } from '../../host/journal/start-levels.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
@@ -40,6 +46,7 @@ type RecoverOptions = {
   readonly config: string;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
+  readonly declareLost?: boolean;
   readonly machine?: readonly string[];
 };
 
@@ -67,8 +74,21 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   const machines = (await loadMachines(options.machine)).map(containRejections);
   const inspection = await inspectDirectory(path, machines);
   const nodeId = inspection.metadata?.nodeId ?? basename(path);
-  print(await formatReport(inspection, nodeId, path));
+  const { state } = inspection.sources;
+  const holes = await findLaterHoles(
+    state,
+    scanJournal(inspection),
+    inspection.hasReachedHolesState,
+  );
+  print(await formatReport(inspection, holes, nodeId, path));
   await assertRecoverable(inspection, path);
+  if (holes !== undefined && options.declareLost !== true) {
+    throw new StartupError(
+      `the journal in ${path} lacks entries that a later trim has deleted, and a read would take ` +
+        'the rest of a stream for the whole. Use another directory or a backup, or pass ' +
+        '--declare-lost to make such reads fail. Nothing was changed',
+    );
+  }
   if (options.dryRun === true) {
     print('this was a dry run: nothing was changed');
     return;
@@ -76,12 +96,12 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
   const address = requireAddress(configuration, nodeId);
-  const { state } = inspection.sources;
   printWarnings(checkRestoredSecurity(state.states, configuration));
   printWarnings(describeRestoredAccess(state, inspection, configuration, path));
   printWarnings(describeOwnLimits(configuration, nodeId));
   await requireConfirmation(options.yes === true, path);
   const clusterId = createClusterId(inspection.clusterId, Date.now(), randomUUID());
+  recordLaterTrims(inspection.sources, holes);
   const content = buildDirectoryContent(inspection, { clusterId, nodeId, address });
   const previousStatePath = await replaceState(path, { clusterName, nodeId }, content);
   print(`${path} is now the only server of a new cluster (${clusterId})`);
@@ -96,6 +116,7 @@ function print(text: string): void {
 /** Formats a report of the directory's contents and the risks of recovering from it. */
 async function formatReport(
   inspection: DirectoryInspection,
+  holes: LaterHoles | undefined,
   nodeId: string,
   path: string,
 ): Promise<string> {
@@ -131,6 +152,7 @@ async function formatReport(
       'only those servers can show whether there are any',
     `  - ${uncommittedNotice}`,
     ...describeDroppedEntries(inspection),
+    ...describeLaterTrims(inspection, holes),
     ...describeLeftOutEntries(inspection),
     ...(isNonVoter(nodeId) ? [`  - ${describePromotion(nodeId)}`] : []),
     '  - client sessions end, and watches fail because their history is compacted',
@@ -145,6 +167,28 @@ function describeDroppedEntries({ sources }: DirectoryInspection): string[] {
   return [
     `  - journal entries ${committedSeq} to ${firstSeq - 1} are lost, although the cluster has no ` +
       'record of their removal; prefer a directory that has them',
+  ];
+}
+
+function describeLaterTrims(
+  { sources }: DirectoryInspection,
+  holes: LaterHoles | undefined,
+): string[] {
+  const start = findLaterStart(sources);
+  const lines =
+    start === undefined
+      ? []
+      : [
+          `  - the journal is trimmed before entry ${start}, as the old cluster did after this log's end`,
+        ];
+  if (holes === undefined) return lines;
+  const { ranges, intactCount } = holes;
+  const span = `${ranges[0]?.firstSeq} to ${ranges.at(-1)?.lastSeq}`;
+  return [
+    ...lines,
+    `  - trims have deleted journal entries from ${span}, and the log lacks some of those trims; ` +
+      `--declare-lost records them as lost (ranges: ${ranges.length}, intact entries that it ` +
+      `deletes with them: ${intactCount})`,
   ];
 }
 

@@ -80,3 +80,29 @@ export function createHoleGuard({ state, archive }: Sources): (seq: number) => v
     );
   };
 }
+
+/** Finds out whether the replay of a stopped server's log passes the state that made its holes. */
+export class HolesStateSearch {
+  readonly #state: ReplicatedState;
+  /** Undefined once the replay has passed it. */
+  #missing: TrimState | undefined;
+
+  /** `state` must be that of a snapshot, and so committed. */
+  constructor({ state, archive: { holesState } }: Sources) {
+    this.#state = state;
+    if (holesState !== undefined && holesState.index > state.appliedIndex)
+      this.#missing = holesState;
+    this.observe();
+  }
+
+  get missing(): TrimState | undefined {
+    return this.#missing;
+  }
+
+  /** Call it after each entry. Its index proves nothing, because it need not be committed. */
+  observe(): void {
+    if (this.#missing === undefined) return;
+    if (this.#missing.trimMark === getTrimMark(getJournalState(this.#state)))
+      this.#missing = undefined;
+  }
+}

@@ -244,7 +244,8 @@ function* applyTick(
   if (operations.length > 0) yield* applyLeaderOperations(state, entry, operations);
 }
 
-function* applyLeaderOperations(
+/** Applies operations as one transaction that no client has sent. An abort has no effect. */
+export function* applyLeaderOperations(
   state: ReplicatedState,
   entry: AppliedEntry,
   operations: readonly Operation[],

@@ -4,12 +4,14 @@ import { supportedFeatureLevel } from '../../common/feature-levels.ts';
 import type { Term } from '../../common/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import type { Timers } from '../../host/core/environment.ts';
+import { HolesStateSearch } from '../../host/journal/holes-state.ts';
 import {
   firstRetainedSeq,
   getJournal,
   getJournalState,
   readBatches,
 } from '../../host/journal/journal-reader.ts';
+import { findLaterHoles, recordLaterTrims } from '../../host/journal/later-trims.ts';
 import { scanReplayedJournal } from '../../host/journal/scan-journal.ts';
 import { findEntryStart } from '../../host/journal/trimmed-entries.ts';
 import { listLostParts } from '../../machines/journal/lost-ranges.ts';
@@ -23,12 +25,13 @@ import { offlineHooks } from '../cluster/file-hooks.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { type Backup, collect, Generation } from '../restore/generation.ts';
 import { SimulatedClient } from '../workloads/client.ts';
+import { findSilentLoss } from './journal-checks.ts';
 import { createAppend } from './journal-writes.ts';
 
 const appendCount = 5;
 const offlineTimers = { yieldToEventLoop: () => Promise.resolve() } as Timers;
 
-/** Reads a stopped server's directory as `recover` does. Resolves to undefined if that would refuse. */
+/** Reads a stopped server's directory as `recover --declare-lost` does. Resolves to undefined if that would refuse. */
 export async function readForRecovery(
   disk: SimulatedDisk,
   { checker, coverage }: Environment,
@@ -40,9 +43,11 @@ export async function readForRecovery(
   const log = new MemoryStore({ persisted: () => undefined, failed: () => undefined }, content);
   const snapshotLastSeq = getJournal(state).lastSeq;
   let position = disk.snapshotPosition;
+  const search = new HolesStateSearch({ state, archive });
   for (const entry of content.entries) {
     if (entry.index !== state.appliedIndex + 1) continue;
     applyEntry(state, entry);
+    search.observe();
     position = { term: entry.term, index: entry.index };
   }
   const term = (Math.max(disk.term, position.term) + 1) as Term;
@@ -67,6 +72,12 @@ export async function readForRecovery(
           `has entry ${batch.firstSeq} of another log`;
     assertInvariant(!mismatch, `a recovered journal ${mismatch}`);
   }
+  const holes = await findLaterHoles(state, chunks, search.missing === undefined);
+  if (holes !== undefined) coverage.increment('recovery with the holes of a later state');
+  recordLaterTrims(sources, holes);
+  const committed = checker.stateChecker.journal.slice(0, snapshotLastSeq);
+  const silentLoss = findSilentLoss(getJournalState(state), journal, committed);
+  assertInvariant(silentLoss === undefined, `a recovered journal ${silentLoss}`);
   return { position: { term, index: position.index }, records: [...captureBackup(state)], journal };
 }
 

@@ -1,6 +1,7 @@
 import { deletionCases } from '../../host/journal/deletion-cases.ts';
 import { journalStartCases } from '../../host/journal/journal-start-cases.ts';
 import { lastCopyCases } from '../../host/journal/last-copy-cases.ts';
+import { laterHoleCases } from '../../host/journal/later-hole-cases.ts';
 import { lostRangeCases } from '../../host/journal/lost-range-cases.ts';
 import { groupCases } from '../../host/retention/group-cases.ts';
 import { retentionCases } from '../../host/retention/retention-cases.ts';
@@ -20,5 +21,6 @@ export const checkers: readonly Checker[] = [
   { name: 'deletions', focus: 'retention', cases: () => [...deletionCases, ...journalStartCases] },
   { name: 'readers and gaps', focus: 'losses', cases: () => [...gapCases, ...readerSeeds] },
   { name: 'lost ranges', focus: 'losses', cases: () => [...lostRangeCases, ...lastCopyCases] },
+  { name: 'later holes', focus: 'losses', cases: () => laterHoleCases },
   { name: 'small disks', focus: 'retention', cases: () => smallDiskCases },
 ];

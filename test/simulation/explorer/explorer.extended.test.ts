@@ -49,12 +49,12 @@ const acknowledgementSteps = [
   'sync 1',
 ];
 
-test('a server that loses its log during its acknowledgement and a write recovers safely in every interleaving', t => {
-  const bounds = { ...none, losses: 1, proposals: 1, gossips: 1, inFlightMax: 2 };
-  const { states, depth, isComplete, violation } = explore(
-    { ...bounds, statesMax: 100_000 },
-    acknowledgementSteps,
-  );
+test('a server that loses its log while its acknowledgement is in flight recovers safely, in every interleaving with an election', t => {
+  const bounds = { ...none, timeouts: 1, gossips: 1, inFlightMax: 2 };
+  const { states, depth, isComplete, violation } = explore({ ...bounds, statesMax: 100_000 }, [
+    ...acknowledgementSteps,
+    'n1 loses its log and restarts',
+  ]);
   t.log(`${states} states, up to ${depth} actions`);
   t.deepEqual({ isComplete, violation }, { isComplete: true, violation: undefined });
 });
