@@ -10,7 +10,7 @@ import { freezeAfterPauses } from './freeze-after-pauses.ts';
 import { findLatestLeader, type SimulatedOperator } from './operator.ts';
 
 type StorageFaults = {
-  canSpare(server: SimulatedServer): boolean;
+  canSpare(): boolean;
   inject(kind: StorageFaultKind, server: SimulatedServer, chance: number): (() => void) | undefined;
 };
 
@@ -427,7 +427,7 @@ export class FaultInjector {
    */
   #mayLoseData(server: SimulatedServer): boolean {
     if (this.#hasUnusableDisk) return false;
-    if (this.#storageFaults?.canSpare(server) === false) return false;
+    if (this.#storageFaults?.canSpare() === false) return false;
     const isSafe = server.hasJoined && this.#servers.every(({ hasLostData }) => !hasLostData);
     return isSafe && this.#servers.length - (this.#env.options.nonVoterCount ?? 0) >= 3;
   }
