@@ -185,6 +185,7 @@ function recoveringServer(reply: {
   probeMs?: number;
 }): Replica {
   const server = replica({ terms: [1, 1, 2], remembered: { isRecovering: true } });
+  Object.assign(server, { bootedAt: 40 });
   const { last, from = 'n1', probeMs = 55 } = reply;
   const fields = { term: 2, leader: nodeId('n1'), last, commit: at(1, 2) } as const;
   receiveFacts(server, 50, nextFact('n1', { ...fields, role: 'leader' }));
@@ -244,7 +245,7 @@ const recovery: readonly Scenario[] = [
   },
   {
     title: 'log-loss recovery ignores the reply to a heartbeat from before the restart',
-    holds: () => recoveringServer({ last: at(2, 3), probeMs: -1 }).recovery.isRecovering,
+    holds: () => recoveringServer({ last: at(2, 3), probeMs: 30 }).recovery.isRecovering,
   },
   {
     title: 'log-loss recovery takes a new target from a later leader, which may lack the old one',
