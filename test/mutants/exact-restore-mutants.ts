@@ -48,9 +48,9 @@ export const exactRestoreMutants: readonly Mutant[] = [
   mutant(
     'exact restore: entries that the point hides count as lost',
     inFile(
-      'host/journal/stream-ends.ts',
-      'findEntryStart(point, name)',
-      'findEntryStart(base, name)',
+      'backup/restore/stored-journal.ts',
+      'baseJournal, this.#point, this.span',
+      'baseJournal, this.#input.baseJournal, this.span',
     ),
   ),
   mutant(
