@@ -2,6 +2,7 @@
 
 import { joinJsonArray, readStoredBatch } from '../common/codec/stored-json.ts';
 import { type BatchSelection, continueAfter, matchesFilter } from '../common/journal-filter.ts';
+import type { SeqRange } from '../common/seq-range.ts';
 
 const batchHeaderBytes = 40;
 const nameOffset = batchHeaderBytes + 2;
@@ -128,6 +129,14 @@ export async function* joinHoles(
   if (hole !== undefined) yield hole;
 }
 
+export const toRange = ({
+  firstSeq,
+  count,
+}: Pick<ArchivedBatch, 'firstSeq' | 'count'>): SeqRange => ({
+  firstSeq,
+  lastSeq: firstSeq + count - 1,
+});
+
 export const isSelected = (selection: BatchSelection, batch: ArchivedBatch): boolean =>
   batch.firstSeq <= selection.lastSeq &&
   batch.firstSeq + batch.count > selection.firstSeq &&
@@ -136,8 +145,8 @@ export const isSelected = (selection: BatchSelection, batch: ArchivedBatch): boo
 /** Returns what remains of a selection once the batch is read. */
 export const continueAfterBatch = (
   selection: BatchSelection,
-  { firstSeq, count }: ArchivedBatch,
-): BatchSelection => continueAfter(selection, { firstSeq, lastSeq: firstSeq + count - 1 });
+  batch: ArchivedBatch,
+): BatchSelection => continueAfter(selection, toRange(batch));
 
 /** Removes the entries before `seq` from a batch that contains `seq` or starts after it. */
 export function sliceBatch(batch: ArchivedBatch, seq: number): ArchivedBatch {
@@ -180,7 +189,7 @@ export async function* takeEntriesThrough(
 /** Returns the parts of ascending batches that lie within the ascending ranges. */
 export const clipBatches = (
   batches: readonly ArchivedBatch[],
-  ranges: readonly Pick<BatchSelection, 'firstSeq' | 'lastSeq'>[],
+  ranges: readonly SeqRange[],
 ): ArchivedBatch[] =>
   ranges.flatMap(({ firstSeq, lastSeq }) =>
     batches

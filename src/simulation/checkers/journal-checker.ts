@@ -12,8 +12,7 @@ type StoredArchive = {
   readBatches(path: string): readonly ArchivedBatch[];
 };
 
-/** Lists the entries that have data. */
-export const listSeqs = (batches: readonly ArchivedBatch[]): number[] =>
+const listSeqs = (batches: readonly ArchivedBatch[]): number[] =>
   batches.flatMap(batch =>
     isHole(batch) ? [] : Array.from({ length: batch.count }, (_, at) => batch.firstSeq + at),
   );

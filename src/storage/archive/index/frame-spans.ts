@@ -1,5 +1,5 @@
-import { overlaps, type SeqRange } from '../../../common/seq-range.ts';
-import { type ArchivedBatch, decodeBatch } from '../../../formats/journal-batch.ts';
+import { overlaps } from '../../../common/seq-range.ts';
+import { type ArchivedBatch, decodeBatch, toRange } from '../../../formats/journal-batch.ts';
 import { frameHeaderBytes, joinPayloads } from '../../fs/frames.ts';
 import { type ArchiveFile, requireFile } from '../archive-file.ts';
 import { inflateBlock, isBlock } from '../block.ts';
@@ -26,11 +26,6 @@ export type FrameSpan = Pick<Place, 'offset' | 'previousCrc'> & {
   sizeBytes: number;
   frameCount: number;
 };
-
-export const toRange = ({ firstSeq, count }: Place): SeqRange => ({
-  firstSeq,
-  lastSeq: firstSeq + count - 1,
-});
 
 /** Returns the spans of the first `countMax` places, up to one that is known to be damaged. */
 export function toSpans(
