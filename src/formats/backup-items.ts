@@ -1,13 +1,14 @@
 import { crc32 } from 'node:zlib';
 import { asBuffer } from '../common/codec/byte-string.ts';
+import type { SeqRange } from '../common/seq-range.ts';
 import { mebibyte } from '../common/types.ts';
 import { countKeysInRecord } from '../machines/runtime/encoding/snapshot-records.ts';
 import { type ArchivedBatch, decodeBatch, encodeBatchHeader, isHole } from './journal-batch.ts';
 
 /*
- * Backup items, as streamed over the network and stored in a backup file. An item is a state record
- * or a journal batch, split into chunks that fit in a message. Sender and receiver compute the same
- * totals and compare them, so an incomplete backup is always detected.
+ * Backup items, as streamed over the network and stored in a backup file. An item is a state record,
+ * a journal batch or a gap, split into chunks that fit in a message. Sender and receiver compute the
+ * same totals and compare them, so an incomplete backup is always detected.
  */
 
 export type BackupItem =
@@ -17,7 +18,11 @@ export type BackupItem =
       /** Number of key-value store keys in the record. */
       readonly keys: number;
     }
-  | { readonly type: 'batch'; readonly batch: ArchivedBatch };
+  | { readonly type: 'batch'; readonly batch: ArchivedBatch }
+  | JournalGap;
+
+/** Stands for journal entries that could not be read. Unlike a hole, it is not explained by the state. */
+export type JournalGap = SeqRange & { readonly type: 'gap'; readonly reason: string };
 
 /** A contiguous range of one item's bytes. */
 export type BackupItemChunk = {
@@ -30,6 +35,7 @@ export type BackupItemChunk = {
   readonly data: Uint8Array;
 };
 
+const gapHeaderBytes = 16;
 export const itemChunkMaxBytes = 256 * 1024;
 /** Larger than any item a server can produce, so a larger declared size means corruption. */
 const itemMaxBytes = 1024 * mebibyte;
@@ -39,15 +45,21 @@ export class CorruptBackupError extends Error {
   override readonly name = 'CorruptBackupError';
 }
 
-export const encodeItem = (backupItem: BackupItem): Buffer =>
-  backupItem.type === 'record'
-    ? asBuffer(backupItem.bytes)
-    : Buffer.concat([encodeBatchHeader(backupItem.batch), backupItem.batch.data]);
+export function encodeItem(item: BackupItem): Buffer {
+  if (item.type === 'record') return asBuffer(item.bytes);
+  if (item.type === 'batch') return Buffer.concat([encodeBatchHeader(item.batch), item.batch.data]);
+  const header = Buffer.alloc(gapHeaderBytes);
+  header.writeDoubleLE(item.firstSeq, 0);
+  header.writeDoubleLE(item.lastSeq, 8);
+  return Buffer.concat([header, Buffer.from(item.reason)]);
+}
 
-export const decodeItem = (kind: BackupItem['type'], bytes: Buffer): BackupItem =>
-  kind === 'record'
-    ? { type: 'record', bytes, keys: countKeysInRecord(bytes) }
-    : { type: 'batch', batch: decodeBatch(bytes) };
+export function decodeItem(kind: BackupItem['type'], bytes: Buffer): BackupItem {
+  if (kind === 'record') return { type: 'record', bytes, keys: countKeysInRecord(bytes) };
+  if (kind === 'batch') return { type: 'batch', batch: decodeBatch(bytes) };
+  const [firstSeq, lastSeq] = [bytes.readDoubleLE(0), bytes.readDoubleLE(8)];
+  return { type: 'gap', firstSeq, lastSeq, reason: bytes.toString('utf8', gapHeaderBytes) };
+}
 
 export function* splitIntoChunks(
   backupItem: BackupItem,
@@ -118,7 +130,7 @@ export type BackupTotals = {
   readonly checksum: number;
 };
 
-/** Accumulates backup totals. Throws a CorruptBackupError if journal batches are not contiguous. */
+/** Accumulates backup totals. Throws a CorruptBackupError unless batches and gaps are contiguous. */
 export class BackupCounter {
   #totals: BackupTotals = {
     records: 0,
@@ -144,12 +156,15 @@ export class BackupCounter {
       checksum: crc32(bytes, checksum),
     };
     if (backupItem.type === 'batch') this.#addBatch(backupItem.batch);
-    else {
+    else if (backupItem.type === 'gap') {
+      const { firstSeq, lastSeq } = backupItem;
+      this.#addBatch({ firstSeq, count: lastSeq - firstSeq + 1 });
+    } else {
       this.#totals = { ...this.#totals, records: records + 1, keys: keys + backupItem.keys };
     }
   }
 
-  #addBatch({ firstSeq, count }: ArchivedBatch): void {
+  #addBatch({ firstSeq, count }: Pick<ArchivedBatch, 'firstSeq' | 'count'>): void {
     const { batches, objects, firstSeq: backupFirstSeq, lastSeq } = this.#totals;
     if (batches > 0 && firstSeq !== lastSeq + 1) {
       throw new CorruptBackupError(`expected journal entry ${lastSeq + 1}, but found ${firstSeq}`);
@@ -189,6 +204,13 @@ export function assertBackupComplete(
   throw new CorruptBackupError(
     `expected journal entries ${expectedRange}, but found ${actualRange}`,
   );
+}
+
+/** Returns the sequence numbers that a batch or a gap covers. */
+export function getRange(item: BackupItem): SeqRange | undefined {
+  if (item.type !== 'batch') return item.type === 'gap' ? item : undefined;
+  const { firstSeq, count } = item.batch;
+  return { firstSeq, lastSeq: firstSeq + count - 1 };
 }
 
 /** Returns the number of journal entries in an item. Those of a hole do not count. */

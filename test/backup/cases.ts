@@ -14,6 +14,7 @@ import { putKey, txn } from '../fixtures/commands.ts';
 import { until } from '../fixtures/until.ts';
 import { admin, SecuredLog } from '../machines/auth/secured-log.ts';
 import { serializeState } from '../machines/runtime/log-harness.ts';
+import { fillCases } from './fill/fill-cases.ts';
 import { BackedUpLog, createHistory, listIntervals, whileFollowing } from './harness.ts';
 import { damageCases } from './maintenance/damage-cases.ts';
 import { purgeCases } from './maintenance/purge-cases.ts';
@@ -23,6 +24,7 @@ import { laterRevocationCases } from './restore/revocation-cases.ts';
 import { s3Cases } from './stores/s3-cases.ts';
 import { breakCases } from './write/break-cases.ts';
 import { forkCases } from './write/fork-cases.ts';
+import { missingEntryCases } from './write/missing-cases.ts';
 import { silenceCases } from './write/silence-cases.ts';
 
 function waitForMore(log: BackedUpLog, counter: 'recordCount' | 'pullCount', count: number) {
@@ -60,6 +62,8 @@ export const continuousBackupCases: readonly Case[] = [
   ...clockCases,
   ...forkCases,
   ...breakCases,
+  ...missingEntryCases,
+  ...fillCases,
   ...damageCases,
   ...holeCases,
   ...laterRevocationCases,

@@ -20,6 +20,7 @@ import {
   type WriterOptions,
 } from '../../src/backup/write/target-writer.ts';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import { intersectRanges, type SeqRange } from '../../src/common/seq-range.ts';
 import { runToEnd } from '../../src/common/steps.ts';
 import type { Position } from '../../src/common/types.ts';
 import { dayMs } from '../../src/common/units.ts';
@@ -57,7 +58,7 @@ export async function loadItems({ items }: Pick<DecodedBackup, 'items'>) {
   const journal: unknown[] = [];
   for await (const item of items) {
     if (item.type === 'record') builder.add(item.bytes);
-    else if (!isHole(item.batch))
+    else if (item.type === 'batch' && !isHole(item.batch))
       journal.push(...JSON.parse(Buffer.from(item.batch.data).toString()));
   }
   return { state: builder.finish(), journal };
@@ -139,6 +140,8 @@ export class BackedUpLog extends LogHarness implements Source {
   pullCount = 0;
   /** The oldest entry in the archive of the server that sends a base. */
   archiveFirstSeq = 1;
+  /** The entries that no server can read. A base lacks each batch that begins in them. */
+  missing: readonly SeqRange[] = [];
   #batches: ArchivedBatch[] = [];
   readonly #objects: JournalObject[] = [];
   #trims: Trim[] = [];
@@ -306,7 +309,7 @@ export class BackedUpLog extends LogHarness implements Source {
   }
 
   readBase: Source['readBase'] = (fromSeq, save) => {
-    const { clusterId, index, term, wallMs, journal } = this;
+    const { clusterId, index, term, wallMs, journal, missing } = this;
     const { lastSeq } = journal;
     const retainedSeq = Math.max(journal.firstSeq, this.archiveFirstSeq);
     const firstSeq = Math.max(retainedSeq, Math.min(fromSeq, lastSeq + 1));
@@ -317,7 +320,11 @@ export class BackedUpLog extends LogHarness implements Source {
     }
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of records) yield { type: 'record', bytes, keys: 0 };
-      for await (const batch of hideTrimmed(journal, listBatches())) yield { type: 'batch', batch };
+      for await (const batch of hideTrimmed(journal, listBatches())) {
+        const range = { firstSeq: batch.firstSeq, lastSeq: batch.firstSeq + batch.count - 1 };
+        const isMissing = intersectRanges(missing, [range])[0]?.firstSeq === range.firstSeq;
+        yield isMissing ? { type: 'gap', ...range, reason: 'damaged' } : { type: 'batch', batch };
+      }
     }
     const header = {
       clusterName: 'test',

@@ -111,7 +111,7 @@ export const exactRestoreMutants: readonly Mutant[] = [
   ),
   rangeMutant(
     'exact restore: a server fills a gap with the holes of a later trim',
-    inFile('server/rpc/backup.ts', 'trimMark && isHole(batch)', 'false'),
+    inFile('server/rpc/backup-journal.ts', 'if (trimMark && ', 'if (false && '),
   ),
   rangeMutant(
     'exact restore: a range request has no trim mark',

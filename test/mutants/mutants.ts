@@ -39,6 +39,7 @@ import { lossMutants } from './loss-mutants.ts';
 import { lostRangeMutants } from './lost-range-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import { midEntryMutants } from './mid-entry-mutants.ts';
+import { missingEntryMutants } from './missing-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
 import { nearReadMutants } from './near-read-mutants.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
@@ -78,6 +79,7 @@ export const mutants: readonly Mutant[] = [
   ...promiseMutants,
   ...credentialMutants,
   ...backupMutants,
+  ...missingEntryMutants,
   ...exactRestoreMutants,
   ...restoreMutants,
   ...endedAccessMutants,

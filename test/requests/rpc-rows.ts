@@ -32,12 +32,13 @@ const historyFilter = { ...prefixRange('history'), puts: true, deletes: true, wi
 
 /** The RPCs that a server's own port offers to clients. */
 export const rpcRows: Readonly<Record<string, Row<Messages>>> = {
-  ...each('Authorize, RecordBackup', constant),
+  ...each('Authorize, RecordBackup, ListMissingEntries', constant),
   ...each('TransferLeadership, ChangeMembers', reconfigures),
   ...each('PrepareSnapshot, TakeSnapshot', coveredBy('http POST /v1/snapshots')),
   // The campaign sends every operation and condition with these two.
   ...each('PutEntries, AckEntries', coveredBy('operation journal.append')),
   CheckArchive: load('streams', [{ verified: { firstSeq: 1, lastSeq: 2 ** 52 } }]),
+  SupplyEntries: { exemption: 'it stores only entries that damage has destroyed on every server' },
   RecordTokenUse: serversOnly,
   ListRevocations: serversOnly,
   // It passes on the bytes of other calls without decoding them.

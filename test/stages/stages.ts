@@ -59,6 +59,7 @@ const exclusive = [
   'e2e/job-workers.',
   'e2e/journal/bad-bits.',
   'e2e/journal/lost-start.',
+  'e2e/journal/missing-entries.',
   'e2e/journal/new-member.',
   'e2e/journal/orders-and-logs.',
   'e2e/journal/recover-during-download.',

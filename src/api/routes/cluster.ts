@@ -143,11 +143,17 @@ export const clusterGroup = {
         'The body is a file for `gossip-raft restore`. If the backup fails after the response ' +
         'has begun, the gateway closes the connection before the end of the body.',
       permission: 'cluster:backup',
-      query: z.strictObject({ from: integerParam({ min: 1, max: counterMax }).optional() }),
+      query: z.strictObject({
+        from: integerParam({ min: 1, max: counterMax }).optional(),
+        allowJournalLoss: booleanParam().optional(),
+      }),
       inputs: {
-        from: 'Omit the journal before this entry, which a continuous backup already has.',
+        from: 'Omit the journal before this entry, which a continuous backup already has. Implies `allowJournalLoss`.',
+        allowJournalLoss:
+          'Mark the journal entries that no server can read as missing, instead of failing.',
       },
       responses: () => ({ 200: { content: { 'application/octet-stream': bytes } } }),
+      errors: ['unreadable'],
     },
     'GET /v1/backup/log': {
       id: 'getBackupLog',

@@ -1,7 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { binarySearch } from '../../common/collections/binary-search.ts';
-import { encodeItem } from '../../formats/backup-items.ts';
+import { type BackupItem, encodeItem } from '../../formats/backup-items.ts';
 import {
   type ArchivedBatch,
   isHole,
@@ -11,6 +12,8 @@ import {
 } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
 import { withoutTrimmed } from '../../host/journal/trimmed-entries.ts';
+import type { BatchRow } from '../../machines/journal/batch-table.ts';
+import { listLostRanges, withoutLost } from '../../machines/journal/lost-ranges.ts';
 import { journal as journalMachine } from '../../machines/journal/machine.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
@@ -33,7 +36,7 @@ export class HiddenEntries {
   readonly level: number;
   readonly #journal: JournalState;
 
-  private constructor(state: ReplicatedState) {
+  constructor(state: ReplicatedState) {
     this.level = state.level;
     this.#journal = getJournalState(state);
   }
@@ -55,25 +58,31 @@ export class HiddenEntries {
       if (records === undefined) return undefined;
       for (const record of records) builder.add(record);
     }
-    return new HiddenEntries(builder.finish());
+    return builder.finish();
   }
 
   /** Loads the entries that the cluster hides now. Throws MalformedBytes like `load`. */
   static async download(source: Source, clusterId: string): Promise<HiddenEntries> {
     const builder = new JournalStateBuilder();
-    await source.readBase(1, async ({ header, items }) => {
+    await source.readBase(1, ({ header, items }) => {
       requireCluster(header, clusterId);
-      for await (const item of items) {
-        if (item.type !== 'record') return;
-        builder.add(item.bytes);
-      }
+      return builder.addAll(items);
     });
-    return new HiddenEntries(builder.finish());
+    return builder.finish();
   }
 
   /** Every entry before this one is hidden. */
   get firstSeq(): number {
     return this.#journal.firstSeq;
+  }
+
+  /** Whether an entry exists, and is neither trimmed nor declared lost. */
+  shows(stream: string | undefined, seq: number): boolean {
+    return (
+      seq <= this.#journal.lastSeq &&
+      this.#findStart(stream, { first: seq, last: seq }) === seq &&
+      withoutLost(this.#journal, { firstSeq: seq, lastSeq: seq }).length > 0
+    );
   }
 
   /** Returns the number of hidden entries, which are always at the start of a batch. */
@@ -104,13 +113,32 @@ export class HiddenEntries {
     earlier: HiddenEntries,
     objects: readonly Item[],
   ): Promise<Item[]> {
+    const hidesMore = await this.compareWith(earlier);
+    return objects.filter(object => !hidesMore(object));
+  }
+
+  /** Returns a test of whether this base may hide an entry of a span that an `earlier` one shows. */
+  async compareWith(earlier: HiddenEntries): Promise<(span: Interval) => boolean> {
     const spans = (await this.#listChanges(earlier)).sort((a, b) => a.first - b.first);
     const reaches: number[] = [];
     for (const { last } of spans) reaches.push(Math.max(last, reaches.at(-1) ?? 0));
-    return objects.filter(({ first, last }) => {
+    return ({ first, last }) => {
       const count = binarySearch(0, spans.length, at => (spans[at]?.first ?? 0) > last);
-      return (reaches[count - 1] ?? 0) < first;
-    });
+      return (reaches[count - 1] ?? 0) >= first;
+    };
+  }
+
+  /**
+   * Returns the last entry of the newest batch that both states list with the same ID, numbers and
+   * log position, or 0. A batch ID is a UUID, so no other history has that row.
+   */
+  findLastSharedSeq(other: HiddenEntries): number {
+    const rows = new Map<number, BatchRow>();
+    for (const row of this.#journal.byBatchId.capture()) rows.set(row.batch.last, row);
+    let seq = 0;
+    for (const row of other.#journal.byBatchId.capture())
+      if (isDeepStrictEqual(rows.get(row.batch.last), row)) seq = Math.max(seq, row.batch.last);
+    return seq;
   }
 
   /** Lists spans that include each entry that may have been hidden since an `earlier` base. */
@@ -122,6 +150,9 @@ export class HiddenEntries {
       const first = last < span.first ? span.first : earlier.#findStart(stream, span);
       if (first <= last) spans.push({ first, last });
     };
+    for (const range of listLostRanges(this.#journal))
+      for (const { firstSeq, lastSeq } of withoutLost(earlier.#journal, range))
+        spans.push({ first: firstSeq, last: lastSeq });
     compare(undefined, { first: 1, last: lastSeq });
     let count = 0;
     for (const stream of streams.values()) {
@@ -148,7 +179,7 @@ export function ignoreNewerState(error: unknown): undefined {
 }
 
 /** Keeps only the journal's part of a state, because a backup does not have the memory of a server. */
-class JournalStateBuilder {
+export class JournalStateBuilder {
   readonly #builder = new StateBuilder();
   #isFirst = true;
 
@@ -158,7 +189,15 @@ class JournalStateBuilder {
     this.#isFirst = false;
   }
 
-  finish(): ReplicatedState {
-    return this.#builder.finish();
+  /** Adds the state of a backup, and stops at its journal. */
+  async addAll(items: AsyncIterable<BackupItem>): Promise<void> {
+    for await (const item of items) {
+      if (item.type !== 'record') return;
+      this.add(item.bytes);
+    }
+  }
+
+  finish(): HiddenEntries {
+    return new HiddenEntries(this.#builder.finish());
   }
 }

@@ -3,7 +3,7 @@ import { dayMs } from '../../common/units.ts';
 import type { Source } from '../source/source.ts';
 import { summarizeCluster } from '../source/summary.ts';
 import type { ListedObject, ObjectStore } from '../stores/store.ts';
-import type { Base, Catalog } from '../target/catalog.ts';
+import { type Base, type Catalog, findMissing } from '../target/catalog.ts';
 import type { Inspector } from '../target/inspector.ts';
 import { concurrentRequestsMax } from '../target/objects.ts';
 
@@ -65,11 +65,25 @@ async function findOldestNeededBase(task: PruneTask, catalog: Catalog): Promise<
   for (const base of later.reverse()) {
     const logMs = await inspector.readLogTimeMs(catalog, base);
     if (logMs === undefined || logMs > cutoffMs) continue;
+    if (mayLoseEntries(catalog, base)) continue;
     // If this base is damaged, only an older one leads to the points after it.
     if (!(await inspector.findsDamage([base, ...catalog.listStateParts(base)]))) return base;
   }
   // A base that lacks a journal object can still be repaired, or restored without it.
   return first?.index === catalog.listedBases[0]?.index ? first : undefined;
+}
+
+/**
+ * Whether a base lacks entries that the cluster still had for an earlier one, or that were appended
+ * after that. The older objects and log may then hold their last copy.
+ */
+function mayLoseEntries(catalog: Catalog, base: Base): boolean {
+  const missing = catalog.listMissingEntries(base);
+  const lacksThemToo = (earlier: Base): boolean =>
+    missing.every(
+      ({ first, last }) => findMissing(catalog.listMissingEntries(earlier), first) > last,
+    );
+  return !catalog.listedBases.every(each => each.index >= base.index || lacksThemToo(each));
 }
 
 /** Asking the cluster costs it a copy of its state, so a recent base stands in for the present. */

@@ -1,6 +1,8 @@
+import { asBuffer } from '../../common/codec/byte-string.ts';
+import type { BackupItem } from '../../formats/backup-items.ts';
 import { type ArchivedBatch, sliceBatch, toHole } from '../../formats/journal-batch.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import type { Interval } from '../target/catalog.ts';
+import { type Interval, toSeqRange } from '../target/catalog.ts';
 
 /** Stands in for a lost journal entry, so that readers notice the loss. */
 export const placeholder = '{"lost":true}';
@@ -24,6 +26,25 @@ export async function* joinBatches(
     yield* fill(range, batch, journal);
     nextSeq = range.last + 1;
   }
+}
+
+/** Whether a batch stands in for lost entries, as in a file from `restore --allow-journal-loss`. */
+export const holdsPlaceholders = ({ stream, data }: ArchivedBatch): boolean =>
+  stream === undefined &&
+  asBuffer(data).toString('latin1', 1, 1 + placeholder.length) === placeholder;
+
+/** Yields the batches as the items of a backup, with the ascending `gaps` in their places. */
+export async function* addGaps(
+  batches: AsyncIterable<ArchivedBatch>,
+  gaps: readonly Interval[],
+): AsyncGenerator<BackupItem> {
+  const reason = 'the target lacks them';
+  const rest = gaps.map(gap => ({ type: 'gap', ...toSeqRange(gap), reason }) as const);
+  for await (const batch of batches) {
+    while ((rest[0]?.firstSeq ?? Infinity) < batch.firstSeq) yield* rest.splice(0, 1);
+    yield { type: 'batch', batch };
+  }
+  yield* rest;
 }
 
 /** Returns the parts of a range that no restore has skipped. */

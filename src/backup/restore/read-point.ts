@@ -13,10 +13,12 @@ const listedRangesMax = 10;
 /** A log index, or a time by the leader's clock. Without either, the newest point. */
 export type Point = { readonly index?: number | undefined; readonly atMs?: number | undefined };
 
-export type ReaderOptions = Pick<ReplayInput, 'store' | 'machines'> & {
+export type ReaderOptions = Pick<ReplayInput, 'store' | 'machines' | 'fromSeq'> & {
   readonly report: (message: string) => void;
   /** Restores a point although journal objects are damaged or missing. */
   readonly allowsJournalLoss?: boolean | undefined;
+  /** Leaves their entries as gaps, instead of placeholders. */
+  readonly keepsGaps?: boolean | undefined;
 };
 
 /** A stored point, and all the clusters of its target. */
@@ -48,7 +50,7 @@ export async function readLocation<Result>(
       await replay.advance(index);
       if (replay.verifiedIndex !== undefined)
         report(`the state hash equals the cluster's at log entry ${replay.verifiedIndex}`);
-      const backup = await replay.toBackup();
+      const backup = await replay.toBackup(options.keepsGaps);
       const result = await save(backup);
       listWarnings(backup).forEach(warn);
       return result;

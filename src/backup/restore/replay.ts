@@ -37,9 +37,10 @@ import {
   findChain,
   formatTime,
   type Interval,
+  overlaps,
 } from '../target/catalog.ts';
 import { readObject, readObjects } from '../target/objects.ts';
-import { joinBatches, listUsed } from './join-batches.ts';
+import { addGaps, joinBatches, listUsed } from './join-batches.ts';
 import { readEntries } from './read-entries.ts';
 import { StoredJournal } from './stored-journal.ts';
 
@@ -49,10 +50,13 @@ export type ReplayInput = {
   readonly base: Base;
   /** Needed only below feature level 10, where apply runs the code of custom state machines. */
   readonly machines: readonly MachineDefinition[];
+  /** Omits the journal before this entry. */
+  readonly fromSeq?: number;
 };
 
 /** The content of a backup file, and the sequence numbers of the journal entries that it lacks. */
 export type RestoredPoint = DecodedBackup & {
+  /** These have placeholders, unlike the entries in the backup's gaps. */
   readonly lost: readonly Interval[];
   readonly warnings: readonly string[];
   readonly auth: AuthState;
@@ -159,12 +163,18 @@ export class Replay {
   }
 
   /** Returns the state and the journal as the content of a backup file. Call it once, at the end. */
-  async toBackup(): Promise<RestoredPoint> {
-    const { store, base } = this.#input;
+  async toBackup(keepsGaps = false): Promise<RestoredPoint> {
+    const { store, catalog, base } = this.#input;
     const state = this.#state;
     const journal = getJournalState(state);
     const stored = this.openJournal();
-    const [firstSeq, unread] = [stored.span.first, await stored.listUnread()];
+    const firstSeq = stored.span.first;
+    const missing = catalog.listMissingEntries(base);
+    // Entries that the cluster lacked stay missing, so that another backup can still supply them.
+    const isGap = (range: Interval) => keepsGaps || missing.some(span => overlaps(span, range));
+    const { gaps = [], unread = [] } = Object.groupBy(await stored.listUnread(), range =>
+      isGap(range) ? 'gaps' : 'unread',
+    );
     const lost = unread.flatMap(range => listUsed(journal, range));
     const header = {
       ...(await readObject(store, base)),
@@ -180,11 +190,10 @@ export class Replay {
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of captureBackup(state))
         yield { type: 'record', bytes, keys: countKeysInRecord(bytes) };
-      for await (const batch of removeTrimmed(
-        journal,
-        joinBatches(batches, header.firstSeq, unread, journal),
-      ))
-        yield { type: 'batch', batch };
+      yield* addGaps(
+        removeTrimmed(journal, joinBatches(batches, header.firstSeq, unread, journal)),
+        gaps,
+      );
     }
     return { header, items: listItems(), lost, warnings: stored.warnings, auth: this.access.auth };
   }

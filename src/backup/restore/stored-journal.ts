@@ -26,6 +26,7 @@ type JournalInput = {
   readonly baseJournal: JournalState;
   /** The state at the point, which is the base or follows it. */
   readonly state: ReplicatedState;
+  readonly fromSeq?: number;
 };
 
 /** The entries of a base that one point shows, as the target's journal objects hold them. */
@@ -40,7 +41,7 @@ export class StoredJournal {
   #streamEnds: StreamEnds | undefined;
 
   constructor(input: JournalInput) {
-    const { catalog, base, state } = input;
+    const { catalog, base, state, fromSeq = 1 } = input;
     this.#input = input;
     this.#point = getJournalState(state);
     this.#usable = catalog.listJournal(base.index, state.appliedIndex);
@@ -49,6 +50,7 @@ export class StoredJournal {
     const recordsExpiry = state.level >= featureLevels.streamTrims;
     const first = Math.max(
       firstSeq,
+      fromSeq,
       recordsExpiry ? Math.min(base.firstSeq, expiredBefore) : base.firstSeq,
     );
     const absent = listGaps(this.#usable, { first, last: base.firstSeq - 1 }).at(-1);

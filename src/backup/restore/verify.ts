@@ -27,7 +27,9 @@ export async function verifyCatalog(options: ReaderOptions, listed: Catalog) {
 
 /** Says what to do about a target with problems, given its intact objects. */
 export function adviseRepair(catalog: Catalog): string {
-  const lacksJournal = catalog.allowJournalLoss().bases.length > catalog.bases.length;
+  const lacksJournal = catalog
+    .allowJournalLoss()
+    .bases.some(base => catalog.listLostEntries(base).length > 0);
   return [
     'if the cluster still runs, move any object named as damaged out of the target, and run "gossip-raft backup" on the target',
     'keep the bases and all other objects that are not named as damaged',

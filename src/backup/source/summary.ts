@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { type BackupItem, getRange } from '../../formats/backup-items.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import type { LogClock } from '../../machines/runtime/apply/log-clock.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
@@ -14,6 +15,8 @@ export type ClusterSummary = {
   readonly clock: LogClock;
   /** The digests of the requested journal entries that the cluster still has. */
   readonly digests: ReadonlyMap<number, number | undefined>;
+  /** The requested entries that no server can read. */
+  readonly missingSeqs: ReadonlySet<number>;
 };
 
 /** Starts to download a base, and stops once it has the clock and the journal entries `seqs`. */
@@ -24,18 +27,20 @@ export async function summarizeCluster(
 ): Promise<ClusterSummary> {
   const pending = seqs.toSorted((a, b) => a - b);
   const digests = new Map<number, number | undefined>();
+  const missingSeqs = new Set<number>();
+  const note = (item: BackupItem, seq: number): unknown =>
+    item.type === 'batch'
+      ? digests.set(seq, digestUnlessTrimmed(item.batch, seq))
+      : missingSeqs.add(seq);
   let summary: ClusterSummary | undefined;
   await source.readBase(pending[0] ?? 1, async ({ header, items }) => {
     requireCluster(header, clusterId);
     const wanted = pending.filter(seq => seq >= header.firstSeq && seq <= header.lastSeq);
     for await (const item of items) {
       if (item.type === 'record')
-        summary ??= { header, clock: readStateHeader(item.bytes).clock, digests };
-      else {
-        for (const seq of wanted.filter(seq => holdsEntry(item.batch, seq)))
-          digests.set(seq, digestUnlessTrimmed(item.batch, seq));
-      }
-      if (wanted.every(seq => digests.has(seq))) return;
+        summary ??= { header, clock: readStateHeader(item.bytes).clock, digests, missingSeqs };
+      for (const seq of wanted.filter(seq => holdsEntry(item, seq))) note(item, seq);
+      if (wanted.every(seq => digests.has(seq) || missingSeqs.has(seq))) return;
     }
   });
   if (summary === undefined) throw new StartupError('the cluster sent a base without a state');
@@ -65,8 +70,10 @@ export const digestEntry = ({ term, wallMs, firstSeq, data }: ArchivedBatch, seq
     .digest()
     .readUIntBE(0, 6);
 
-const holdsEntry = ({ firstSeq, count }: ArchivedBatch, seq: number): boolean =>
-  seq >= firstSeq && seq < firstSeq + count;
+function holdsEntry(item: BackupItem, seq: number): boolean {
+  const range = getRange(item);
+  return range !== undefined && seq >= range.firstSeq && seq <= range.lastSeq;
+}
 
 const digestUnlessTrimmed = (batch: ArchivedBatch, seq: number): number | undefined =>
   isHole(batch) ? undefined : digestEntry(batch, seq);

@@ -1,3 +1,5 @@
+import type { SeqRange } from '../../common/seq-range.ts';
+import { describeEntries } from '../../formats/entry-ranges.ts';
 import type { ObjectStore } from '../stores/store.ts';
 import { type BackupObject, type ObjectKind, parseObject } from './objects.ts';
 
@@ -34,11 +36,12 @@ export class Catalog {
   readonly purge: BackupObject<'purge'> | undefined;
   /** All bases from that purge on, including those that have lost objects. */
   readonly listedBases: readonly Base[];
-  /** The bases that have all their objects, oldest first. */
+  /** The bases that have all the objects that they were stored with, oldest first. */
   readonly bases: readonly Base[];
   /** Oldest first. */
   readonly ranges: readonly RestorableRange[];
   readonly #stateParts: readonly BackupObject<'state'>[];
+  readonly #missing: readonly BackupObject<'missing'>[];
   readonly #allowsJournalLoss: boolean;
   /** The log indexes of the bases that the breaks allow to use each journal object. */
   readonly #users: ReadonlyMap<BackupObject, Interval>;
@@ -52,6 +55,7 @@ export class Catalog {
       (a, b) => a.first - b.first || a.last - b.last || b.stateIndex - a.stateIndex,
     );
     this.#stateParts = this.#select('state').sort((a, b) => a.part - b.part);
+    this.#missing = this.#select('missing').sort((a, b) => a.first - b.first);
     this.summaries = this.#select('summary');
     this.breaks = this.#select('break');
     this.#users = new Map(this.journal.map(object => [object, findUsers(object, this.breaks)]));
@@ -150,6 +154,11 @@ export class Catalog {
     return listGaps(this.listJournal(base.index, index), span);
   }
 
+  /** Lists the entries that the cluster lacked for a base, and that no journal object has supplied since. */
+  listMissingEntries(base: Base): Interval[] {
+    return this.#selectMissing(base).flatMap(span => listGaps(this.listJournal(base.index), span));
+  }
+
   listStateParts({ index, id }: Pick<Base, 'index' | 'id'>): BackupObject<'state'>[] {
     return this.#stateParts.filter(part => part.index === index && part.id === id);
   }
@@ -159,7 +168,7 @@ export class Catalog {
     // A base's key is never named: the object is intact, and a user might delete it.
     const losses = this.listedBases.flatMap(base =>
       this.#hasState(base)
-        ? this.listLostEntries(base).map(lost => this.#describeLostEntries(base, lost))
+        ? this.#listUnrestorable(base).map(lost => this.#describeLostEntries(base, lost))
         : [`a part of the state at log entry ${base.index} is missing`],
     );
     const bases = this.listedBases.map(({ index }) => index);
@@ -205,8 +214,23 @@ export class Catalog {
     ) as BackupObject<Kind>[];
   }
 
+  #selectMissing({ index }: Base): Interval[] {
+    return this.#missing.filter(each => each.index === index);
+  }
+
+  /** Entries that the cluster lacked are no loss if the log from a complete base has them. */
+  #listUnrestorable(base: Base): Interval[] {
+    const range = this.ranges.find(({ bases }) => bases.includes(base));
+    const isCovered = range?.bases.some(
+      each => each.index <= base.index && this.listLostEntries(each).length === 0,
+    );
+    return isCovered ? [] : this.listLostEntries(base);
+  }
+
   #describeLostEntries(base: Base, { first, last }: Interval): string {
     const subject = `journal entries ${first} to ${last}`;
+    if (findMissing(this.#selectMissing(base), first) > last)
+      return `${subject} are missing, because no server could read them`;
     return findMissing(this.listHistory(base.index), first) > last
       ? `${subject} are stored only as they were after a later trim`
       : `${subject} are missing`;
@@ -217,7 +241,9 @@ export class Catalog {
   }
 
   #hasJournal(base: Base): boolean {
-    return findMissing(this.listJournal(base.index), base.firstSeq) > base.lastSeq;
+    const known = [...this.listJournal(base.index), ...this.#selectMissing(base)];
+    known.sort((a, b) => a.first - b.first);
+    return findMissing(known, base.firstSeq) > base.lastSeq;
   }
 
   #findRanges(): RestorableRange[] {
@@ -289,12 +315,18 @@ export const formatTime = (ms: number): string => new Date(ms).toISOString();
 
 /** Describes one range per line, each with the folder that selects its cluster. */
 export const describeRanges = (store: ObjectStore, catalogs: readonly Catalog[]): string[] =>
-  catalogs.flatMap(({ folder, ranges }) =>
-    ranges.map(
-      ({ first, last, fromMs, toMs }) =>
-        `${formatTime(fromMs)} to ${formatTime(toMs)}, log entries ${first} to ${last}, in ${store.name}${folder}`,
-    ),
+  catalogs.flatMap(catalog =>
+    catalog.ranges.map(({ first, last, fromMs, toMs, bases: [base] }) => {
+      const missing = (base ? catalog.listMissingEntries(base) : []).map(toSeqRange);
+      const exception = missing.length > 0 ? `, except for ${describeEntries(missing)}` : '';
+      return `${formatTime(fromMs)} to ${formatTime(toMs)}, log entries ${first} to ${last}, in ${store.name}${catalog.folder}${exception}`;
+    }),
   );
+
+export const toSeqRange = ({ first, last }: Interval): SeqRange => ({
+  firstSeq: first,
+  lastSeq: last,
+});
 
 const getFolder = ({ key }: BackupObject): string => key.slice(0, key.indexOf('/') + 1);
 

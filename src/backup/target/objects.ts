@@ -61,6 +61,11 @@ const kinds = {
    * objects whose `stateIndex` is at least that, and the earlier bases only the others.
    */
   break: { numbers: ['index', 'first', 'last'], codec: fields({}) },
+  /**
+   * Records that neither the cluster nor a journal object had these entries for the base at `index`.
+   * Releases up to 0.10.0 ignore it, and report them as lost.
+   */
+  missing: { numbers: ['index', 'first', 'last'], codec: fields({}) },
   /** Records that a cluster with this ID contradicted the target, which ended at `index`. */
   fork: { numbers: ['index'], codec: fields({}) },
 } as const;

@@ -148,7 +148,7 @@ class JournalComparison {
     await source.readBase(objects[0].first, async ({ header, items }) => {
       requireCluster(header, clusterId);
       for await (const item of items) {
-        if (item.type === 'record' || isHole(item.batch)) continue;
+        if (item.type !== 'batch' || isHole(item.batch)) continue;
         const { firstSeq, count } = item.batch;
         await readThrough(firstSeq + count - 1);
         while ((holes.at(-1)?.last ?? Infinity) < firstSeq) holes.pop();

@@ -1,7 +1,8 @@
 import { randomInt } from 'node:crypto';
 import { binarySearch } from '../../common/collections/binary-search.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { encodeItem } from '../../formats/backup-items.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
+import { type BackupItem, encodeItem } from '../../formats/backup-items.ts';
 import { type ArchivedBatch, clipHole, isHole, toHole } from '../../formats/journal-batch.ts';
 import { initialClock } from '../../machines/runtime/apply/log-clock.ts';
 import type { DecodedBackup } from '../../storage/snapshot/backup-file.ts';
@@ -13,6 +14,7 @@ import {
   type Catalog,
   findMissing,
   type Interval,
+  listGaps,
   overlaps,
 } from '../target/catalog.ts';
 import { type ObjectWriter, objectTargetBytes } from '../target/objects.ts';
@@ -33,14 +35,21 @@ type BaseTask = {
   readonly onStart: (start: LogStart) => void;
 };
 
-/** Uploads the cluster's state, and the journal entries that the target lacks. Returns its log index. */
-export async function storeBase(task: BaseTask): Promise<number> {
+export type StoredBase = {
+  readonly index: number;
+  /** The journal entries that neither the cluster nor an intact object has. */
+  readonly missing: readonly Interval[];
+};
+
+/** Uploads the cluster's state, and the journal entries that the target lacks. */
+export async function storeBase(task: BaseTask): Promise<StoredBase> {
   const { source, writer } = task;
   const intact = task.catalog.without(task.unusableKeys);
   const unproven = findUnproven(task);
   // The summary needs the last journal entry, even if that is stored.
   let fromSeq: number | undefined = unproven?.first ?? intact.journal.at(-1)?.last ?? 1;
   let index = 0;
+  let missing: readonly Interval[] = [];
   const save = async (backup: DecodedBackup): Promise<void> => {
     const { position, firstSeq, firstRetainedSeq = firstSeq } = backup.header;
     requireCluster(backup.header, writer.clusterId);
@@ -52,11 +61,13 @@ export async function storeBase(task: BaseTask): Promise<number> {
     fromSeq = findMissing(stored, firstRetainedSeq);
     if (fromSeq < firstSeq) return;
     const added = unproven && { ...unproven, index };
-    await upload(task, backup, new JournalUpload(task, { index, stored, added }), added);
+    const journal = new JournalUpload(task, { index, stored, added });
+    await upload(task, backup, journal, added);
+    missing = journal.missing;
     fromSeq = undefined;
   };
   while (fromSeq !== undefined) await source.readBase(fromSeq, save);
-  return index;
+  return { index, missing };
 }
 
 /** Starts where no object is cut in two, because a purge may delete the parts of a merged one. */
@@ -110,7 +121,7 @@ async function upload(
         onStart({ ...position, wallMs: clock.wallMs });
         if (added !== undefined) await storeBreak(task, added);
       }
-      await (item.type === 'record' ? state.add(item.bytes) : journal.add(item.batch, stateIndex));
+      await (item.type === 'record' ? state.add(item.bytes) : journal.add(item, stateIndex));
     }
     await state.flush();
     const lastEntry = await journal.finish();
@@ -145,8 +156,10 @@ type JournalPlan = {
 
 /** Uploads the batches that no intact object holds. */
 class JournalUpload {
+  readonly missing: Interval[] = [];
   readonly #stored: readonly Interval[];
   readonly #packer: ItemPacker;
+  readonly #storeMissing: (span: Interval) => Promise<unknown>;
   /** A replacement ends where its object did, so that it holds no entry of an intact one. */
   readonly #boundaries: ReadonlySet<number>;
   readonly #sortedBoundaries: readonly number[];
@@ -156,6 +169,7 @@ class JournalUpload {
 
   constructor({ writer, catalog }: BaseTask, { index, stored, added }: JournalPlan) {
     this.#stored = stored;
+    this.#storeMissing = span => writer.write('missing', { index, ...span }, {});
     const breaks = catalog.breaks.filter(each => each.index <= index).concat(added ?? []);
     this.#packer = new ItemPacker(writer.journalObjectBytes, batches => {
       const breakIndex = breaks.findLast(each => overlaps(each, this.#numbers))?.index ?? 0;
@@ -171,7 +185,9 @@ class JournalUpload {
   }
 
   /** An object that gets a hole has `stateIndex` in its key. */
-  async add(batch: ArchivedBatch, stateIndex: number): Promise<void> {
+  async add(item: Exclude<BackupItem, { type: 'record' }>, stateIndex: number): Promise<void> {
+    if (item.type === 'gap') return this.#skip(item);
+    const { batch } = item;
     if (!isHole(batch)) {
       this.#lastBatch = batch;
       return this.#pack(batch, 0);
@@ -184,6 +200,15 @@ class JournalUpload {
       const part = clipHole(toHole(batch, seq, endSeq), boundaries[at] ?? endSeq);
       await this.#pack(part, stateIndex);
       seq += part.count;
+    }
+  }
+
+  /** Ends the object, because its key promises every entry in its range. */
+  async #skip({ firstSeq: first, lastSeq: last }: SeqRange): Promise<void> {
+    await this.#packer.flush();
+    for (const span of listGaps(this.#stored, { first, last })) {
+      await this.#storeMissing(span);
+      this.missing.push(span);
     }
   }
 

@@ -1,23 +1,28 @@
 import { assert } from '../../common/assert.ts';
 import { mebibyte } from '../../common/types.ts';
+import { describeEntries, missingEntriesRemedy } from '../../formats/entry-ranges.ts';
 import { backdateReplacements } from '../maintenance/backdate.ts';
 import { getBaseIntervalMs, type PruneTask, prune } from '../maintenance/prune.ts';
 import { purge } from '../maintenance/purge.ts';
 import type { Source } from '../source/source.ts';
+import { summarizeCluster } from '../source/summary.ts';
 import { type ObjectStore, StoreError } from '../stores/store.ts';
 import {
+  type Base,
   Catalog,
   findChain,
   findMissing,
   formatTime,
+  overlaps,
   type RestorableRange,
   sumSizes,
+  toSeqRange,
 } from '../target/catalog.ts';
 import { Inspector } from '../target/inspector.ts';
 import { ObjectWriter } from '../target/objects.ts';
 import { HistoryGuard, type Proof } from './history-guard.ts';
 import { LogBuffer, type LogStart } from './log-buffer.ts';
-import { storeBase } from './store-base.ts';
+import { type StoredBase, storeBase } from './store-base.ts';
 
 export type WriterOptions = {
   readonly source: Source;
@@ -89,7 +94,8 @@ export class TargetWriter {
       this.#options.report(
         `log entry ${storedIndex} cannot be restored without a new base: objects are missing`,
       );
-    else if (!this.#isBaseDue(catalog)) return this.#applyKeep(catalog);
+    else if (!this.#isBaseDue(catalog) && !(await this.#canComplete(catalog)))
+      return this.#applyKeep(catalog);
     const proof = await this.#guard.check(catalog);
     await this.#storeBase(catalog, proof).catch(async error => {
       // The target may be full.
@@ -202,7 +208,7 @@ export class TargetWriter {
         `cannot prove that the cluster continues the stored journal from entry ${unprovenSeq} on; ` +
           'storing that part again',
       );
-    const index = await storeBase({
+    const base = await storeBase({
       source,
       writer: this.objects,
       catalog,
@@ -213,16 +219,23 @@ export class TargetWriter {
       onStart,
     });
     assert(buffer !== undefined, 'a stored base has started');
-    await this.#finishRepair(catalog, index);
+    if (base.missing.length > 0)
+      report(
+        `warning: the base lacks ${describeEntries(base.missing.map(toSeqRange))}, which no server ` +
+          `can read; ${missingEntriesRemedy}`,
+      );
+    await this.#finishRepair(catalog, base);
     return buffer;
   }
 
-  /** `catalog` is the listing from before the base at `index`, which has replaced all lost entries. */
-  async #finishRepair(catalog: Catalog, index: number): Promise<void> {
+  /** `catalog` is the listing from before the base, which has replaced the lost entries that the cluster has. */
+  async #finishRepair(catalog: Catalog, { index, missing }: StoredBase): Promise<void> {
     const [inspector, { store }] = [this.#inspector, this.objects];
     const { unusableKeys } = inspector;
     const usable = catalog.without(unusableKeys);
     for (const object of catalog.journal.filter(({ key }) => unusableKeys.has(key))) {
+      // It may be the last copy, and a read error can pass.
+      if (missing.some(span => overlaps(span, object))) continue;
       if (findMissing(usable.journal, object.first) <= object.last)
         this.#options.report(`replaced the entries of ${object.key} that the cluster still has`);
       // A replacement with other holes has another key, and leaves the damaged object in place.
@@ -230,9 +243,21 @@ export class TargetWriter {
         await store.remove(object.key).catch(this.#reportStoreError);
     }
     inspector.reset();
-    if (usable.bases.length === usable.listedBases.length) return;
+    const isWhole = (base: Base): boolean => usable.listMissingEntries(base).length === 0;
+    if (usable.bases.filter(isWhole).length === usable.listedBases.length) return;
     const repaired = (await this.#readCatalog()).without(inspector.unusableKeys);
     await backdateReplacements(inspector, this.objects, repaired, index);
+  }
+
+  /** Whether the first entry that the newest base lacks has been repaired or given up since. */
+  async #canComplete(catalog: Catalog): Promise<boolean> {
+    const base = catalog.bases.at(-1);
+    const [span] = base ? catalog.listMissingEntries(base) : [];
+    if (span === undefined) return false;
+    const summary = await summarizeCluster(this.#options.source, this.objects.clusterId, [
+      span.first,
+    ]);
+    return !summary.missingSeqs.has(span.first);
   }
 
   #isBaseDue(catalog: Catalog): boolean {

@@ -7,8 +7,10 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
 import { createPartialPath, createPrivateFile } from '../../common/platform/private-files.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import { hourMs } from '../../common/units.ts';
 import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';
+import { describeEntries, pushRange, toRangeBodies } from '../../formats/entry-ranges.ts';
 import { restoreStep } from '../../machines/runtime/apply/restore-jump.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
@@ -26,6 +28,7 @@ import { type BackupSource, withBackupSource } from './backup-source.ts';
 export type BackupOptions = ClientOptions & {
   /** The age in milliseconds at which the backup is overdue, or 0 for never. */
   readonly maxAge?: number;
+  readonly allowJournalLoss?: boolean;
 };
 
 /** A temporary file that has not grown for this long is taken for that of a killed run. */
@@ -37,7 +40,9 @@ export async function createBackup(file: string, options: BackupOptions): Promis
     throw new StartupError(
       `${resolve(file)} already exists as a directory; pass ${file}/ for a continuous backup, or a file name`,
     );
-  await saveBackup(file, options, save => withBackupSource(options, save));
+  await saveBackup(file, options, save =>
+    withBackupSource(options, save, { allowsGaps: options.allowJournalLoss }),
+  );
 }
 
 /** `resultFields` are added to the output of `--json`. */
@@ -63,8 +68,10 @@ export async function saveBackup(
   const save: Save = async (source, resultFields) => {
     const { header } = source;
     let entries = 0;
+    const missing: SeqRange[] = [];
     const items = withProgress(source, item => {
       entries += countEntries(item);
+      if (item.type === 'gap') pushRange(missing, item);
     });
     if (!isPiped) createPrivateFile(path, '', partialPath);
     const sizeBytes = await (isPiped
@@ -82,10 +89,15 @@ export async function saveBackup(
             entries,
             index: position.index,
             size_bytes: sizeBytes,
+            ...(missing.length > 0 && { missing_entries: toRangeBodies(missing) }),
             ...resultFields,
           })
         : `${name}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formatBytes(sizeBytes)}`,
     );
+    if (missing.length > 0)
+      printNotice(
+        `warning: the backup lacks ${describeEntries(missing)}, which a restore leaves missing`,
+      );
   };
   await read(save).catch(error => {
     throw asStartupError(error, path);
@@ -165,7 +177,9 @@ async function* withProgress(
     for await (const item of items) {
       onItem(item);
       if (item.type === 'record') progressBar.increment(item.keys);
-      else progressBar.increment(isTotalKnown ? item.batch.count : countEntries(item));
+      else if (item.type === 'batch')
+        progressBar.increment(isTotalKnown ? item.batch.count : countEntries(item));
+      else if (isTotalKnown) progressBar.increment(item.lastSeq - item.firstSeq + 1);
       yield item;
     }
   } finally {

@@ -1,15 +1,17 @@
 import { type Command, Option } from 'commander';
 import { isTarget } from '../../backup/stores/open-store.ts';
+import { assert } from '../../common/assert.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, dataDirOption, integerParser, machineOption } from '../support/options.ts';
 import type { RestoreOptions } from './restore-backup.ts';
 
-/** Registers `backup`, `restore`, `recover` and `export`. */
+/** Registers `backup`, `restore`, `recover`, `export` and `journal repair`. */
 export function addBackupCommands(program: Command): void {
   addBackupCommand(program);
   addRestoreCommand(program);
   addDirectoryCommands(program);
+  addRepairCommand(program);
 }
 
 function addBackupCommand(program: Command): void {
@@ -30,6 +32,10 @@ function addBackupCommand(program: Command): void {
       '--max-age <duration>',
       'report this kind of backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h; with --follow, 5m)',
       text => (text === 'off' ? 0 : parseAgeMs(text)),
+    )
+    .option(
+      '--allow-journal-loss',
+      'write a file without the journal entries that no server can read, and name them',
     )
     .addOption(configOption())
     .action(async (file: string, options) => {
@@ -144,6 +150,21 @@ function refuseTargetFlags(values: Readonly<Record<string, unknown>>): void {
   throw new StartupError(
     `--${flag} needs a continuous backup; pass a folder with a final slash, or s3://BUCKET/PREFIX/`,
   );
+}
+
+function addRepairCommand(program: Command): void {
+  const journal = program.commands.find(command => command.name() === 'journal');
+  assert(journal !== undefined, 'the commands of the journal are registered first');
+  journal
+    .command('repair')
+    .description('fill the entries that no server can read from a backup')
+    .requiredOption(
+      '--from <backup>',
+      'backup file, - for standard input, FOLDER/ or s3://BUCKET/PREFIX/',
+    )
+    .option('--dry-run', 'show what the backup can fill, without changing anything')
+    .addOption(configOption())
+    .action(async options => (await import('./repair-journal.ts')).repairJournal(options));
 }
 
 function addDirectoryCommands(program: Command): void {

@@ -31,6 +31,8 @@ export type DirectoryContent = {
   readonly state: ReplicatedState;
   /** Streams the journal batches. Called once per directory, as they may not fit in memory. */
   batches(): AsyncIterable<ArchivedBatch>;
+  /** Whether the batches omit entries, which are then missing in the new archive. */
+  readonly mayHaveGaps?: boolean;
   /**
    * Identifies the backup or recovery that produced this state. Servers bootstrap a cluster
    * together only if their origins are equal.
@@ -125,13 +127,22 @@ export async function replaceState(
 async function writeState(
   path: string,
   owner: DirectoryOwner,
-  { state, batches, origin, previousClusterId, createConfig }: DirectoryContent,
+  {
+    state,
+    batches,
+    mayHaveGaps = false,
+    origin,
+    previousClusterId,
+    createConfig,
+  }: DirectoryContent,
   position: Position,
 ): Promise<void> {
   const dataDirectory = await openDataDirectory(path, owner, nodeFileSystem);
   try {
     const archive = new JournalArchive(nodeFileSystem, path, dataDirectory.metadata);
-    await beginJournal(archive, state, batches(), position.index).finally(() => archive.close());
+    await beginJournal(archive, state, batches(), position.index, { mayHaveGaps }).finally(() =>
+      archive.close(),
+    );
     const { clusterName } = owner;
     const config = createConfig?.(dataDirectory.metadata.directoryId);
     const restoredState = createRestoredState(state, position.index);

@@ -19,7 +19,8 @@ export async function openSource(
   options: ClientOptions & { readonly follow?: boolean },
 ): Promise<Source> {
   const kind = options.follow === true ? 'follow' : 'target';
-  const readBase: Source['readBase'] = (fromSeq, save) => withBackupSource(options, save, fromSeq);
+  const readBase: Source['readBase'] = (fromSeq, save) =>
+    withBackupSource(options, save, { fromSeq });
   if (options.url !== undefined) {
     const gateway = new Gateway(options.url, options);
     return {

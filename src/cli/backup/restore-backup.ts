@@ -3,10 +3,17 @@ import { Presets, SingleBar } from 'cli-progress';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { supportedFeatureLevel } from '../../common/feature-levels.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import { quoteForShell } from '../../common/shell-quote.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { findServer } from '../../config/stateful-set-settings.ts';
 import { BackupCounter, countEntries } from '../../formats/backup-items.ts';
+import {
+  describeEntries,
+  missingEntriesRemedy,
+  pushRange,
+  toRangeBodies,
+} from '../../formats/entry-ranges.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
@@ -61,9 +68,10 @@ export async function restoreBackup(
   const backupSizeBytes = await input.file.sizeBytes();
   progressBar.start(backupSizeBytes * (1 + names.length), 0, { name: basename(input.name) });
   try {
-    const { header, content, journalEntryCount } = await loadBackup(input);
+    const { header, content, journalEntryCount, missing } = await loadBackup(input);
     const { states } = content.state;
     const warnings = [
+      ...describeMissing(missing),
       ...checkRestoredSecurity(states, configuration),
       ...describeRestoredAccess(content.state, header, configuration, directories[0] ?? dataRoot),
     ];
@@ -91,6 +99,7 @@ export async function restoreBackup(
         data_directory: dataRoot,
         last_seq: header.lastSeq,
         index: header.position.index,
+        ...(missing.length > 0 && { missing_entries: toRangeBodies(missing) }),
         ...input.resultFields,
       },
       `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n${describeRestored(content.state)}${startAdvice}`,
@@ -101,6 +110,13 @@ export async function restoreBackup(
     await input.file.close();
   }
 }
+
+const describeMissing = (ranges: readonly SeqRange[]): string[] =>
+  ranges.length === 0
+    ? []
+    : [
+        `the backup lacks ${describeEntries(ranges)}, so reads of them fail in the new cluster; ${missingEntriesRemedy}`,
+      ];
 
 function selectServers(
   configuration: LoadedConfiguration,
@@ -123,6 +139,7 @@ type LoadedBackup = {
   readonly header: PointHeader;
   readonly content: DirectoryContent;
   readonly journalEntryCount: number;
+  readonly missing: readonly SeqRange[];
 };
 
 /** Verifies the entire backup file and loads its state. */
@@ -132,11 +149,13 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
   try {
     const { header, items } = await decodeBackup(file, path);
     let journalEntryCount = 0;
+    const missing: SeqRange[] = [];
     const itemCounter = new BackupCounter();
     for await (const part of items) {
       itemCounter.add(part);
       journalEntryCount += countEntries(part);
       if (part.type === 'record') stateBuilder.add(part.bytes);
+      if (part.type === 'gap') pushRange(missing, part);
     }
     const { position } = header;
     const checksum = itemCounter.totals.checksum.toString(16);
@@ -150,12 +169,14 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
     return {
       header,
       journalEntryCount,
+      missing,
       content: {
         position,
         state,
         origin,
         previousClusterId: header.clusterId,
         batches: () => readBatches(input),
+        mayHaveGaps: missing.length > 0,
       },
     };
   } catch (error) {

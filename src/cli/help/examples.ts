@@ -43,7 +43,10 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   stream: ['gossip-raft stream list --prefix orders/'],
   consumer: ['gossip-raft consumer list', 'gossip-raft consumer move billing oldest'],
-  journal: ['gossip-raft journal declare-lost 1 20000'],
+  journal: [
+    'gossip-raft journal repair --from cluster.backup',
+    'gossip-raft journal declare-lost 1 20000',
+  ],
   snapshot: ['gossip-raft snapshot', 'gossip-raft snapshot --erase'],
   trim: [
     'gossip-raft trim --before 5000',

@@ -25,7 +25,10 @@ let downloadCount = 0;
 export const backupRoutes: readonly Route[] = [
   gatewayRoute(clusterGroup, 'GET /v1/backup', async (ctx, { client }, { query, deadlineMs }) => {
     // Count a download only once the leader has authorized it.
-    const backup = await openBackup(client[linkKey], deadlineMs, query.from);
+    const backup = await openBackup(client[linkKey], deadlineMs, {
+      fromSeq: query.from,
+      allowsGaps: query.allowJournalLoss,
+    });
     if (downloadCount >= downloadsMax) {
       backup.close();
       throw new ClusterError(

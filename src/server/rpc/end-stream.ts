@@ -1,5 +1,5 @@
 import type { Writable } from 'node:stream';
-import type { ServerWritableStream } from '@grpc/grpc-js';
+import type { ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { writeAccessStatus } from '../../transport/wire/access.ts';
 
@@ -8,7 +8,7 @@ import { writeAccessStatus } from '../../transport/wire/access.ts';
  * send nothing, not even the end of the stream, so the client would wait until its deadline.
  */
 export function endStreamWith<Reply>(
-  call: ServerWritableStream<unknown, Reply>,
+  call: ServerWritableStream<unknown, Reply> | ServerDuplexStream<unknown, Reply>,
   finalReply: Reply,
 ): void {
   if (call.writableEnded) return;

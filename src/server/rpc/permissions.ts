@@ -13,7 +13,7 @@ export type RpcPermissions = Readonly<Record<string, RpcPermission>>;
 
 const authenticatedRule = toAccessRule(needs.authenticated());
 const adminOrServerRule = toAccessRule(needs.adminOrServer());
-const adminRule = toAccessRule(needs.admin());
+export const adminRule = toAccessRule(needs.admin());
 export const backupRule = toAccessRule(needs.backup());
 
 /**
@@ -65,6 +65,8 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   Backup: () => backupRule,
   BackupLog: () => backupRule,
   RecordBackup: () => backupRule,
+  ListMissingEntries: () => backupRule,
+  SupplyEntries: () => adminRule,
   PrepareSnapshot: () => adminRule,
   TakeSnapshot: () => adminRule,
   CheckArchive: () => adminOrServerRule,

@@ -26,13 +26,21 @@ import {
  * Backup file format: a header frame, chunks of state records and journal batches, and a trailer
  * frame with totals. The first byte of each frame is its kind. In format 1, each frame holds an
  * entire item and the trailer has only a frame count. In formats 1 and 2, records are JSON.
+ * Releases up to 0.10.0 refuse a file with a gap, because they do not know that kind of frame.
  * A stream cannot be deleted when its backup fails, so it ends with the cause instead of a trailer.
  */
 const backupMagic = Buffer.from('GRAFTBAK');
 const formatVersion = 3;
 const flushThresholdBytes = mebibyte;
 const chunkHeaderBytes = 24;
-const frameTags = { header: 'H', record: 'R', batch: 'B', end: 'E', failure: 'F' } as const;
+const frameTags = {
+  header: 'H',
+  record: 'R',
+  batch: 'B',
+  gap: 'G',
+  end: 'E',
+  failure: 'F',
+} as const;
 
 export type BackupHeader = {
   /** Name of the cluster that was backed up. */
@@ -209,6 +217,7 @@ async function* readItems(
 function decodeKind(frameTag: string, frameBody: Buffer, path: string): BackupItem['type'] {
   if (frameTag === frameTags.record) return 'record';
   if (frameTag === frameTags.batch) return 'batch';
+  if (frameTag === frameTags.gap) return 'gap';
   if (frameTag === frameTags.failure)
     throw new CorruptFileError(`${path} is incomplete: ${frameBody}`);
   throw new CorruptBackupError(

@@ -7,14 +7,18 @@ import { MalformedMessage, requireCount } from './validate.ts';
 /* Converts backup chunks to and from their protobuf form. */
 
 type BackupChunkFields = {
-  readonly kind: 'record' | 'batch';
+  readonly kind: 'record' | 'batch' | 'gap';
   readonly item: number;
   readonly offset: number;
   readonly sizeBytes: number;
   readonly data: Uint8Array;
 };
 
-const wireKindNames = { record: 'BACKUP_KIND_RECORD', batch: 'BACKUP_KIND_BATCH' } as const;
+const wireKindNames = {
+  record: 'BACKUP_KIND_RECORD',
+  batch: 'BACKUP_KIND_BATCH',
+  gap: 'BACKUP_KIND_GAP',
+} as const;
 
 export const writeBackupChunk = ({ kind, data, ...location }: BackupChunkFields): WirePiece => ({
   ...location,
@@ -41,5 +45,6 @@ export function readBackupChunk({
 function readKind(kind: WirePieceRead['kind']): BackupChunkFields['kind'] {
   if (kind === wireKindNames.record) return 'record';
   if (kind === wireKindNames.batch) return 'batch';
+  if (kind === wireKindNames.gap) return 'gap';
   throw new MalformedMessage(`unknown backup chunk kind ${kind}`);
 }

@@ -80,6 +80,8 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['Backup', ['admin', 'backup'], { range: { fromSeq: 1 } }],
   ['BackupLog', ['admin', 'backup'], {}],
   ['RecordBackup', ['admin', 'backup'], {}],
+  ['ListMissingEntries', ['admin', 'backup'], {}],
+  ['SupplyEntries', ['admin'], { appliedIndex: 0 }],
   ['PrepareSnapshot', ['admin'], {}],
   ['TakeSnapshot', ['admin'], { index: 2 ** 60 }],
   ['CheckArchive', ['admin', 'server'], {}],

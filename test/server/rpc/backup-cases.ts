@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { openBackup } from '../../../src/client/cluster/backup-stream.ts';
+import { type BackupScope, openBackup } from '../../../src/client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
 import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
 import { servedLevelMin } from '../../../src/common/feature-levels.ts';
@@ -7,6 +7,7 @@ import type { BackupItem } from '../../../src/formats/backup-items.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { ServerContext } from '../../../src/server/core/server-context.ts';
 import { createBackupHandler } from '../../../src/server/rpc/backup.ts';
+import type { BackupReply } from '../../../src/transport/generated/gossipraft/BackupReply.ts';
 import type { ClientToServerHandlers } from '../../../src/transport/generated/gossipraft/ClientToServer.ts';
 import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
@@ -71,13 +72,20 @@ export async function startCluster(
   return directory;
 }
 
-export async function runBackup(directory: ServerDirectory): Promise<string[]> {
-  const { parts } = await openBackup({ calls: new ServerCalls(directory), directory }, 5000);
+/** Returns the entries of a backup, with `FIRST-LAST?` for a gap. */
+export async function runBackup(
+  directory: ServerDirectory,
+  scope?: BackupScope,
+): Promise<string[]> {
+  const { parts } = await openBackup({ calls: new ServerCalls(directory), directory }, 5000, scope);
   const received: BackupItem[] = [];
   for await (const part of parts) received.push(part);
-  return received.flatMap(part =>
-    part.type === 'batch' ? Buffer.from(part.batch.data).toString().slice(1, -1).split(',') : [],
-  );
+  return received.flatMap(part => {
+    if (part.type === 'gap') return `${part.firstSeq}-${part.lastSeq}?`;
+    return part.type === 'batch'
+      ? Buffer.from(part.batch.data).toString().slice(1, -1).split(',')
+      : [];
+  });
 }
 
 const appendTo = (stream: string): Operation => ({
@@ -111,7 +119,81 @@ async function backUpFromFollower(advance: (server: JournalFixture) => unknown):
   return runBackup(await startCluster(scope, [leader, follower])).finally(() => scope.end());
 }
 
+/** Creates servers with identical journals: three files of 40 entries, and one more entry. */
+export async function createServers(count: number): Promise<JournalFixture[]> {
+  const fixtures = await Promise.all(Array.from({ length: count }, () => JournalFixture.create()));
+  for (const server of fixtures) {
+    for (let round = 0; round < 3; round += 1) {
+      for (let put = 0; put < 20; put += 1) server.post(2);
+      await server.save();
+    }
+    server.setKey();
+    server.post(1);
+  }
+  return fixtures;
+}
+
+async function withCluster(
+  fixtures: readonly JournalFixture[],
+  run: (directory: ServerDirectory) => Promise<unknown>,
+  before?: (id: string, call: Call) => void,
+): Promise<void> {
+  const scope = new TeardownScope();
+  await run(await startCluster(scope, fixtures, before)).finally(() => scope.end());
+}
+
 export const backupRangeCases: readonly Case[] = [
+  {
+    title:
+      'entries that no server can read fail a backup with their numbers, or on request are a gap',
+    async run() {
+      const servers = await createServers(3);
+      for (const server of servers) server.disk.remove(server.archiveFiles[1] ?? '');
+      const [{ disk, archiveFiles, posted }] = servers as [JournalFixture];
+      disk.remove(archiveFiles[1] ?? '');
+      await withCluster(servers, async directory => {
+        await assert.rejects(runBackup(directory), {
+          code: 'unreadable',
+          message:
+            /^no server can read journal entries 41 to 80 \(n0: .*; n1: .*; n2: .*\); no backup was made/,
+        });
+        const entries = await runBackup(directory, { allowsGaps: true });
+        assert.deepEqual(entries, posted.toSpliced(40, 40, '41-80?'));
+      });
+    },
+  },
+  {
+    title: 'a backup that allows gaps fails if it only loses its connections',
+    async run() {
+      const cutJournal = (_: string, call: Call): void => {
+        const write = call.write.bind(call);
+        call.write = (reply: BackupReply) =>
+          reply.piece?.kind === 'BACKUP_KIND_BATCH' ? !call.end() : write(reply);
+      };
+      const run = (directory: ServerDirectory) =>
+        assert.rejects(runBackup(directory, { allowsGaps: true }), { code: 'unreadable' });
+      await withCluster(await createServers(2), run, cutJournal);
+    },
+  },
+  {
+    title: "a trim during a backup does not affect the holes after the leader's gap",
+    async run() {
+      const servers = [await JournalFixture.create(), await JournalFixture.create()] as const;
+      for (const server of servers) {
+        server.raiseLevel();
+        server.run(appendTo('orders/1'));
+        await server.save();
+        server.run(...['logs/a', 'invoices/1'].map(appendTo), trim('logs/'));
+        await server.save();
+      }
+      const [leader, follower] = servers;
+      leader.disk.remove(leader.archiveFiles[0] ?? '');
+      follower.run(trim('invoices/'));
+      await withCluster(servers, async directory =>
+        assert.deepEqual(await runBackup(directory), ['"orders/1"', '', '"invoices/1"']),
+      );
+    },
+  },
   {
     title: "a server that fills a gap sends the holes of the backup's state",
     async run() {

@@ -1,5 +1,4 @@
 import test from 'ava';
-import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { scheduler } from '../../../src/common/scheduling/scheduler.ts';
 import { createBackupHandler } from '../../../src/server/rpc/backup.ts';
 import type { BackupReply } from '../../../src/transport/generated/gossipraft/BackupReply.ts';
@@ -9,23 +8,10 @@ import {
   backupRangeCases,
   type Call,
   createContext,
+  createServers,
   runBackup,
   startCluster,
 } from './backup-cases.ts';
-
-/** Creates servers with identical journals. */
-async function createServers(count: number): Promise<JournalFixture[]> {
-  const fixtures = await Promise.all(Array.from({ length: count }, () => JournalFixture.create()));
-  for (const server of fixtures) {
-    for (let round = 0; round < 3; round += 1) {
-      for (let put = 0; put < 20; put += 1) server.post(2);
-      await server.save();
-    }
-    server.setKey();
-    server.post(1);
-  }
-  return fixtures;
-}
 
 test('when the leader cannot read some journal entries, a backup fetches them from another server', async t => {
   const fixtures = await createServers(3);
@@ -35,18 +21,6 @@ test('when the leader cannot read some journal entries, a backup fetches them fr
   // The second server has those entries but is missing later ones.
   second?.disk.remove(second.archiveFiles.at(-1) ?? '');
   t.deepEqual(await runBackup(await startCluster(t, fixtures)), leader?.posted);
-});
-
-test('a backup fails with an error that names the missing sequence numbers when no server can read part of the journal', async t => {
-  const fixtures = await createServers(3);
-  for (const server of fixtures) server.disk.remove(server.archiveFiles[1] ?? '');
-  const error = await t.throwsAsync(async () => runBackup(await startCluster(t, fixtures)), {
-    instanceOf: ClusterError,
-  });
-  t.regex(
-    error?.message ?? '',
-    /^no server can read journal entries 41 to 121 \(n0: journal entry 41 cannot be read on this server: .*; n1: .*; n2: .*\); no backup was made$/,
-  );
 });
 
 test("when a chunk of journal entries is missing from the leader's Backup stream, the client fetches the rest from another server", async t => {

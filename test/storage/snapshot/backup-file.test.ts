@@ -4,6 +4,7 @@ import type { LogIndex, Term } from '../../../src/common/types.ts';
 import {
   type BackupItem,
   CorruptBackupError,
+  encodeItem,
   itemChunkMaxBytes,
 } from '../../../src/formats/backup-items.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
@@ -35,7 +36,9 @@ async function readItems(disk: SimulatedFileSystem): Promise<BackupItem[]> {
 const readHeader = async (disk: SimulatedFileSystem): Promise<BackupHeader> =>
   (await decodeBackup(await disk.openToRead(path), path)).header;
 const toStrings = (items: readonly BackupItem[]): string[] =>
-  items.map(item => Buffer.from(item.type === 'record' ? item.bytes : item.batch.data).toString());
+  items.map(item =>
+    Buffer.from(item.type === 'batch' ? item.batch.data : encodeItem(item)).toString(),
+  );
 
 test('writeBackup splits a 42 MiB record into chunks of at most 256 KiB, and readBackup returns it unchanged', async t => {
   // This value is 42 MiB as JSON, too large for one message.

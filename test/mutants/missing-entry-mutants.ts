@@ -1,0 +1,67 @@
+import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
+
+const rangeMutant = withFocus('gateway');
+const fill = 'backup/fill/fill-journal.ts';
+const proof = 'backup/fill/prove-backup.ts';
+const hidden = 'backup/maintenance/hidden-entries.ts';
+const base = 'backup/write/store-base.ts';
+
+/** Mutants of backups beside entries that no server has, and of the repair from a backup. */
+export const missingEntryMutants: readonly Mutant[] = [
+  rangeMutant(
+    'missing entries: a backup file has a gap that its user has not allowed',
+    inFile(
+      'client/cluster/backup-stream.ts',
+      'keepsGaps ? journal : refuseGaps(link, journal)',
+      'journal',
+    ),
+  ),
+  rangeMutant(
+    'missing entries: a backup takes the failure of all servers for a gap',
+    inFile(
+      'client/cluster/backup-journal.ts',
+      'if (lacking.size > 0) return',
+      'if (lacking) return',
+    ),
+  ),
+  mutant(
+    'missing entries: a journal object spans a gap',
+    inFile(base, 'await this.#packer.flush();\n    for (const span', 'for (const span'),
+  ),
+  mutant(
+    'missing entries: pruning deletes their last copy',
+    inFile('backup/maintenance/prune.ts', 'if (mayLoseEntries(catalog, base)) continue;', ''),
+  ),
+  mutant(
+    'missing entries: a damaged object is deleted without a replacement',
+    inFile(
+      'backup/write/target-writer.ts',
+      'if (missing.some(span => overlaps(span, object))) continue;',
+      '',
+    ),
+  ),
+  mutant(
+    'missing entries: the hole of a lost range serves a state that has not declared it',
+    inFile(hidden, 'spans.push({ first: firstSeq, last: lastSeq });', 'void [firstSeq, lastSeq];'),
+  ),
+  mutant(
+    'missing entries: a repair takes unproven entries',
+    inFile(fill, 'if (last > provenSeq)', 'if (provenSeq < 0)'),
+  ),
+  mutant(
+    'missing entries: a different entry proves a backup',
+    inFile(proof, ' && digestEntry(batch, seq) === digest', ''),
+  ),
+  mutant(
+    'missing entries: a batch with another ID proves a backup',
+    inFile(hidden, 'isDeepStrictEqual(rows.get(row.batch.last), row)', 'rows.has(row.batch.last)'),
+  ),
+  mutant(
+    'missing entries: a repair takes the hole of a trim that the cluster does not have',
+    inFile(fill, 'isHole(batch) && hidesMore({ first, last })', 'false'),
+  ),
+  mutant(
+    'missing entries: a repair takes placeholders for entries',
+    inFile(fill, 'if (holdsPlaceholders(batch)) continue;', ''),
+  ),
+];
