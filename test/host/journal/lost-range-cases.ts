@@ -107,6 +107,15 @@ export const lostRangeCases: readonly Case[] = [
     },
   },
   {
+    title: 'a read without a filter fails at a lost range that no stream overlaps',
+    async run() {
+      const server = await createServer('a', undefined, 'b');
+      server.run(lose(2, 2));
+      assert.equal(await describeRead(server, {}), 'forgotten 3');
+      assert.equal(await describeRead(server, { prefix: '' }), '1,3');
+    },
+  },
+  {
     title: 'a read by time is truncated only if its period may include a lost entry',
     async run() {
       const server = await createServer();

@@ -19,8 +19,8 @@ export const checkers: readonly Checker[] = [
     cases: () => [...expiryCases, ...trimCases, ...retentionCases, ...groupCases],
   },
   { name: 'deletions', focus: 'retention', cases: () => [...deletionCases, ...journalStartCases] },
-  { name: 'readers and gaps', focus: 'losses', cases: () => [...gapCases, ...readerSeeds] },
   { name: 'lost ranges', focus: 'losses', cases: () => [...lostRangeCases, ...lastCopyCases] },
   { name: 'later holes', focus: 'losses', cases: () => laterHoleCases },
+  { name: 'readers and gaps', focus: 'losses', cases: () => [...gapCases, ...readerSeeds] },
   { name: 'small disks', focus: 'retention', cases: () => smallDiskCases },
 ];
