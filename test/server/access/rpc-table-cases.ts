@@ -226,6 +226,7 @@ export const rpcTableCases: readonly ServerCase[] = [
           'user admin: REQUEST MEMBERS remove n9',
           'user admin: REQUEST BACKUP',
           'user admin: REQUEST BACKUP LOG',
+          'user admin: REQUEST JOURNAL REPAIR',
           'user admin: REQUEST SNAPSHOT',
           'server n0: REQUEST TRANSFER LEADERSHIP TO any voter',
           'server n0: REQUEST MEMBERS remove n9',
