@@ -42,7 +42,7 @@ test.serial(
     t.teardown(() => void direct.stop('SIGKILL'));
     for (const writer of [backup, direct]) await writer.waitFor(/following/);
     t.like(await run('trim', '--before', '2'), { code: 0 });
-    const entries = await cluster.entries();
+    const entries = await cluster.entries(undefined, 2);
     const at = new Date().toISOString();
     // Like the trim, this deletes the server's whole log.
     t.like(await run('snapshot'), { code: 0 });
@@ -58,7 +58,7 @@ test.serial(
     cluster.startGateway();
     await cluster.leader();
     t.like((await cluster.get('/v1/kv?prefix=orders/&count_only=true')).body, { count: 200 });
-    t.deepEqual(await cluster.entries(), entries);
+    t.deepEqual(await cluster.entries(undefined, 2), entries);
 
     const { cluster_id: id } = await cluster.view();
     for (const writer of [backup, direct]) await writer.waitFor(new RegExp(`following .*${id}`));
