@@ -15,6 +15,8 @@ export type Reader = {
   readonly from: number;
   /** For a reader with `after`: the deletion of its stream may end it too. */
   readonly after: number | undefined;
+  /** For a tail of a stream, that stream's last entry at its start, or 0. Its deletion ends the tail. */
+  readonly tailedSeq: number | undefined;
   readonly seqs: number[];
 };
 
@@ -47,9 +49,10 @@ export class ReaderModel {
 
   /** Checks that a reader lacks an entry, or that the manual says that the server cannot know. */
   assertMayFail(reader: Reader, message: string): void {
-    const { filter, from, after, seqs } = reader;
+    const { filter, from, after, tailedSeq, seqs } = reader;
     const next = (seqs.at(-1) ?? from - 1) + 1;
-    const known = after === undefined ? 0 : (seqs[0] ?? after);
+    const start = after ?? tailedSeq;
+    const known = start === undefined ? 0 : (seqs[0] ?? start);
     if (known > 0 && this.isDeleted(filter.stream, known)) return;
     const { trims, firstSeq, expiredBefore } = this.journal;
     const whole = { name: '', isPrefix: true, before: Math.max(firstSeq, expiredBefore) };

@@ -54,7 +54,8 @@ class Run {
   }
 
   #isSettled(tail: Reader): boolean {
-    const known = tail.after === undefined ? 0 : (tail.seqs[0] ?? tail.after);
+    // A tail with `from` that has no entry yet may have connected after the deletion.
+    const known = tail.tailedSeq === undefined ? 0 : (tail.seqs[0] ?? tail.after ?? 0);
     if (known > 0 && this.#model.isDeleted(tail.filter.stream, known)) return false;
     return tail.seqs.length === this.#model.listExpected(tail).length;
   }
@@ -105,7 +106,8 @@ class Run {
     const kind = random.pick(['tail', 'tail', 'scan', 'pages'] as const);
     const options = { ...filter, ...(after === undefined ? { from } : { after }) };
     const label = `the ${kind} ${JSON.stringify(options)}`;
-    const reader: Reader = { label, filter, from, after, seqs: [] };
+    const tailedSeq = kind === 'tail' && filter.stream ? (record?.last ?? 0) : undefined;
+    const reader: Reader = { label, filter, from, after, tailedSeq, seqs: [] };
     if (kind === 'tail') this.#tails.add(reader);
     const read = async (): Promise<void> => {
       for await (const { seq } of this.#open(kind, options)) {
