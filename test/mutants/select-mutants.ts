@@ -15,7 +15,7 @@ export type Change = {
 const shareCount = 50;
 
 /** A change that touches many files must not make the gate slow. `full` runs the rest. */
-export const gateMutantsMax = 30;
+export const gateMutantsMax = 35;
 
 /**
  * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then 2%
