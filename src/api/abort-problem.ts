@@ -176,7 +176,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
   nothingBefore: [
     'cannotMove',
     'the deployment has no previous version to roll back to',
-    'Deploy the version you want instead.',
+    'Deploy the version you want instead. Scaling is no release: to undo it, scale again.',
   ],
   answerTooLarge: [
     'tooLarge',

@@ -165,6 +165,8 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     row('service scale shop web 0', /^web: 0\n$/),
     fails('service scale shop none 1', /no such service/),
     row('service restart shop web', /^restarting web\n$/),
+    fails('service rollback shop', /no previous version/),
+    row('deploy shop.yaml override.yaml', /^web\t/),
     row('service rollback shop', /^rolling back shop\n$/),
     read('volume list', /^$/),
     fails('volume remove shop data', /there is no such volume/),

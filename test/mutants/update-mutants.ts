@@ -69,6 +69,14 @@ export const updateMutants: readonly Mutant[] = [
     inFile(target, '|| isSameRelease(before, current)', '|| before.units.length > 0'),
   ),
   updateMutant(
+    'update: a rollback undoes a scale of an earlier level',
+    inFile(
+      target,
+      'isSameRelease(before, plan) ? undefined : before',
+      'level < 0 ? undefined : before',
+    ),
+  ),
+  updateMutant(
     'update: it is monitored below its feature level',
     inFile(
       begin,

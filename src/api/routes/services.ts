@@ -6,7 +6,7 @@ import { booleanParam, integerParam, pageLimitParam } from '../core/fields.ts';
 import { binaryBody, jsonBody, jsonTypePattern } from '../core/request-body.ts';
 import { boundedLabelSchema, boundedNameSchema, integerBetween } from '../jobs/job-fields.ts';
 import { readQuery } from '../kv/key-parameters.ts';
-import { endEvent, integer, json, leader, nextName, text, texts } from '../schemas/fields.ts';
+import { endEvent, flag, integer, json, leader, nextName, text, texts } from '../schemas/fields.ts';
 import {
   deploymentName,
   instanceName,
@@ -139,7 +139,9 @@ export const servicesGroup = {
       isWrite: true,
       retryHint,
       inputs: { volumes: 'Also delete its volumes, which are otherwise kept.' },
-      responses: ({ changedName }) => ({ 200: changedName }),
+      responses: ({ changedName }) => ({
+        200: changedName.extend({ removed: flag.describe('False if it did not exist.') }),
+      }),
       errors: ['deploymentNotFound'],
     },
     'POST /v1/deployments/{name}/restart': {

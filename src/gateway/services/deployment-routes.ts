@@ -104,8 +104,8 @@ export const deploymentRoutes: readonly Route[] = [
       async (ctx, context, { params: { name }, query: { volumes, by = ctx.ip }, ...options }) => {
         const op = volumes ? 'services.removeWithVolumes' : 'services.remove';
         const operation = { op, name, by } as const;
-        const { leader } = await runOperation(ctx, context, operation, options);
-        ctx.body = { name, leader };
+        const { answer, leader } = await runOperation(ctx, context, operation, options);
+        ctx.body = { name, removed: answer.wasThere, leader };
       },
     ),
   ],

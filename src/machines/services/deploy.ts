@@ -42,7 +42,11 @@ import {
 import { findLimitViolation } from './unit-traits.ts';
 import { changeFleet, estimateFleetChange, estimatePlacement } from './update.ts';
 import { beginUpdates } from './updates/begin.ts';
-import { chooseRollbackTarget, isSameUnitSpec } from './updates/rollback-target.ts';
+import {
+  chooseRollbackTarget,
+  findRollbackTarget,
+  isSameUnitSpec,
+} from './updates/rollback-target.ts';
 import { recoverVolumes } from './volumes/recovery.ts';
 
 export const deploymentsMax = 1000;
@@ -287,7 +291,7 @@ const scaleOperation = stepwiseOperation({
   isAudited: true,
   whenFull: {
     ...remedy,
-    // Scaling down grows the state at first: it keeps the previous plan for a rollback.
+    // Scaling down can grow the state at first: an earlier level keeps the previous plan for a rollback.
     quotaFactor: (_, draft) =>
       draft.get(servicesSlot).instances.size > draft.before(servicesSlot).instances.size
         ? 1
@@ -341,7 +345,7 @@ const rollBack = stepwiseOperation({
   cost: estimateFleetChange,
   *apply(draft, { name, by: requestedBy }) {
     yield* changeFleet(draft, fleet => {
-      const { before: previousPlan } = requireDeployment(fleet, name);
+      const previousPlan = findRollbackTarget(fleet.level, requireDeployment(fleet, name));
       if (previousPlan === undefined) throw new Aborted('nothingBefore');
       applyDeployment(
         fleet,

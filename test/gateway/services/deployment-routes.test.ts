@@ -1,5 +1,6 @@
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { NodeStatus } from '../../../src/machines/services/node.ts';
 import type { ServicesState } from '../../../src/machines/services/state.ts';
 import type { InjectedResponse } from '../../fixtures/inject-request.ts';
@@ -87,6 +88,7 @@ test('POST /v1/deployments places service instances on the least loaded nodes, a
 
 test('the HTTP API can migrate a healthy service instance, drain a node, and scale, restart, roll back and delete a deployment', async t => {
   const app = appWithNodes();
+  app.log.run({ type: 'raiseLevel', level: supportedFeatureLevel });
   const [placed = { instance: '', node: '' }] = getInstances(
     await app.post('/v1/deployments', shopFile()),
   );
@@ -111,9 +113,12 @@ test('the HTTP API can migrate a healthy service instance, drain a node, and sca
     ['open', 'draining', 'open'],
   );
   t.is((await app.post('/v1/deployments/shop/restart')).status, 200);
+  t.like(await app.post('/v1/deployments/shop/rollback'), { body: { code: 'cannotMove' } });
+  await app.post('/v1/deployments', shopFile({ command: ['node', 'next.js'] }));
   t.is((await app.post('/v1/deployments/shop/rollback')).status, 200);
-  for (const _ of [1, 2]) {
-    t.is((await app.request({ method: 'DELETE', path: '/v1/deployments/shop' })).status, 200);
+  for (const removed of [true, false]) {
+    const removal = await app.request({ method: 'DELETE', path: '/v1/deployments/shop' });
+    t.like(removal, { status: 200, body: { removed } });
   }
   t.is((await app.get('/v1/deployments/shop')).status, 404);
   t.is((await app.post('/v1/deployments/shop/restart')).status, 404);

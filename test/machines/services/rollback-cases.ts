@@ -118,6 +118,36 @@ export const rollbackCases: readonly Case[] = [
     },
   },
   {
+    title: 'a rollback is refused if the only release has been scaled',
+    run: () => {
+      for (const scale of [
+        (log: UpdateHarness, replicas: number) => log.scale('web', replicas),
+        (log: UpdateHarness, replicas: number) => log.deployUnits(release('a', {}, { replicas })),
+      ]) {
+        const log = UpdateHarness.running(release('a'));
+        scale(log, 0);
+        scale(log, 3);
+        assert.equal(log.services.deployments.get('shop')?.before, undefined);
+        assert.equal(log.attempt(rollBack), 'nothingBefore');
+        log.finish();
+        assert.equal(log.summary, allOld);
+      }
+    },
+  },
+  {
+    title: 'a scale that level 18 stored as the rollback target is not restored at level 19',
+    run: () => {
+      const log = new UpdateHarness(18);
+      log.deployUnits(release('a'));
+      log.scale('web', 0);
+      assert.equal(log.attempt(rollBack), undefined);
+      log.run({ type: 'raiseLevel', level: 19 });
+      assert.equal(log.attempt(rollBack), 'nothingBefore');
+      log.finish();
+      assert.equal(log.summary, allOld);
+    },
+  },
+  {
     title: 'a failed or unfinished release does not become the rollback target',
     run: () => {
       const unfinished = UpdateHarness.running(release('a'));

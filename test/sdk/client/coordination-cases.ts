@@ -174,8 +174,11 @@ export const coordinationCases: readonly ConformanceCase[] = [
       assert.ok((await services.list()).includes(name));
       await services.scale(name, 'web', 2);
       assert.equal(await replicas(), 2);
-      await services.rollback(name);
+      await assert.rejects(services.rollback(name), { code: 'cannotMove' });
+      await services.deploy({ ...compose, services: { web: { image: 'next' } } }, { name });
       assert.equal(await replicas(), 1);
+      await services.rollback(name);
+      assert.equal(await replicas(), 2);
       await services.restart(name, { service: 'web' });
       assert.equal((await services.get(name))?.update?.services[0]?.name, 'web');
       await assert.rejects(services.restart(name, { service: 'db' }), {

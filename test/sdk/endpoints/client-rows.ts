@@ -257,7 +257,7 @@ const election: Table<Sdk.Election> & Table<Sdk.Leadership> = {
 
 export const compose = { ServiceType: 'Mock', services: { web: { image: 'web' } } };
 
-/** A change to a deployment that was created with one replica and then scaled to two. */
+/** A change to a deployment whose first release had one replica, and whose second has two. */
 const changesDeployment =
   (
     call: (services: Sdk.Services, name: string) => Promise<unknown>,
@@ -265,7 +265,8 @@ const changesDeployment =
   ): Row =>
   async ({ client, direct, name }) => {
     await direct.services.deploy(compose, { name });
-    await direct.services.scale(name, 'web', 2);
+    const web = { image: 'next', deploy: { replicas: 2 } };
+    await direct.services.deploy({ ...compose, services: { web } }, { name });
     return write(
       () => call(client.services, name),
       async () => isApplied(await direct.services.get(name)),

@@ -19,6 +19,12 @@ export const isSameRelease = (plan: Plan, other: Plan): boolean =>
   plan.units.length === other.units.length &&
   plan.units.every(({ unit }) => other.units.some(entry => isSameUnitSpec(unit, entry.unit)));
 
+/** Returns the plan that a rollback restores now. An earlier level may have stored a mere scale. */
+export function findRollbackTarget(level: number, { plan, before }: Deployment): Plan | undefined {
+  if (level < featureLevels.releaseRollbacks) return before;
+  return before === undefined || isSameRelease(before, plan) ? undefined : before;
+}
+
 /** Returns the plan that a rollback restores once `plan` has replaced the deployment's own. */
 export function chooseRollbackTarget(
   fleet: FleetView,
@@ -27,7 +33,7 @@ export function chooseRollbackTarget(
   isRollback = false,
 ): Plan | undefined {
   if (fleet.level < featureLevels.updatePolicies || isRollback) return deployment.plan;
-  if (isSameRelease(deployment.plan, plan)) return keepTargetAfterScale(deployment, plan);
+  if (isSameRelease(deployment.plan, plan)) return keepTargetAfterScale(fleet, deployment, plan);
   const units = deployment.plan.units.map(planned => {
     const isChanging = !plan.units.some(({ version }) => version === planned.version);
     return findLastGoodSpec(fleet, deployment, planned, isChanging) ?? planned;
@@ -36,9 +42,14 @@ export function chooseRollbackTarget(
   return isSameRelease(target, plan) ? undefined : target;
 }
 
-/** A scale applies to the previous release as well. Without one, a rollback undoes the scale. */
-function keepTargetAfterScale({ plan: current, before }: Deployment, plan: Plan): Plan {
-  if (before === undefined || isSameRelease(before, current)) return current;
+/** A scale applies to the previous release as well, and is no release itself. */
+function keepTargetAfterScale(
+  { level }: FleetView,
+  { plan: current, before }: Deployment,
+  plan: Plan,
+): Plan | undefined {
+  if (before === undefined || isSameRelease(before, current))
+    return level < featureLevels.releaseRollbacks ? current : undefined;
   const getReplicas = ({ units }: Plan, name: string): number =>
     units.find(({ unit }) => unit.name === name)?.unit.replicas ?? 0;
   const units = before.units.map(({ version, unit }) => {
