@@ -81,3 +81,20 @@ test('doctor counts only checked links, and claims nothing about an unchecked di
   const linkCount = ids.reduce((sum, id) => sum + sample(id).size, 0);
   t.regex(summary, new RegExp(`; ${linkCount - 2} of ${linkCount} checked links between them`));
 });
+
+test('doctor promises a relay only if working links connect the two servers', t => {
+  const countRelays = (cuts: readonly string[]): number => {
+    const servers = ['n0', 'n1', 'n2'].map(id => {
+      const peers = cuts.filter(cut => cut.includes(id)).map(cut => cut.replace(id, ''));
+      const brokenLinks = peers.map(peer => ({ peer, address: 'host:1' }));
+      return { id, description: {}, diagnostics: { brokenLinks } };
+    }) as unknown as ServerEvidence[];
+    const { findings } = checkReachability(buildView({ n0: {}, n1: {}, n2: {} }), {
+      observer: 'us',
+      servers,
+    });
+    t.is(findings.length, cuts.length);
+    return findings.filter(({ remedy }) => remedy.includes('relay')).length;
+  };
+  t.deepEqual([['n0n1'], ['n0n1', 'n0n2'], ['n0n1', 'n0n2', 'n1n2']].map(countRelays), [1, 0, 0]);
+});

@@ -133,6 +133,16 @@ function describeLink({ from, to, detail }: Link, links: readonly Link[]): Findi
   }
   if (from > to) return [];
   const cause = `${from} and ${to} cannot reach each other (${from} to ${to}${detail})`;
-  const remedy = `Check the network, firewalls and certificates between ${from} and ${to}. Other servers relay for them meanwhile.`;
+  const relay = isConnected(from, to, links) ? ' Other servers relay for them meanwhile.' : '';
+  const remedy = `Check the network, firewalls and certificates between ${from} and ${to}.${relay}`;
   return [warning('linkDown', [from, to], cause, remedy)];
+}
+
+/** Whether working links lead from one server to another. */
+function isConnected(from: string, to: string, links: readonly Link[]): boolean {
+  const reached = new Set([from]);
+  for (const server of reached) {
+    for (const link of links) if (link.from === server && !link.isBroken) reached.add(link.to);
+  }
+  return reached.has(to);
 }
