@@ -85,8 +85,11 @@ export class LocalServers {
     }
   }
 
+  /** Leaves out stopped servers that are no longer configured, because they cannot start again. */
   listProcesses(): { readonly id: string; readonly state: ProcessState }[] {
-    return [...this.#servers].map(([id, server]) => ({ id, state: getProcessState(server) }));
+    return [...this.#servers]
+      .map(([id, server]) => ({ id, state: getProcessState(server) }))
+      .filter(({ id, state }) => state !== 'stopped' || this.#configuredNames.includes(id));
   }
 
   /** Kills, pauses, resumes or restarts a server. A killed server stays down until restarted. */

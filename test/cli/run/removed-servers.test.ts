@@ -42,3 +42,19 @@ for (const [title, lists, isRestarted] of cases) {
     t.is(children.length, isRestarted ? 2 : 1);
   });
 }
+
+test.serial('dev offers no faults for a killed server that has left the configuration', t => {
+  const servers = new LocalServers({
+    config: 'missing.json',
+    dataDir: undefined,
+    logFormat: 'text',
+    log: () => undefined,
+    onAllExited: () => undefined,
+  });
+  t.teardown(() => servers.stop());
+  servers.setDesired(['n3']);
+  servers.control('n3', 'kill');
+  t.deepEqual(servers.listProcesses(), [{ id: 'n3', state: 'stopped' }]);
+  servers.setDesired([]);
+  t.deepEqual(servers.listProcesses(), []);
+});
