@@ -1,10 +1,10 @@
 import type { ComponentType } from 'preact';
 import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
 import { routeRequest } from '../api/calls/route-request.ts';
-import { isConnected } from './api/http.ts';
+import { get, isConnected } from './api/http.ts';
 import { type ClusterHistory, useCluster } from './api/use-cluster.ts';
 import { type Resource, useResource } from './api/use-resource.ts';
-import { Header, sections } from './header.tsx';
+import { Header } from './header.tsx';
 import { ClusterPage } from './pages/cluster/cluster-page.tsx';
 import { KeysPage } from './pages/data/keys-page.tsx';
 import { LeasesPage } from './pages/data/leases-page.tsx';
@@ -22,9 +22,10 @@ import { PlacementsPage } from './pages/services/placements.tsx';
 import { VolumesPage } from './pages/services/volumes-page.tsx';
 import { SignInPage } from './pages/sign-in-page.tsx';
 import { TokensPage } from './pages/tokens-page.tsx';
+import { findFirstPage, sections } from './sections.ts';
 import { securityMode } from './state/environment.ts';
 import { linkTo, useLocation } from './state/location.ts';
-import { identity, signInReason, token } from './state/session.ts';
+import { identity, signInReason, token, useAccess } from './state/session.ts';
 import { useStore } from './state/store.ts';
 import { DialogHost } from './ui/dialog.tsx';
 import { Empty, ErrorNotice, Loaded } from './ui/states.tsx';
@@ -57,6 +58,7 @@ const pagesByPath: ReadonlyMap<string, ComponentType<PageProps>> = new Map([
 ]);
 
 const identityIntervalMs = 15_000;
+const unconfirmedIdentityIntervalMs = 2000;
 
 export function App() {
   const currentToken = useStore(token);
@@ -72,11 +74,15 @@ export function App() {
  * the console opens anyway: that is when an operator needs it most.
  */
 function SignedIn() {
+  const isConfirmed = useStore(identity) !== undefined;
   const { data, error } = useResource(routeRequest('GET /v1/auth/whoami', {}), {
-    intervalMs: identityIntervalMs,
+    intervalMs: isConfirmed ? identityIntervalMs : unconfirmedIdentityIntervalMs,
+    async load(request) {
+      identity.set(await get(request));
+      return identity.value;
+    },
   });
-  useEffect(() => identity.set(data), [data]);
-  if (useStore(identity) !== undefined || error !== undefined) return <Console />;
+  if ((data ?? error) !== undefined) return <Console />;
   return (
     <main>
       <Loaded resource={{}}>{() => null}</Loaded>
@@ -86,7 +92,8 @@ function SignedIn() {
 
 function Console() {
   const history = useCluster();
-  const { path } = useLocation();
+  const firstPath = findFirstPage(useAccess()) ?? '/cluster';
+  const path = useLocation().path || firstPath;
   const isOnline = useStore(isConnected);
   const main = useRef<HTMLElement>(null);
   const section = sections.find(candidate => path.startsWith(candidate.path));
@@ -104,9 +111,9 @@ function Console() {
             <strong>Disconnected from the gateway.</strong> The data below is out of date. Retrying…
           </p>
         )}
-        <div class={section?.tabs.length === 0 ? 'offscreen' : 'page-head'}>
+        <div class={section?.tabs.length === 1 ? 'offscreen' : 'page-head'}>
           <h1>{title}</h1>
-          {section !== undefined && section.tabs.length > 0 && (
+          {section !== undefined && section.tabs.length > 1 && (
             <nav class="tabs" aria-label={title}>
               {section.tabs.map(tab => (
                 <a

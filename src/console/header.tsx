@@ -1,33 +1,12 @@
 import type { ClusterHistory } from './api/use-cluster.ts';
 import type { Resource } from './api/use-resource.ts';
 import { healthStyles } from './pages/cluster/health.tsx';
+import { findFirstPage, type Section, sections } from './sections.ts';
 import { securityMode } from './state/environment.ts';
 import { linkTo } from './state/location.ts';
-import { identity, signInReason, signOut, token } from './state/session.ts';
+import { identity, signInReason, signOut, token, useAccess } from './state/session.ts';
 import { useStore } from './state/store.ts';
 import { ThemeButton } from './ui/theme-button.tsx';
-
-type Tab = { readonly path: string; readonly label: string };
-type Section = Tab & { readonly tabs: readonly Tab[] };
-
-/** Defines a section. Its first tab has the section's path, and the others lie below it. */
-const defineSection = (label: string, ...tabLabels: string[]): Section => {
-  const path = `/${label.toLowerCase()}`;
-  const tabs = tabLabels.map((tab, index) => ({
-    label: tab,
-    path: index === 0 ? path : `${path}/${tab.toLowerCase()}`,
-  }));
-  return { path, label, tabs };
-};
-
-export const sections: readonly Section[] = [
-  defineSection('Cluster'),
-  defineSection('Data', 'Keys', 'Leases', 'Locks', 'Machines'),
-  defineSection('Journal', 'Entries', 'Streams', 'Consumers'),
-  defineSection('Queues', 'Jobs', 'Schedules', 'Workers'),
-  defineSection('Services', 'Deployments', 'Volumes', 'Nodes', 'Placements'),
-  ...(securityMode === 'off' ? [] : [defineSection('Tokens')]),
-];
 
 export const Header = (props: {
   readonly section: Section | undefined;
@@ -42,18 +21,7 @@ export const Header = (props: {
       <img src="ui/icon.svg" alt="" width="26" height="26" />
       <span>Gossip-Raft</span>
     </span>
-    <nav class="sections" aria-label="Main">
-      {sections.map(section => (
-        <a
-          key={section.path}
-          class="section-link"
-          href={linkTo(section.path)}
-          aria-current={section === props.section && 'page'}
-        >
-          {section.label}
-        </a>
-      ))}
-    </nav>
+    <SectionLinks current={props.section} />
     <div class="actions account">
       <HealthLink history={props.history} />
       <Account />
@@ -61,6 +29,24 @@ export const Header = (props: {
     </div>
   </header>
 );
+
+function SectionLinks({ current }: { readonly current: Section | undefined }) {
+  const access = useAccess();
+  return (
+    <nav class="sections" aria-label="Main">
+      {sections.map(section => (
+        <a
+          key={section.path}
+          class="section-link"
+          href={linkTo(findFirstPage(access, [section]) ?? section.path)}
+          aria-current={section === current && 'page'}
+        >
+          {section.label}
+        </a>
+      ))}
+    </nav>
+  );
+}
 
 function HealthLink({ history: { data, error } }: { readonly history: Resource<ClusterHistory> }) {
   if (data === undefined) return null;

@@ -6,7 +6,7 @@ import { createCallRunner } from './calls/run-calls.ts';
 import { createSocketRoute } from './calls/socket-route.ts';
 import type { FaultInjector } from './console/fault-injector.ts';
 import { createFaultRoutes } from './console/fault-routes.ts';
-import { createPageRoutes } from './console/page-routes.ts';
+import { createPageRoutes, redirectToConsole } from './console/page-routes.ts';
 import { identifyCaller } from './http/access.ts';
 import type { GatewayContext } from './http/context.ts';
 import { createFastPath, serveFast } from './http/fast-path.ts';
@@ -75,6 +75,7 @@ export function createKoaApp(context: GatewayContext, faults?: FaultInjector): R
     }),
   );
   app.use(ctx => {
+    if (redirectToConsole(ctx as never)) return;
     identifyCaller(ctx as never, context);
     rejectUnmatched(ctx, apiLayers);
   });

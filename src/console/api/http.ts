@@ -6,7 +6,8 @@ import {
   routeRequest,
 } from '../../api/calls/route-request.ts';
 import { protectUrl } from '../../api/calls/sent-path.ts';
-import { signOut, token } from '../state/session.ts';
+import { type Members, parseKeepingText } from '../model/json-text.ts';
+import { session, signOut, token } from '../state/session.ts';
 import { Store } from '../state/store.ts';
 
 /** An error response of the gateway, or the lack of a response (code `disconnected`). */
@@ -15,14 +16,32 @@ export class ApiError extends Error {
   readonly hint: string;
   /** The `code` of the error that a custom state machine threw. */
   readonly reason: string | undefined;
+  /** Whether a change may have taken effect despite the error. */
+  readonly isOutcomeUnknown: boolean;
+  /** Whether the cluster was unavailable or overloaded. */
+  readonly isTransient: boolean;
 
-  constructor(code: string, detail: string, hint = '', reason?: string) {
+  constructor(
+    code: string,
+    detail: string,
+    hint = '',
+    { reason, outcome, status = 0 }: Problem = {},
+  ) {
     super(detail);
     this.code = code;
     this.hint = hint;
     this.reason = reason;
+    this.isOutcomeUnknown = outcome === 'unknown';
+    this.isTransient = status === 429 || status >= 500;
   }
 }
+
+type Problem = Partial<
+  Record<'code' | 'detail' | 'hint' | 'reason' | 'outcome', string> & { status: number }
+>;
+
+const createDisconnectedError = (detail = 'the gateway does not respond'): ApiError =>
+  new ApiError('disconnected', detail, '', { outcome: 'unknown' });
 
 export const toApiError = (error: unknown): ApiError =>
   error instanceof ApiError ? error : new ApiError('internal', String(error));
@@ -36,6 +55,7 @@ const responseTimeoutMs = 10_000;
 type RequestOptions = {
   readonly accept?: string;
   readonly lastEventId?: string | undefined;
+  readonly idempotencyKey?: string;
   /** Replaces the default timeout. */
   readonly signal?: AbortSignal;
 };
@@ -45,14 +65,16 @@ export async function send(
   { method, path, body }: RouteRequest,
   options: RequestOptions = {},
 ): Promise<Response> {
-  const { accept = 'application/json', lastEventId, signal } = options;
+  const { accept = 'application/json', lastEventId, idempotencyKey, signal } = options;
   const sentToken = token.value;
+  const signedOut = session.value.signal;
   const headers = {
     Accept: accept,
     'X-Gossip-Raft': '1',
     ...protectUrl(path),
     ...(body === undefined ? {} : { 'Content-Type': 'application/json' }),
     ...(lastEventId === undefined ? {} : { 'Last-Event-ID': lastEventId }),
+    ...(idempotencyKey === undefined ? {} : { 'Idempotency-Key': idempotencyKey }),
     ...(sentToken === undefined ? {} : { Authorization: `Bearer ${sentToken}` }),
   };
   // The URL is relative, so that a reverse proxy can serve the gateway below a path.
@@ -61,50 +83,42 @@ export async function send(
     headers,
     cache: 'no-store',
     body: body ?? null,
-    signal: signal ?? AbortSignal.timeout(responseTimeoutMs),
+    signal: AbortSignal.any([signedOut, signal ?? AbortSignal.timeout(responseTimeoutMs)]),
   }).catch(() => {
-    if (!signal?.aborted) isConnected.set(false);
-    const hint = method === 'GET' ? '' : 'The change may still take effect.';
-    throw new ApiError('disconnected', 'the gateway does not respond', hint);
+    if (!signal?.aborted && !signedOut.aborted) isConnected.set(false);
+    throw createDisconnectedError();
   });
   const error = response.ok ? undefined : await readProblem(response);
   isConnected.set(error?.code !== 'disconnected');
   if (error === undefined) return response;
-  if (response.status === 401 && isConnected.value && token.value === sentToken)
-    signOut(error.message);
+  if (response.status === 401 && isConnected.value && !signedOut.aborted) signOut(error.message);
   throw error;
 }
 
 async function readProblem(response: Response): Promise<ApiError> {
-  const problem: Partial<Record<'code' | 'detail' | 'hint' | 'reason', string>> | null =
-    await response.json().catch(() => null);
+  const problem: Problem | null = await response.json().catch(() => null);
   // A response without a code comes from a proxy in front of the gateway.
-  if (problem?.code === undefined) {
-    return new ApiError('disconnected', `a proxy responded with status ${response.status}`);
-  }
-  return new ApiError(problem.code, problem.detail ?? problem.code, problem.hint, problem.reason);
+  if (problem?.code === undefined)
+    return createDisconnectedError(`a proxy responded with status ${response.status}`);
+  return new ApiError(problem.code, problem.detail ?? problem.code, problem.hint, problem);
 }
+
+export const readText = (response: Response): Promise<string> =>
+  response.text().catch(() => {
+    throw createDisconnectedError("the gateway's response broke off");
+  });
 
 export const get = async <Body>(
   request: RouteRequest<Body>,
   options?: RequestOptions,
-): Promise<Body> => parseJson(await (await send(request, options)).text());
+): Promise<Body> => JSON.parse(await readText(await send(request, options)));
+
+/** Like `get`, but the members that hold a user's JSON become strings with the stored text. */
+export const getWithText = async <Body>(request: RouteRequest, members: Members): Promise<Body> =>
+  parseKeepingText(await readText(await send(request)), members);
 
 export const call = <Key extends RouteKey>(
   key: Key,
   inputs: RouteCall<Key>,
   options?: RequestOptions,
 ): Promise<ResponseBody<Key>> => get(routeRequest(key, inputs), options);
-
-const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
-
-/**
- * Parses JSON. If the browser supports it, a number that a double would change, such as a 64-bit ID
- * in a payload, becomes an object that `JSON.stringify` prints as the original text.
- */
-export const parseJson = <Value>(text: string): Value =>
-  JSON.parse(text, (_, value: unknown, context?: { readonly source?: string }) =>
-    typeof value === 'number' && context?.source !== undefined && context.source !== `${value}`
-      ? (rawJSON?.(context.source) ?? value)
-      : value,
-  );

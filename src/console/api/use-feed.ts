@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { RouteRequest } from '../../api/calls/route-request.ts';
 import { isVisible } from '../state/environment.ts';
 import { useStore } from '../state/store.ts';
-import { ApiError, parseJson, send, toApiError } from './http.ts';
+import { ApiError, send, toApiError } from './http.ts';
 
 /** `data` is left unparsed, because a busy stream drops most events before they are shown. */
 export type FeedEvent = { readonly number: number; readonly name: string; readonly data: string };
@@ -11,8 +11,17 @@ export type FeedEvent = { readonly number: number; readonly name: string; readon
 export type Feed = {
   /** The latest events, oldest first. */
   readonly events: readonly FeedEvent[];
-  readonly status: 'connecting' | 'live' | 'paused';
+  readonly status: 'connecting' | 'live' | 'no leader' | 'paused';
   readonly error?: ApiError | undefined;
+  /** The servers whose events are missing, because they did not respond. */
+  readonly missing?: string | undefined;
+};
+
+export type FeedOptions = {
+  /** Reopens the stream when it changes. The events stay until then, also during a pause. */
+  readonly version?: string;
+  /** Orders events that do not arrive in order. It must not change. */
+  readonly compare?: (a: FeedEvent, b: FeedEvent) => number;
 };
 
 const eventsMax = 200;
@@ -20,6 +29,10 @@ const eventsMax = 200;
 const charactersMax = 4_000_000;
 const renderIntervalMs = 250;
 const reconnectDelayMs = 2000;
+/** The gateway sends something every 10 s, so a longer silence means that the connection is dead. */
+const silenceMaxMs = 15_000;
+/** The gateway sends this comment every 2 s while it knows no leader. */
+const noLeaderPattern = /^:no leader$/m;
 const controlEvents = new Set(['start', 'progress', 'position']);
 const errorEvents = new Set(['end', 'unavailable']);
 
@@ -27,10 +40,14 @@ const errorEvents = new Set(['end', 'unavailable']);
  * Follows an event stream. It uses `fetch`, because `EventSource` cannot send a token. A page must
  * open at most one feed, to leave connections for its other requests.
  */
-export function useFeed(request: RouteRequest | undefined, isPaused: boolean): Feed {
+export function useFeed(
+  request: RouteRequest | undefined,
+  isPaused: boolean,
+  { version, compare }: FeedOptions,
+): Feed {
   const follower = useRef<Follower | undefined>(undefined);
   if (follower.current?.request.path !== request?.path) {
-    follower.current = request && new Follower(request);
+    follower.current = request && new Follower(request, compare);
   }
   const { current } = follower;
   const isActive = useStore(isVisible) && !isPaused;
@@ -44,7 +61,7 @@ export function useFeed(request: RouteRequest | undefined, isPaused: boolean): F
       controller.abort();
       clearInterval(timer);
     };
-  }, [current, isActive]);
+  }, [current, isActive, version]);
   const feed = current?.feed ?? { events: [], status: 'connecting' };
   return isPaused ? { events: feed.events, status: 'paused' } : feed;
 }
@@ -53,16 +70,24 @@ export function useFeed(request: RouteRequest | undefined, isPaused: boolean): F
 class Follower {
   readonly request: RouteRequest;
   feed: Feed = { events: [], status: 'connecting' };
+  readonly #compare: FeedOptions['compare'];
   #lastEventId: string | undefined;
   #eventCount = 0;
 
-  constructor(request: RouteRequest) {
+  constructor(request: RouteRequest, compare: FeedOptions['compare']) {
     this.request = request;
+    this.#compare = compare;
   }
 
   async follow(signal: AbortSignal): Promise<void> {
+    this.feed = { ...this.feed, status: 'connecting' };
     while (!signal.aborted) {
-      const error = await this.#read(signal).then(() => undefined, toApiError);
+      const silence = new SilenceTimer();
+      const error = await this.#read(AbortSignal.any([signal, silence.signal]), silence).then(
+        () => undefined,
+        toApiError,
+      );
+      silence.stop();
       if (signal.aborted) return;
       // The position no longer exists, so continue without it.
       if (error?.code === 'compacted' || error?.code === 'future') this.#lastEventId = undefined;
@@ -71,18 +96,25 @@ class Follower {
     }
   }
 
-  async #read(signal: AbortSignal): Promise<void> {
+  async #read(signal: AbortSignal, silence: SilenceTimer): Promise<void> {
     const lastEventId = this.#lastEventId;
-    const { body } = await send(this.request, { accept: 'text/event-stream', lastEventId, signal });
+    const { body, headers } = await send(this.request, {
+      accept: 'text/event-stream',
+      lastEventId,
+      signal,
+    });
     if (body === null) return;
     // A stream that cannot resume starts over, and may repeat events.
-    this.feed = { events: lastEventId === undefined ? [] : this.feed.events, status: 'live' };
+    const events = lastEventId === undefined ? [] : this.feed.events;
+    this.feed = { events, status: 'live', missing: headers.get('X-Raft-Missing') ?? undefined };
     const messages: EventSourceMessage[] = [];
     const parser = createParser({ onEvent: message => messages.push(message) });
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
       const { value } = await reader.read().catch(() => ({ value: undefined }));
       if (value === undefined) return;
+      silence.restart();
+      this.feed = { ...this.feed, status: noLeaderPattern.test(value) ? 'no leader' : 'live' };
       parser.feed(value);
       this.#append(messages.splice(0));
     }
@@ -96,11 +128,32 @@ class Follower {
       this.#eventCount += 1;
       events.push({ number: this.#eventCount, name, data });
     }
-    this.feed = { events: keepLatest(events), status: 'live' };
+    if (this.#compare !== undefined) events.sort(this.#compare);
+    this.feed = { ...this.feed, events: keepLatest(events) };
     const end = messages.find(({ event = '' }) => errorEvents.has(event));
     if (end === undefined) return;
-    const { code, detail } = parseJson<{ code: string; detail: string }>(end.data);
+    const { code, detail }: { code: string; detail: string } = JSON.parse(end.data);
     throw new ApiError(code, detail);
+  }
+}
+
+/** Aborts its signal after `silenceMaxMs` without a restart. */
+class SilenceTimer {
+  readonly #controller = new AbortController();
+  readonly signal = this.#controller.signal;
+  #timer: number | undefined;
+
+  constructor() {
+    this.restart();
+  }
+
+  restart(): void {
+    this.stop();
+    this.#timer = window.setTimeout(() => this.#controller.abort(), silenceMaxMs);
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
   }
 }
 

@@ -1,25 +1,26 @@
 import { securityMode } from '../state/environment.ts';
-import { signInReason, token } from '../state/session.ts';
+import { signIn, signInReason } from '../state/session.ts';
 import { Field } from '../ui/forms.tsx';
 import { ErrorNotice } from '../ui/states.tsx';
 
 /** A header cannot carry other characters, and no token contains any. */
 const tokenPattern = /^[!-~]+$/;
 
-function signIn(event: SubmitEvent): void {
+function submit(event: SubmitEvent): void {
   event.preventDefault();
   const text = String(new FormData(event.target as HTMLFormElement).get('token')).trim();
   if (location.protocol !== 'https:') {
     signInReason.set('the token was not sent, because this page does not use https://');
-  } else if (tokenPattern.test(text)) {
-    token.set(text);
-    signInReason.set(undefined);
-  } else signInReason.set('this is not a token: expected one word of ASCII characters');
+  } else if (tokenPattern.test(text)) signIn(text);
+  else signInReason.set('this is not a token: expected one word of ASCII characters');
 }
+
+/** A browser honours `autofocus` only once for each page load. */
+const focus = (input: HTMLInputElement | null): void => input?.focus();
 
 export const SignInPage = ({ reason }: { readonly reason: string }) => (
   <main class="sign-in">
-    <form class="panel" onSubmit={signIn}>
+    <form class="panel" onSubmit={submit}>
       <img src="ui/icon.svg" alt="" width="40" height="40" />
       <h1>Sign in to Gossip-Raft</h1>
       <p class="muted">
@@ -27,7 +28,7 @@ export const SignInPage = ({ reason }: { readonly reason: string }) => (
         <code>gossip-raft token create</code>. It stays in this tab.
       </p>
       <Field label="Token">
-        <input name="token" type="password" autocomplete="off" required />
+        <input ref={focus} name="token" type="password" autocomplete="off" required />
       </Field>
       {reason !== '' && <ErrorNotice error={{ message: reason, hint: '' }} />}
       <button type="submit" class="primary">

@@ -5,8 +5,9 @@ import { token, useAccess } from '../state/session.ts';
 import { useStore } from '../state/store.ts';
 import { Panel } from '../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../ui/states.tsx';
-import { type Column, Pager, pageSize, Table, usePages } from '../ui/table.tsx';
-import { Badge, Name, Time } from '../ui/values.tsx';
+import { type Column, PagedTable } from '../ui/table.tsx';
+import { Name } from '../ui/text.tsx';
+import { Badge, Time } from '../ui/values.tsx';
 
 type Token = ResponseBody<'GET /v1/auth/tokens'>['tokens'][number];
 
@@ -36,25 +37,22 @@ export function TokensPage() {
 }
 
 function TokenList() {
-  const pages = usePages<number>();
   const list = useResource(routeRequest('GET /v1/auth/tokens', {}), {
     intervalMs: refreshIntervalMs,
   });
-  const [start, count] = [pages.start ?? 0, list.data?.tokens.length ?? 0];
   return (
-    <Panel title="Tokens" note={list.data && pluralize(count, 'token')}>
+    <Panel title="Tokens" note={list.data && pluralize(list.data.tokens.length, 'token')}>
       <Loaded resource={list}>
         {({ tokens }) => (
-          <Table
+          <PagedTable
             label="Tokens"
             columns={columns}
-            rows={tokens.slice(start, start + pageSize)}
+            rows={tokens}
             getKey={({ id }) => id}
             empty={<Empty title="No tokens">Create one with the command line.</Empty>}
           />
         )}
       </Loaded>
-      <Pager pages={pages} next={start + pageSize < count ? start + pageSize : null} />
     </Panel>
   );
 }

@@ -11,9 +11,11 @@ export function navigate(path: string, query?: QueryParameters): void {
 
 const hash = new Store(location.hash);
 addEventListener('hashchange', () => {
-  const [before, after] = [hash.value, location.hash].map(text => text.replace(/&state=\w+/, ''));
+  const [before, after] = [hash.value, location.hash].map(text =>
+    text.replaceAll(/&(state|type)=[^&]*/g, ''),
+  );
   hash.set(location.hash);
-  // Choosing a job state changes only the list below the tabs.
+  // Choosing a job state or type changes only the list below the tabs.
   if (before === after) return;
   // Show the new view from its top, unless it opened beside the list in which the user clicked.
   requestAnimationFrame(() => {
@@ -22,11 +24,12 @@ addEventListener('hashchange', () => {
   });
 });
 
+/** `path` is empty if the address names no page. */
 export function useLocation(): {
   readonly path: string;
   readonly param: (name: string) => string | undefined;
 } {
   const [, path = '', query] = /^#?([^?]*)\??(.*)$/.exec(useStore(hash)) ?? [];
   const params = new URLSearchParams(query);
-  return { path: path || '/cluster', param: name => params.get(name) ?? undefined };
+  return { path: path === '/' ? '' : path, param: name => params.get(name) ?? undefined };
 }

@@ -12,10 +12,29 @@ export const identity = new Store<Identity | undefined>(undefined);
 /** Set while the console asks for a token: the reason, or '' if there is none. */
 export const signInReason = new Store<string | undefined>(undefined);
 
+/**
+ * Ends when the user changes. Its requests are then aborted, and every store outside a component
+ * that holds a user's data must subscribe to it and clear itself.
+ */
+export const session = new Store(new AbortController());
+
+export function signIn(newToken: string): void {
+  switchUser(newToken);
+  signInReason.set(undefined);
+}
+
 export function signOut(reason: string | undefined): void {
-  token.set(undefined);
-  identity.set(undefined);
+  // The address names keys and jobs. It stays for the next attempt if the token was never accepted.
+  if (reason === undefined || identity.value !== undefined) location.replace('#');
+  switchUser(undefined);
   signInReason.set(reason);
+}
+
+function switchUser(newToken: string | undefined): void {
+  session.value.abort();
+  session.set(new AbortController());
+  token.set(newToken);
+  identity.set(undefined);
 }
 
 export type Access = {

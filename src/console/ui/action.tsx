@@ -1,15 +1,21 @@
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { toApiError } from '../api/http.ts';
 import { refreshResources } from '../api/use-resource.ts';
-import { capitalize } from '../model/format.ts';
+import { type Write, Writer } from '../api/writer.ts';
 import type { Permission } from '../model/grants.ts';
-import { useAccess } from '../state/session.ts';
-import { openDialog } from './dialog.tsx';
+import { session, useAccess } from '../state/session.ts';
+import { type Failure, isRepeatedClick, openDialog } from './dialog.tsx';
 import { Icon, type IconName } from './icon.tsx';
 import { showToast } from './toasts.tsx';
 
-type ActionProps = {
+export type ActionContext = {
+  /** Returns the value of one of the dialog's fields. */
+  readonly field: (name: string) => string;
+  readonly write: Write;
+};
+
+type ActionProps<Result> = {
   readonly label: string;
   /** The item that the action affects. It completes the button's accessible name. */
   readonly subject?: string;
@@ -27,32 +33,33 @@ type ActionProps = {
     readonly submitLabel?: string;
   };
   readonly isDestructive?: boolean;
-  /** Receives the values of the dialog's fields. */
-  readonly run: (field: (name: string) => string) => Promise<unknown>;
+  readonly run: (context: ActionContext) => Promise<Result>;
   /** The message that reports success. */
-  readonly done?: string;
+  readonly done?: string | ((result: Result) => string);
 };
 
 /** A button that changes the cluster. It is disabled unless the caller's token allows the change. */
-export function Action(props: ActionProps) {
-  const { label, subject, icon, isIconOnly, needs, dialog, isDestructive = false, done } = props;
-  const [isBusy, setBusy] = useState(false);
-  const obstacle = useAccess().can(...needs) ? props.obstacle : `Needs the grant ${needs[0]}`;
-  const submit = async (field: (name: string) => string): Promise<void> => {
-    await props.run(field).finally(refreshResources);
-    if (done !== undefined) showToast('good', done);
-  };
-  const click = (): void => {
-    if (dialog !== undefined) {
-      openDialog.set({ submitLabel: label, ...dialog, isDestructive, submit });
-    } else if (!isBusy) {
-      setBusy(true);
-      submit(() => '')
-        .catch(reportFailure)
-        .finally(() => setBusy(false));
-    }
-  };
+export function Action<Result>(props: ActionProps<Result>) {
+  const { label, subject, icon, isIconOnly, needs, dialog, isDestructive = false } = props;
   const name = subject === undefined ? label : `${label} ${subject}`;
+  const [isBusy, setBusy] = useState(false);
+  // It outlives the dialog, which the user may close and open again before repeating the action.
+  const writer = useMemo(() => new Writer(), [name]);
+  const obstacle = useAccess().can(...needs) ? props.obstacle : `Needs the grant ${needs[0]}`;
+  const submit = (field: ActionContext['field']) => perform(props, writer, field);
+  const reportFailure = ({ message, hint }: Failure): void =>
+    showToast('bad', `${name}: ${message}. ${hint}`);
+  const click = async (event: MouseEvent): Promise<void> => {
+    if (isBusy || isRepeatedClick(event)) return;
+    if (dialog !== undefined) {
+      openDialog.set({ submitLabel: label, ...dialog, isDestructive, submit, reportFailure });
+      return;
+    }
+    setBusy(true);
+    const failure = await submit(() => '');
+    setBusy(false);
+    if (failure !== undefined) reportFailure(failure);
+  };
   return (
     <button
       type="button"
@@ -69,7 +76,25 @@ export function Action(props: ActionProps) {
   );
 }
 
-export function reportFailure(failure: unknown): void {
-  const { message, hint } = toApiError(failure);
-  showToast('bad', `${capitalize(message)}. ${hint}`);
+/** Runs an action, and reports its success or returns its failure. The next user sees neither. */
+async function perform<Result>(
+  { run, done }: ActionProps<Result>,
+  writer: Writer,
+  field: ActionContext['field'],
+): Promise<Failure | undefined> {
+  const signedOut = session.value.signal;
+  try {
+    const result = await run({ field, write: writer.write });
+    if (done === undefined || signedOut.aborted) return undefined;
+    const text = typeof done === 'string' ? done : done(result);
+    showToast('good', writer.wasReplayed ? `${text} The earlier attempt had succeeded.` : text);
+    return undefined;
+  } catch (failure) {
+    if (signedOut.aborted) return undefined;
+    const { message, hint, isOutcomeUnknown } = toApiError(failure);
+    const doubt = isOutcomeUnknown ? 'The change may have taken effect. ' : '';
+    return { message, hint: doubt + hint };
+  } finally {
+    refreshResources();
+  }
 }

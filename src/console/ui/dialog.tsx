@@ -1,8 +1,12 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type ApiError, toApiError } from '../api/http.ts';
+import type { ApiError } from '../api/http.ts';
+import { session } from '../state/session.ts';
 import { Store, useStore } from '../state/store.ts';
 import { ErrorNotice } from './states.tsx';
+import { Visible } from './visible.tsx';
+
+export type Failure = Pick<ApiError, 'message' | 'hint'>;
 
 export type DialogRequest = {
   readonly title: string;
@@ -10,12 +14,18 @@ export type DialogRequest = {
   readonly body: ComponentChildren;
   readonly submitLabel: string;
   readonly isDestructive: boolean;
-  /** Receives the values of the fields. If it fails, the dialog stays open and keeps them. */
-  readonly submit: (field: (name: string) => string) => Promise<void>;
+  /** Receives the values of the fields. After a failure, the dialog stays open and keeps them. */
+  readonly submit: (field: (name: string) => string) => Promise<Failure | undefined>;
+  /** Reports a failure that arrives after the user has closed the dialog. */
+  readonly reportFailure: (failure: Failure) => void;
 };
 
 /** Lives outside the page, so that live updates cannot close a dialog or change its subject. */
 export const openDialog = new Store<DialogRequest | undefined>(undefined);
+session.subscribe(() => openDialog.set(undefined));
+
+/** The second click of a double click can land on a button that has just taken the first one's place. */
+export const isRepeatedClick = ({ detail }: MouseEvent): boolean => detail > 1;
 
 export function DialogHost() {
   const request = useStore(openDialog);
@@ -25,7 +35,7 @@ export function DialogHost() {
 function Dialog({ request }: { readonly request: DialogRequest }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
-  const [error, setError] = useState<ApiError>();
+  const [error, setError] = useState<Failure>();
   const [isBusy, setBusy] = useState(false);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const close = (): void => dialog.current?.close();
@@ -38,27 +48,33 @@ function Dialog({ request }: { readonly request: DialogRequest }) {
     if (isBusy) return;
     const form = new FormData(event.target as HTMLFormElement);
     setBusy(true);
-    request
+    setError(undefined);
+    void request
       .submit(name => String(form.get(name) ?? ''))
-      .then(close, failure => {
-        setError(toApiError(failure));
+      .then(failure => {
         setBusy(false);
+        if (failure === undefined) close();
+        else if (dialog.current?.open) setError(failure);
+        else request.reportFailure(failure);
       });
   };
   return (
     <dialog ref={dialog} aria-labelledby={titleId} onClose={forget}>
       <form onSubmit={submit}>
-        <h2 id={titleId}>{request.title}</h2>
+        <h2 id={titleId}>
+          <Visible text={request.title} />
+        </h2>
         <div class="dialog-body">{request.body}</div>
         {error !== undefined && <ErrorNotice error={error} />}
         <div class="actions">
-          <button type="button" onClick={close}>
+          <button type="button" onClick={event => isRepeatedClick(event) || close()}>
             Close
           </button>
           <button
             type="submit"
             class={request.isDestructive ? 'danger' : 'primary'}
             aria-busy={isBusy}
+            onClick={event => isRepeatedClick(event) && event.preventDefault()}
           >
             {request.submitLabel}
           </button>

@@ -1,13 +1,17 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { RouteRequest } from '../../api/calls/route-request.ts';
-import { type FeedEvent, useFeed } from '../api/use-feed.ts';
+import { type FeedEvent, type FeedOptions, useFeed } from '../api/use-feed.ts';
+import { isNotFound } from '../api/use-resource.ts';
 import { Icon } from './icon.tsx';
 import { Panel, Scroller } from './layout.tsx';
 import { ErrorNotice } from './states.tsx';
 import { StateBadge } from './values.tsx';
 
-type FeedPanelProps = {
+/** A longer line of a feed or a log is cut until the user opens it. */
+export const lineLengthMax = 2000;
+
+type FeedPanelProps = FeedOptions & {
   readonly title: string;
   readonly note: ComponentChildren;
   readonly request: RouteRequest | undefined;
@@ -17,9 +21,12 @@ type FeedPanelProps = {
 };
 
 /** Shows the latest events of a stream, and scrolls with them unless the user has scrolled up. */
-export function FeedPanel({ title, note, request, renderEvent, empty, actions }: FeedPanelProps) {
+export function FeedPanel(props: FeedPanelProps) {
+  const { title, note, request, renderEvent, empty, actions } = props;
   const [isPaused, setPaused] = useState(false);
-  const { events, status, error } = useFeed(request, isPaused);
+  const { events, status, error, missing } = useFeed(request, isPaused, props);
+  // The page has one banner for a lost connection, and a stream that has no source yet is empty.
+  const isErrorShown = error !== undefined && error.code !== 'disconnected' && !isNotFound(error);
   const controls = (
     <>
       {request !== undefined && <StateBadge state={status} />}
@@ -32,7 +39,8 @@ export function FeedPanel({ title, note, request, renderEvent, empty, actions }:
   );
   return (
     <Panel title={title} note={note} actions={controls}>
-      {error !== undefined && error.code !== 'disconnected' && <ErrorNotice error={error} />}
+      {isErrorShown && <ErrorNotice error={error} />}
+      {missing !== undefined && <p class="notice warn">Incomplete: no response from {missing}.</p>}
       {events.length === 0 ? empty : <Lines label={title} events={events} render={renderEvent} />}
     </Panel>
   );

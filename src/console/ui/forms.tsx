@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
+import { ApiError } from '../api/http.ts';
 import { linkTo, navigate } from '../state/location.ts';
-import { Name } from './values.tsx';
+import { Name } from './text.tsx';
 
 /** Labels the control that it contains. */
 export const Field = (props: { readonly label: string; readonly children: ComponentChildren }) => (
@@ -10,6 +11,17 @@ export const Field = (props: { readonly label: string; readonly children: Compon
     {props.children}
   </label>
 );
+
+/** Returns a field's text as it was typed, or throws if it is not JSON. */
+export function requireJson(text: string, subject: string): string {
+  try {
+    JSON.parse(text);
+    return text.trim();
+  } catch (error) {
+    const detail = `${subject} is not valid JSON: ${(error as Error).message}`;
+    throw new ApiError('badJson', detail, 'Put text in double quotes.');
+  }
+}
 
 /** A one-field form that filters a list or opens an item by name. */
 export function Lookup(props: {

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useId } from 'preact/hooks';
+import { Visible } from './visible.tsx';
 
 type Parent = { readonly children: ComponentChildren };
 
@@ -39,11 +40,11 @@ export const ItemHeader = (
     <nav class="crumbs" aria-label="Breadcrumb">
       {props.crumbs.map(({ label, href }) => (
         <a key={href} href={href}>
-          <bdi>{label}</bdi>
+          <Visible text={label} />
         </a>
       ))}
       <h2>
-        <bdi>{props.name}</bdi>
+        <Visible text={props.name} />
       </h2>
       {props.status}
     </nav>

@@ -1,12 +1,15 @@
 import type { ComponentChildren } from 'preact';
 import type { ApiError } from '../api/http.ts';
-import type { Resource } from '../api/use-resource.ts';
+import { isNotFound, type Resource } from '../api/use-resource.ts';
 import { capitalize } from '../model/format.ts';
 import type { Permission } from '../model/grants.ts';
+import { Visible } from './visible.tsx';
 
 export const Empty = (props: { readonly title: string; readonly children?: ComponentChildren }) => (
   <div class="empty">
-    <strong>{props.title}</strong>
+    <strong>
+      <Visible text={props.title} />
+    </strong>
     {props.children !== undefined && <p>{props.children}</p>}
   </div>
 );
@@ -21,17 +24,20 @@ export const Forbidden = ({ permission }: { readonly permission: Permission }) =
 
 export const ErrorNotice = ({ error }: { readonly error: Pick<ApiError, 'message' | 'hint'> }) => (
   <p class="notice bad" role="alert">
-    <strong>{capitalize(error.message)}.</strong> {error.hint}
+    <strong>
+      <Visible text={`${capitalize(error.message)}.`} />
+    </strong>{' '}
+    {error.hint}
   </p>
 );
 
-/** Renders a resource's data, or its loading or error state. Stale data stays visible. */
+/** Renders a resource's data, or its loading or error state. Stale data stays, and is marked. */
 export function Loaded<Data>(props: {
   readonly resource: Resource<Data>;
   readonly children: (data: Data) => ComponentChildren;
 }) {
   const { data, error } = props.resource;
-  if (error?.code.endsWith('NotFound')) return <Empty title={capitalize(error.message)} />;
+  if (error !== undefined && isNotFound(error)) return <Empty title={capitalize(error.message)} />;
   if (data === undefined) {
     if (error !== undefined) return <ErrorNotice error={error} />;
     return (
@@ -45,7 +51,11 @@ export function Loaded<Data>(props: {
   return (
     <>
       {/* The page has one banner for a lost connection. */}
-      {error !== undefined && error.code !== 'disconnected' && <ErrorNotice error={error} />}
+      {error !== undefined && error.code !== 'disconnected' && (
+        <p class="notice warn stale" role="alert">
+          <strong>This is out of date.</strong> <Visible text={`${capitalize(error.message)}.`} />
+        </p>
+      )}
       {props.children(data)}
     </>
   );

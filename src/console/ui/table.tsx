@@ -1,16 +1,17 @@
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useViewState } from '../state/view-state.ts';
 import { Scroller } from './layout.tsx';
+import { Empty } from './states.tsx';
 
 export const pageSize = 50;
+/** On a phone, each row of a wider table becomes a group of labelled values. */
+const phoneColumnsMax = 3;
 
 export type Column<Row> = {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** `number` and `actions` align to the right, and `text` wraps. */
   readonly kind?: 'number' | 'actions' | 'text';
-  /** Whether to leave the column out on a phone. */
-  readonly isOptional?: boolean;
 };
 
 export function Table<Row>(props: {
@@ -23,11 +24,10 @@ export function Table<Row>(props: {
 }) {
   const { label, columns, rows, getKey, isSelected, empty } = props;
   if (rows.length === 0) return <>{empty}</>;
-  const getClass = ({ kind, isOptional }: Column<Row>): string =>
-    `cell-${kind ?? 'plain'}${isOptional ? ' optional' : ''}`;
+  const getClass = ({ kind }: Column<Row>): string => `cell-${kind ?? 'plain'}`;
   return (
     <Scroller label={`${label} table`}>
-      <table class="table" aria-label={label}>
+      <table class={columns.length > phoneColumnsMax ? 'table wide' : 'table'} aria-label={label}>
         <thead>
           <tr>
             {columns.map(column => (
@@ -41,7 +41,7 @@ export function Table<Row>(props: {
           {rows.map(row => (
             <tr key={getKey(row)} aria-current={isSelected?.(row) || undefined}>
               {columns.map(column => (
-                <td key={column.title} class={getClass(column)}>
+                <td key={column.title} class={getClass(column)} data-label={column.title}>
                   {column.cell(row)}
                 </td>
               ))}
@@ -61,15 +61,36 @@ export type Pages<Start> = {
   back(): void;
 };
 
-/** Remembers where each visited page starts, because the API pages only forwards. */
-export function usePages<Start>(): Pages<Start> {
-  const [starts, setStarts] = useState<readonly Start[]>([]);
+/**
+ * Remembers where each visited page starts, because the API pages only forwards. `list` identifies
+ * the list and its filter.
+ */
+export function usePages<Start>(...list: readonly unknown[]): Pages<Start> {
+  const [starts, setStarts] = useViewState<readonly Start[]>(JSON.stringify(list), []);
   return {
     start: starts.at(-1),
     number: starts.length + 1,
     forward: start => setStarts([...starts, start]),
     back: () => setStarts(starts.slice(0, -1)),
   };
+}
+
+/** A table that pages through rows that are all loaded. */
+export function PagedTable<Row>(props: Parameters<typeof Table<Row>>[0]) {
+  const pages = usePages<number>(props.label);
+  const { rows } = props;
+  const start = pages.start ?? 0;
+  const end = start + pageSize;
+  return (
+    <>
+      <Table
+        {...props}
+        rows={rows.slice(start, end)}
+        empty={start === 0 ? props.empty : <Empty title="No rows on this page" />}
+      />
+      <Pager pages={pages} next={end < rows.length ? end : null} />
+    </>
+  );
 }
 
 export function Pager<Start>(props: {

@@ -1,5 +1,7 @@
+import { session } from '../state/session.ts';
 import { Store, useStore } from '../state/store.ts';
 import { Icon } from './icon.tsx';
+import { Visible } from './visible.tsx';
 
 type Toast = { readonly id: number; readonly tone: 'good' | 'bad'; readonly text: string };
 
@@ -7,6 +9,7 @@ const toastsMax = 3;
 const successVisibleMs = 4000;
 const toasts = new Store<readonly Toast[]>([]);
 let toastCount = 0;
+session.subscribe(() => toasts.set([]));
 
 const dismiss = (id: number): void => toasts.set(toasts.value.filter(toast => toast.id !== id));
 
@@ -14,7 +17,10 @@ const dismiss = (id: number): void => toasts.set(toasts.value.filter(toast => to
 export function showToast(tone: Toast['tone'], text: string): void {
   toastCount += 1;
   const id = toastCount;
-  toasts.set([...toasts.value, { id, tone, text }].slice(-toastsMax));
+  // A success makes room first, so that it does not push out a failure.
+  const [oldest] = [...toasts.value.filter(toast => toast.tone === 'good'), ...toasts.value];
+  if (oldest !== undefined && toasts.value.length >= toastsMax) dismiss(oldest.id);
+  toasts.set([...toasts.value, { id, tone, text }]);
   if (tone === 'good') setTimeout(() => dismiss(id), successVisibleMs);
 }
 
@@ -23,7 +29,9 @@ export const Toasts = () => (
     {useStore(toasts).map(({ id, tone, text }) => (
       <div key={id} class={`toast ${tone}`}>
         <Icon name={tone === 'good' ? 'check' : 'warning'} />
-        <span>{text}</span>
+        <span>
+          <Visible text={text} />
+        </span>
         <button type="button" class="quiet" aria-label="Dismiss" onClick={() => dismiss(id)}>
           <Icon name="close" />
         </button>

@@ -1,8 +1,7 @@
 import type { ComponentChildren } from 'preact';
-import { formatCount, formatRelativeTime, none, truncate } from '../model/format.ts';
+import { formatCount, formatRelativeTime, none } from '../model/format.ts';
 import { clockMs } from '../state/environment.ts';
 import { useStore } from '../state/store.ts';
-import { Scroller } from './layout.tsx';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'accent' | 'neutral';
 
@@ -22,6 +21,7 @@ const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
     'cordoned',
     'overdue',
     'degraded',
+    'no leader',
   ],
   bad: ['dead', 'lost', 'delete', 'stopped', 'crashing', 'unplaced', 'overtaken', 'stuck'],
   accent: ['claimed', 'busy', 'starting', 'running', 'moving', 'deleting', 'updating'],
@@ -34,36 +34,6 @@ export function StateBadge({ state }: { readonly state: string }) {
   const tone = tones.find(candidate => statesByTone[candidate].includes(state));
   return <Badge tone={tone ?? 'neutral'}>{state}</Badge>;
 }
-
-const nameLengthMax = 300;
-
-/** Shows a user's text on one line, isolated so that its direction cannot affect its neighbours. */
-export function Name({
-  text,
-  href,
-}: {
-  readonly text: string;
-  readonly href?: string | undefined;
-}) {
-  const name = <bdi class="name">{truncate(text, nameLengthMax)}</bdi>;
-  return href === undefined ? name : <a href={href}>{name}</a>;
-}
-
-/** Longer text takes the browser seconds to lay out. */
-const codeLengthMax = 100_000;
-
-export const Code = ({ label, text }: { readonly label: string; readonly text: string }) => (
-  <>
-    <Scroller label={label} class="code">
-      <pre>{text === '' ? <i class="muted">empty</i> : truncate(text, codeLengthMax)}</pre>
-    </Scroller>
-    {text.length > codeLengthMax && (
-      <p class="panel-note">
-        Showing {formatCount(codeLengthMax)} of {formatCount(text.length)} characters.
-      </p>
-    )}
-  </>
-);
 
 /** Shows an ISO 8601 date relative to now. */
 export function Time({ at }: { readonly at: string | null }) {

@@ -46,6 +46,15 @@ export function createPageRoutes({ hasFaults }: { readonly hasFaults: boolean })
   return [pageRoute, redirectRoute, ...assetRoutes];
 }
 
+/** Leads a browser from the root address to the console. Returns false for any other request. */
+export function redirectToConsole(ctx: Exchange): boolean {
+  const isRootPage = ctx.method === 'GET' && ctx.path === '/';
+  if (!isRootPage || !ctx.get('Accept').includes('text/html')) return false;
+  ctx.status = 302;
+  ctx.set('Location', 'ui');
+  return true;
+}
+
 function assetRoute(name: string, type: string): Route {
   let file: StaticFile | undefined;
   return bindHandler(

@@ -7,7 +7,7 @@ import { type Browser, chromium, type Locator, type Page } from 'playwright-core
 /** Text that would add an element, and run a script, if a page treated it as HTML. */
 export const markup = '<img src=x onerror=alert(1)><b>bold</b>';
 
-const desktop = { width: 1440, height: 900 };
+const desktop = { width: 1280, height: 900 };
 const phone = { width: 390, height: 844 };
 const timeoutMs = 45_000;
 /** If set, `review` saves its screenshots in this directory. */
@@ -85,6 +85,28 @@ export class ConsoleTab {
   async lookUp(label: string, text: string): Promise<void> {
     await this.page.getByLabel(label, { exact: true }).fill(text);
     await this.page.keyboard.press('Enter');
+  }
+
+  /** Opens an address of the console, such as `/queues?queue=mail`. */
+  async visit(address: string): Promise<void> {
+    await this.page.evaluate(`location.hash = ${JSON.stringify(address)}`);
+  }
+
+  /** Lets the gateway handle the next request to a URL, and drops its response. */
+  async loseNextResponse(url: RegExp): Promise<void> {
+    await this.page.route(url, route => route.fetch().then(() => route.abort()), { times: 1 });
+  }
+
+  /** Holds back the next request to a URL until the returned function is called. */
+  async holdNextRequest(url: RegExp): Promise<() => void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    // The page may have aborted the request meanwhile.
+    await this.page.route(
+      url,
+      route => promise.then(() => route.continue()).catch(() => undefined),
+      { times: 1 },
+    );
+    return resolve;
   }
 
   get dialog(): Locator {

@@ -29,8 +29,9 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
       await tab.button('Edit').click();
       await put({ key, value: 'concurrent' });
       await tab.submit('Save', { Value: 'mine' });
-      await tab.see('Another client changed the key', tab.dialog);
+      await tab.see('The key changed after you opened it', tab.dialog);
       t.is(await tab.dialog.getByLabel('Value').inputValue(), 'mine');
+      await tab.see('concurrent', tab.dialog.getByLabel('Stored now'));
       await tab.review('key-conflict');
       await tab.button('Close', tab.dialog).click();
       await tab.see('concurrent', tab.page.getByLabel('Current value'));
@@ -179,7 +180,9 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await api('POST /v1/txn', `{"then":[${open}]}`);
     await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
     await tab.follow('Journal', 'Consumers');
-    await tab.row('Consumers', /overtaken/).waitFor();
+    await tab
+      .row('Consumers', new RegExp(`overtaken.*Lost entries at or after ${first}`))
+      .waitFor();
     await tab.review('overtaken');
   });
 
@@ -197,7 +200,7 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.row('Consumers', 'no currency').waitFor();
     await tab.row('Consumers', 'orders/ (prefix)').waitFor();
     await api('POST /v1/locks/consumers:billing/acquire', { holder: 'worker', ttl: 600 });
-    await tab.row('Consumers', /failing|stuck/).waitFor();
+    await tab.row('Consumers', /(failing|stuck)worker/).waitFor();
     await tab.review('consumers');
     await tab.page.goto(tab.page.url().replace(/#.*/, '#/journal/streams'));
     await tab.row('Streams', markup).waitFor();

@@ -35,7 +35,7 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
       await tab.see(`log ${markup}`, tab.panel('Log'));
       await tab.review('job');
       await tab.button('Retry job welcome-1').click();
-      await tab.see('The job was requeued');
+      await tab.see('Job welcome-1 was requeued');
       t.like(await api('GET /v1/jobs/welcome-1'), { state: 'ready' });
       await tab.button('Dismiss').click();
       await tab.confirm('Cancel job welcome-1', 'Cancel job');

@@ -27,6 +27,7 @@ consoleTest(
   'the console asks for a token, rejects a wrong one and forgets it on sign-out',
   async (tab, t) => {
     tab.expectFailedRequests(/401.*whoami/);
+    await tab.page.getByLabel('Token').and(tab.page.locator(':focus')).waitFor();
     await tab.lookUp('Token', 'tökén');
     await tab.see('This is not a token');
     await tab.lookUp('Token', 'wrong');
@@ -58,8 +59,8 @@ consoleTest(
     for (const key of ['shop/price', 'secret']) await admin(`PUT /v1/kv/${key}`, { key });
     await admin('POST /v1/jobs', { id: 'hello', queue: 'mail', payload: 1 });
     await tab.lookUp('Token', token);
-    await tab.see('It needs the grant cluster:monitor');
-    await tab.follow('Data', 'shop/price');
+    // The console opens on the first page that the token may see.
+    await tab.follow('shop/price');
     await tab.page.getByLabel('Current value').waitFor();
     t.true(await tab.button('Edit').isDisabled());
     t.true(await tab.button('Delete').isDisabled());
@@ -72,6 +73,7 @@ consoleTest(
       Leases: 'It needs the grant keys:read',
       Locks: 'Open a lock by name',
       Tokens: 'It needs the grant cluster:admin',
+      Cluster: 'It needs the grant cluster:monitor',
       Data: 'shop/price',
       Machines: 'It needs the grant machines:read',
       Journal: 'It needs the grant journal:read',
@@ -102,13 +104,56 @@ consoleTest(
   async (tab, t) => {
     const { token } = await createToken(tab, 'teller', ['machines:write:ba']);
     await tab.lookUp('Token', token);
-    await tab.follow('Data', 'Machines');
     await tab.lookUp('Machine name', 'bank');
     await tab.lookUp('Query', 'balances');
     t.is(await tab.page.getByRole('group', { name: 'Result' }).textContent(), '{}');
     await tab.review('machine-by-name');
     await tab.lookUp('Machine name', 'tally');
     t.true(await tab.button('Run query', tab.panel('tally')).isDisabled());
+  },
+);
+
+consoleTest(
+  'the next user sees no dialog, message or address of a revoked token',
+  async (tab, t) => {
+    const first = await createToken(tab, 'owner', ['keys:read', 'keys:write']);
+    const second = await createToken(tab, 'guest', ['keys:read:shop/']);
+    const admin = (request: string, body?: object) => send(tab, readAdminToken(), request, body);
+    await admin('PUT /v1/kv/vault', { pin: 'hunter2' });
+    tab.expectFailedRequests(/401|ERR_FAILED/);
+    await tab.lookUp('Token', first.token);
+    await tab.follow('vault');
+    // A failure that arrives after its dialog has closed stays on the screen.
+    const failure = Promise.withResolvers<void>();
+    await tab.page.route(/v1\/txn/, route => failure.promise.then(() => route.abort()), {
+      times: 1,
+    });
+    await tab.button('Edit').click();
+    await tab.submit('Save');
+    await tab.page.keyboard.press('Escape');
+    failure.resolve();
+    await tab.button('Dismiss').waitFor();
+    await tab.button('Edit').click();
+    await admin(`DELETE /v1/auth/tokens/${first.id}`);
+    await tab.lookUp('Token', second.token);
+    await tab.see('Your token can read');
+    t.is(await tab.dialog.count(), 0);
+    t.is(await tab.button('Dismiss').count(), 0);
+    t.notRegex(tab.page.url() + (await tab.page.content()), /vault|hunter2/);
+  },
+);
+
+consoleTest(
+  'the charts continue when a token is confirmed after the console has opened',
+  async (tab, t) => {
+    tab.expectFailedRequests(/503/);
+    const json = { code: 'noLeader', detail: 'there is no leader' };
+    await tab.page.route(/whoami/, route => route.fulfill({ status: 503, json }));
+    await tab.lookUp('Token', readAdminToken());
+    const chart = await tab.panel('Throughput').locator('canvas').elementHandle();
+    await tab.page.unroute(/whoami/);
+    await tab.page.getByTitle('Roles: admin').waitFor();
+    t.true(await chart?.isVisible());
   },
 );
 

@@ -34,6 +34,7 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
         .nth(2)
         .waitFor();
       await api('POST /v1/deployments', composeFile);
+      tab.expectFailedRequests(/404.*\/v1\/deployments\/shop/);
       await tab.follow('Deployments');
       await tab.row('Deployments', /healthy.*web/).waitFor();
       await tab.review('deployments');
@@ -70,11 +71,11 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
       await tab.review('placements');
 
       await tab.follow('Deployments', 'shop');
-      await tab.confirm('Roll back');
+      t.true(await tab.button('Roll back').isDisabled());
+      await tab.confirm('Scale web', 'Scale', { Replicas: '1' });
       await waitForInstances(1);
       await tab.confirm('Restart');
       await waitForInstances(1, ({ id }) => drained.every(old => old.id !== id));
-      tab.expectFailedRequests(/404.*\/v1\/deployments\/shop/);
       await tab.confirm('Remove');
       await tab.see('No deployments');
       t.like(await api('GET /v1/deployments'), { deployments: [] });
@@ -86,6 +87,7 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
     await api('POST /v1/deployments', { ...composeFile, name: 'once', services });
     await tab.follow('Services', 'Deployments');
     await tab.row('Deployments', /once.*completed/).waitFor();
+    tab.expectFailedRequests(/404.*\/v1\/deployments\/once/);
     await tab.follow('once');
     await tab.see('1 of 1 completed');
     await t.notThrowsAsync(api('DELETE /v1/deployments/once'));

@@ -53,6 +53,13 @@ test('the gateway serves the console without a cluster, with a strict CSP and re
   }
 });
 
+test('the root address leads a browser to the console, and tells a program the endpoints', async t => {
+  const url = await startGateway(t);
+  const headers = { accept: 'text/html,*/*;q=0.8', 'sec-fetch-site': 'cross-site' };
+  t.is((await fetch(url, { headers })).url, `${url}/ui`);
+  t.like(await (await fetch(url)).json(), { code: 'notFound' });
+});
+
 test('a gateway that dev did not start has no fault routes', async t => {
   const url = `${await startGateway(t)}/v1/dev/faults`;
   t.is((await fetch(url)).status, 404);

@@ -34,21 +34,22 @@ export function HealthSummary({ cluster }: Props) {
         <h2>{label}</h2>
         <p>{toSentence(cluster.reason, cluster)}</p>
       </div>
-      {/* The key discards the findings of an earlier state, and loads new ones at once. */}
-      <Findings key={cluster.reason} cluster={cluster} />
+      <Findings cluster={cluster} />
     </section>
   );
 }
 
 function Findings({ cluster }: Props) {
   const { data } = useResource(routeRequest('GET /v1/diagnostics', {}), {
+    version: cluster.health,
     intervalMs:
       isCompact(cluster.members.length) && cluster.health === 'GREEN'
         ? largeDiagnosticsIntervalMs
         : diagnosticsIntervalMs,
   });
   const findings = data?.findings ?? [];
-  if (findings.length + cluster.changes.length === 0) return null;
+  // During an outage the list keeps its height as findings come and go, so the page does not jump.
+  if (cluster.health !== 'RED' && findings.length + cluster.changes.length === 0) return null;
   return (
     <Scroller label="Causes and remedies" class="findings">
       <ul>

@@ -1,6 +1,7 @@
 import type { ClusterHistory } from '../../api/use-cluster.ts';
 import type { Health, Member } from '../../model/cluster-types.ts';
 import { formatClock } from '../../model/format.ts';
+import { listLeaderships } from '../../model/leaderships.ts';
 import { type Sample, sampleGapMaxMs } from '../../model/samples.ts';
 import { isCompact } from '../../model/topology.ts';
 import { getWindowStartMs } from '../../ui/chart.tsx';
@@ -32,14 +33,7 @@ export function LeaderTimeline({ cluster, samples }: Omit<ClusterHistory, 'atMs'
     right: `${100 - toPercent(toMs)}%`,
     width: `${toPercent(toMs) - toPercent(fromMs)}%`,
   });
-  const terms = cluster.leaders.map((term, index, all) => {
-    const next = all[index + 1];
-    // A leadership can end long before the next begins, which only the samples reveal.
-    const lastSeen = samples.findLast(({ leaderTerm }) => leaderTerm === term.term);
-    const lost = samples.find(({ atMs }) => atMs > (lastSeen?.atMs ?? Date.parse(term.since)));
-    const nextMs = next === undefined ? endMs : Date.parse(next.since);
-    return { ...term, toMs: Math.min(nextMs, lost?.atMs ?? endMs) };
-  });
+  const terms = listLeaderships(cluster.leaders, samples);
   const hasLed = ({ id }: Member): boolean =>
     terms.some(({ leader, toMs }) => leader === id && toMs > startMs);
   const { members } = cluster;

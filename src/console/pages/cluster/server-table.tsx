@@ -4,7 +4,8 @@ import { formatBytes, formatCount, none } from '../../model/format.ts';
 import { getLag } from '../../model/topology.ts';
 import { Action } from '../../ui/action.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
-import { Badge, Count, Name } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Badge, Count } from '../../ui/values.tsx';
 import { describeRole } from './replication-tree.tsx';
 
 export function ServerTable({ cluster }: { readonly cluster: Cluster }) {
@@ -15,31 +16,27 @@ export function ServerTable({ cluster }: { readonly cluster: Cluster }) {
   const columns: Column<Member>[] = [
     { title: 'Server', cell: ({ id }) => <strong>{id}</strong> },
     { title: 'Role', cell: showRole },
-    { title: 'Address', isOptional: true, cell: ({ address }) => <Name text={address} /> },
-    { title: 'Zone', isOptional: true, cell: ({ zone }) => zone ?? none },
-    { title: 'Version', isOptional: true, cell: ({ version }) => version ?? none },
+    { title: 'Address', cell: ({ address }) => <Name text={address} /> },
+    { title: 'Zone', cell: ({ zone }) => zone ?? none },
+    { title: 'Version', cell: ({ version }) => version ?? none },
     {
       title: 'Sync source',
-      isOptional: true,
       cell: member => (member.reachable && member.sync_source) || none,
     },
     {
       title: 'On disk',
       kind: 'number',
-      isOptional: true,
       cell: ({ durable }) => formatCount(durable?.index),
     },
     {
       title: 'Applied',
       kind: 'number',
-      isOptional: true,
       cell: member => formatCount(member.applied_index),
     },
     { title: 'Lag', kind: 'number', cell: member => <Count value={getLag(member, cluster)} /> },
     {
       title: 'Memory',
       kind: 'number',
-      isOptional: true,
       cell: member => formatBytes(member.memory_used_bytes),
     },
     {

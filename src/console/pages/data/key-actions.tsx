@@ -1,26 +1,12 @@
-import { ApiError, call } from '../../api/http.ts';
-import { detectLineEnding, type KeyItem } from '../../model/keys.ts';
+import { ApiError } from '../../api/http.ts';
+import { detectLineEnding, formatValue, type KeyItem } from '../../model/keys.ts';
 import { navigate } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
-import { Action } from '../../ui/action.tsx';
+import { useStore } from '../../state/store.ts';
+import { Action, type ActionContext } from '../../ui/action.tsx';
 import { Field } from '../../ui/forms.tsx';
-import { Name } from '../../ui/values.tsx';
-
-/**
- * Changes a key only if it still has the revision that the user saw, which is 0 for a new key. The
- * key goes in a transaction's body, because a browser would rewrite a path such as `a/../b`.
- */
-async function changeKey(key: string, seenRevision: number, operation: object): Promise<void> {
-  const compare = [{ key, mod_revision: seenRevision }];
-  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the HTTP API
-  const body = { compare, then: [{ ...operation, key }] };
-  const { succeeded } = await call('POST /v1/txn', { text: JSON.stringify(body) });
-  if (succeeded) return;
-  if (seenRevision === 0)
-    throw new ApiError('conflict', 'this key already exists', 'Choose another name.');
-  const hint = 'Close this dialog to see its current value.';
-  throw new ApiError('conflict', 'another client changed the key, so it was left as it is', hint);
-}
+import { Code, Name } from '../../ui/text.tsx';
+import { changeKey, KeyEdit } from './key-changes.ts';
 
 const ValueField = ({ value }: { readonly value: string }) => (
   <Field label="Value">
@@ -51,10 +37,12 @@ export function CreateKeyAction({ prefix }: { readonly prefix: string }) {
       </Field>
     </>
   );
-  const create = async (field: (name: string) => string): Promise<void> => {
+  const create = async ({ field, write }: ActionContext): Promise<void> => {
     const key = field('key');
     const ttl = field('ttl') === '' ? undefined : Number(field('ttl'));
-    await changeKey(key, 0, { op: 'put', value: withLineEnding(field('value'), '\n'), ttl });
+    const put = { op: 'put', value: withLineEnding(field('value'), '\n'), ttl };
+    if (!(await changeKey(write, key, 0, put)))
+      throw new ApiError('conflict', 'this key already exists', 'Choose another name.');
     navigate('/data', { prefix, key });
   };
   return (
@@ -72,33 +60,36 @@ export function CreateKeyAction({ prefix }: { readonly prefix: string }) {
 
 const withLineEnding = (text: string, ending: string): string => text.replaceAll(/\r?\n/g, ending);
 
-/** Returns the fields of a put that keep the key's lease, or restart its own TTL. */
-async function keepExpiry({ lease }: KeyItem): Promise<object> {
-  if (lease === undefined) return {};
-  const found = await call('GET /v1/leases/{id}', { params: { id: lease }, query: { limit: 1 } });
-  return found.private ? { ttl: found.ttl_ms / 1000 } : { lease };
-}
-
 type ItemProps = { readonly name: string; readonly item: KeyItem };
+
+/** Shows the value that has replaced the one from which the draft began. */
+function Conflict({ edit, original }: { readonly edit: KeyEdit; readonly original: KeyItem }) {
+  const base = useStore(edit.base);
+  if (base === undefined || base === original) return null;
+  return (
+    <div class="field">
+      <span>Stored now, at revision {base.mod_revision}</span>
+      <Code label="Stored now" text={formatValue(base)} />
+    </div>
+  );
+}
 
 export function EditKeyAction({ name, item }: ItemProps) {
   const ending = item.value === undefined ? undefined : detectLineEnding(item.value);
+  // A dialog keeps the edit of the render in which it was opened.
+  const edit = new KeyEdit(name, item);
   const body = (
     <>
       <p>
         <Name text={name} />
       </p>
       <ValueField value={item.value ?? ''} />
+      <Conflict edit={edit} original={item} />
       {item.lease !== undefined && (
         <p class="muted">The key keeps its lease. A TTL of its own starts again.</p>
       )}
     </>
   );
-  const save = async (field: (name: string) => string): Promise<void> => {
-    const value = withLineEnding(field('value'), ending ?? '\n');
-    const put = { op: 'put', value, type: item.type || undefined, ...(await keepExpiry(item)) };
-    await changeKey(name, item.mod_revision, put);
-  };
   return (
     <Action
       label="Edit"
@@ -107,7 +98,7 @@ export function EditKeyAction({ name, item }: ItemProps) {
         ending === undefined ? 'Editing would corrupt binary data or mixed line endings' : undefined
       }
       dialog={{ title: 'Edit key', body, submitLabel: 'Save' }}
-      run={save}
+      run={({ field, write }) => edit.save(write, withLineEnding(field('value'), ending ?? '\n'))}
       done="The key was saved."
     />
   );
@@ -119,7 +110,11 @@ export const DeleteKeyAction = ({ name, item }: ItemProps) => (
     isDestructive
     needs={['keys:write', name]}
     dialog={{ title: 'Delete this key?', body: <Name text={name} /> }}
-    run={() => changeKey(name, item.mod_revision, { op: 'delete' })}
+    run={async ({ write }) => {
+      if (await changeKey(write, name, item.mod_revision, { op: 'delete' })) return;
+      const hint = 'Close this dialog to see its current value.';
+      throw new ApiError('conflict', 'the key has changed, so it was not deleted', hint);
+    }}
     done="The key was deleted."
   />
 );

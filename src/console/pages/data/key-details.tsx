@@ -9,7 +9,7 @@ import { Icon } from '../../ui/icon.tsx';
 import { Facts, Panel } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { Pager, usePages } from '../../ui/table.tsx';
-import { Code, Name } from '../../ui/values.tsx';
+import { Code, Name } from '../../ui/text.tsx';
 import { DeleteKeyAction, EditKeyAction } from './key-actions.tsx';
 
 const historyPageSize = 5;
@@ -114,7 +114,7 @@ function History(props: {
   readonly oldestRevision: number;
 }) {
   const { name, item, oldestRevision } = props;
-  const pages = usePages<number>();
+  const pages = usePages<number>('versions', name, item.create_revision);
   const from = pages.start ?? item.mod_revision - 1;
   const [last, setLast] = useState<HistoryPage>();
   const load = async (): Promise<HistoryPage> => {
@@ -139,7 +139,7 @@ function History(props: {
               <summary>
                 <span>Version {formatCount(version.version)}</span>
                 <span class="muted">revision {formatCount(version.mod_revision)}</span>
-                <bdi class="name">{truncate(formatValue(version), previewLengthMax)}</bdi>
+                <Name text={truncate(formatValue(version), previewLengthMax)} />
               </summary>
               <Code label={`Value of version ${version.version}`} text={formatValue(version)} />
             </details>

@@ -1,8 +1,7 @@
 import { type RouteQuery, routeRequest } from '../../../api/calls/route-request.ts';
-import { parseJson } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { formatCount, pluralize, truncate } from '../../model/format.ts';
+import { formatCount, pluralize } from '../../model/format.ts';
 import {
   formatKey,
   formatValue,
@@ -17,7 +16,8 @@ import { PrefixFilter } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, StateBadge } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { StateBadge } from '../../ui/values.tsx';
 import { CreateKeyAction } from './key-actions.tsx';
 import { KeyDetails } from './key-details.tsx';
 
@@ -65,7 +65,7 @@ export function KeysPage() {
 }
 
 function renderChange({ name, data }: FeedEvent) {
-  const change = parseJson<KeyItem & { readonly revision: number }>(data);
+  const change: KeyItem & { readonly revision: number } = JSON.parse(data);
   return (
     <>
       <span class="muted">{change.revision}</span>
@@ -73,7 +73,9 @@ function renderChange({ name, data }: FeedEvent) {
       <span>
         <Name text={formatKey(change)} />{' '}
         {name === 'put' && (
-          <bdi class="muted">{truncate(formatValue(change), previewLengthMax)}</bdi>
+          <span class="muted">
+            <Name text={formatValue(change)} lengthMax={previewLengthMax} />
+          </span>
         )}
       </span>
     </>
@@ -87,7 +89,7 @@ type ListProps = {
 };
 
 function KeyList({ prefix, selected, readablePrefixes }: ListProps) {
-  const pages = usePages<RouteQuery<'GET /v1/kv'>>();
+  const pages = usePages<RouteQuery<'GET /v1/kv'>>('keys', prefix);
   const range = pages.start ?? { prefix: prefix || undefined };
   const request = routeRequest('GET /v1/kv', {
     query: { ...range, limit: pageSize, keys_only: true },
@@ -109,7 +111,6 @@ function KeyList({ prefix, selected, readablePrefixes }: ListProps) {
     {
       title: 'Revision',
       kind: 'number',
-      isOptional: true,
       cell: item => formatCount(item.mod_revision),
     },
   ];

@@ -1,7 +1,7 @@
 import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
+import { ApiError } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { formatDuration, pluralize } from '../../model/format.ts';
+import { formatDuration, formatExactDuration, pluralize } from '../../model/format.ts';
 import { formatKey } from '../../model/keys.ts';
 import { linkTo, navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
@@ -9,7 +9,7 @@ import { Action } from '../../ui/action.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
 
 type Lease = ResponseBody<'GET /v1/leases'>['leases'][number];
 
@@ -22,7 +22,7 @@ export const LeaseLink = ({ lease }: { readonly lease: number }) => (
 const columns: Column<Lease>[] = [
   { title: 'Lease', cell: LeaseLink },
   { title: 'Kind', cell: lease => (lease.private ? 'TTL of one item' : 'Shared') },
-  { title: 'TTL', kind: 'number', cell: lease => formatDuration(lease.ttl_ms) },
+  { title: 'TTL', kind: 'number', cell: lease => formatExactDuration(lease.ttl_ms) },
   { title: 'Remaining', kind: 'number', cell: lease => formatDuration(lease.remaining_ms) },
 ];
 
@@ -39,7 +39,7 @@ export function LeasesPage() {
 }
 
 function LeaseList({ selected }: { readonly selected: string | undefined }) {
-  const pages = usePages<number>();
+  const pages = usePages<number>('leases');
   const page = useResource(
     routeRequest('GET /v1/leases', { query: { start: pages.start, limit: pageSize } }),
   );
@@ -87,7 +87,7 @@ const listAttachments = ({ keys, locks }: LeaseDetails): Attachment[] => [
 ];
 
 function LeasePanel({ id }: { readonly id: string }) {
-  const pages = usePages<string>();
+  const pages = usePages<string>('lease', id);
   const params = { id };
   const lease = useResource(
     routeRequest('GET /v1/leases/{id}', {
@@ -95,16 +95,21 @@ function LeasePanel({ id }: { readonly id: string }) {
       query: { cursor: pages.start, limit: pageSize },
     }),
   );
-  const revoke = (
+  const writablePrefix = useAccess().prefixes('keys:write')[0] ?? '';
+  const revoke = lease.data && (
     <Action
       label="Revoke"
       isDestructive
-      needs={['keys:write', useAccess().prefixes('keys:write')[0] ?? '']}
+      needs={['keys:write', writablePrefix]}
       dialog={{
         title: `Revoke lease ${id}?`,
         body: 'Its keys are deleted and its locks are released.',
       }}
-      run={() => call('DELETE /v1/leases/{id}', { params }).then(() => navigate('/data/leases'))}
+      run={async ({ write }) => {
+        const { revoked } = await write('DELETE /v1/leases/{id}', { params });
+        if (!revoked) throw new ApiError('leaseNotFound', 'the lease had already ended');
+        navigate('/data/leases');
+      }}
       done="The lease was revoked."
     />
   );

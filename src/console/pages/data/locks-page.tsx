@@ -3,7 +3,6 @@ import {
   type RouteRequest,
   routeRequest,
 } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatDuration, pluralize } from '../../model/format.ts';
 import { linkTo, navigate, useLocation } from '../../state/location.ts';
@@ -12,14 +11,18 @@ import { Action } from '../../ui/action.tsx';
 import { Lookup } from '../../ui/forms.tsx';
 import { Facts, Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
-import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Count, Name } from '../../ui/values.tsx';
+import { type Column, PagedTable, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Count } from '../../ui/values.tsx';
 import { LeaseLink } from './leases-page.tsx';
 
 type Lock = ResponseBody<'GET /v1/locks'>['locks'][number];
 type Holder = Pick<Lock, 'holder' | 'lease' | 'remaining_ms'>;
 type LockDetails =
   { readonly held: false } | (Lock & { readonly held: true; readonly waiters: readonly Holder[] });
+
+/** The most that the API lists. */
+const waitersMax = 1000;
 
 const remainingColumn: Column<Holder> = {
   title: 'Expires in',
@@ -35,7 +38,7 @@ const columns: Column<Lock>[] = [
   },
   { title: 'Holder', kind: 'text', cell: ({ holder }) => <Name text={holder} /> },
   { title: 'Waiting', kind: 'number', cell: ({ waiting }) => <Count value={waiting} /> },
-  { ...remainingColumn, isOptional: true },
+  remainingColumn,
 ];
 
 const waiterColumns: Column<Holder>[] = [
@@ -47,7 +50,7 @@ const waiterColumns: Column<Holder>[] = [
 export function LocksPage() {
   const selected = useLocation().param('lock');
   const prefixes = useAccess().prefixes('locks:read');
-  const pages = usePages<string>();
+  const pages = usePages<string>('locks');
   const canList = prefixes.includes('');
   const request = routeRequest('GET /v1/locks', { query: { start: pages.start, limit: pageSize } });
   const page = useResource(canList ? request : undefined);
@@ -86,14 +89,14 @@ export function LocksPage() {
         )}
         <Pager pages={pages} next={page.data?.next} />
       </Panel>
-      {selected !== undefined && <LockPanel name={selected} />}
+      {selected !== undefined && <LockPanel key={selected} name={selected} />}
     </div>
   );
 }
 
 function LockPanel({ name }: { readonly name: string }) {
   const params = { name };
-  const request = routeRequest('GET /v1/locks/{name}', { params, query: { limit: pageSize } });
+  const request = routeRequest('GET /v1/locks/{name}', { params, query: { limit: waitersMax } });
   const resource = useResource(request as RouteRequest<LockDetails>);
   const { data } = resource;
   const release = data?.held && (
@@ -110,7 +113,9 @@ function LockPanel({ name }: { readonly name: string }) {
           </p>
         ),
       }}
-      run={() => call('POST /v1/locks/{name}/release', { params, body: { token: data.token } })}
+      run={({ write }) =>
+        write('POST /v1/locks/{name}/release', { params, body: { token: data.token } })
+      }
       done="The lock was released."
     />
   );
@@ -126,10 +131,13 @@ function LockPanel({ name }: { readonly name: string }) {
                   'Fencing token': lock.token,
                   Lease: <LeaseLink lease={lock.lease} />,
                   'Expires in': formatDuration(lock.remaining_ms),
-                  Waiting: lock.waiting,
+                  Waiting:
+                    lock.waiting > waitersMax
+                      ? `${lock.waiting}; the first ${waitersMax} are listed`
+                      : lock.waiting,
                 }}
               />
-              <Table
+              <PagedTable
                 label="Waiters"
                 columns={waiterColumns}
                 rows={lock.waiters}

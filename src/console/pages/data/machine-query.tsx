@@ -1,12 +1,14 @@
 import { useState } from 'preact/hooks';
-import { ApiError, call, parseJson, toApiError } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { type ApiError, getWithText, toApiError } from '../../api/http.ts';
 import { formatCount } from '../../model/format.ts';
+import { indentJson } from '../../model/json-text.ts';
 import { useAccess } from '../../state/session.ts';
-import { Field } from '../../ui/forms.tsx';
+import { Field, requireJson } from '../../ui/forms.tsx';
 import { ErrorNotice } from '../../ui/states.tsx';
-import { Code } from '../../ui/values.tsx';
+import { Code } from '../../ui/text.tsx';
 
-type Answer = { readonly result?: unknown; readonly index: number };
+type Answer = { readonly result?: string; readonly index: number };
 type Outcome = { readonly query: string; readonly answer: Answer } | { readonly error: ApiError };
 
 const plainText = { autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const;
@@ -84,23 +86,15 @@ function QueryOutcome({ outcome }: { readonly outcome: Outcome }) {
         <code>{outcome.query}</code> returned {result === undefined ? 'nothing' : 'this'} at log
         index {formatCount(index)}.
       </p>
-      {result !== undefined && <Code label="Result" text={JSON.stringify(result, undefined, 2)} />}
+      {result !== undefined && <Code label="Result" text={indentJson(result)} />}
     </>
   );
 }
 
 async function runQuery(machine: string, query: string, input: string): Promise<Answer> {
-  return await call('POST /v1/machines/{machine}/queries/{query}', {
+  const request = routeRequest('POST /v1/machines/{machine}/queries/{query}', {
     params: { machine, query },
-    body: parseInput(input),
+    ...(input.trim() !== '' && { text: requireJson(input, 'the input') }),
   });
-}
-
-function parseInput(text: string): unknown {
-  try {
-    return text.trim() === '' ? undefined : parseJson(text);
-  } catch (error) {
-    const detail = `the input is not valid JSON: ${(error as Error).message}`;
-    throw new ApiError('badInput', detail, 'Put text in double quotes.');
-  }
+  return await getWithText(request, { depth: 1, names: ['result'] });
 }

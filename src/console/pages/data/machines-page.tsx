@@ -7,7 +7,8 @@ import { Lookup } from '../../ui/forms.tsx';
 import { Facts, Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
-import { Badge, Count, Name } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Badge, Count } from '../../ui/values.tsx';
 import { QueryForm } from './machine-query.tsx';
 
 type Machine = MachineList['machines'][number];
@@ -39,7 +40,6 @@ const columns: Column<Machine>[] = [
   {
     title: 'Revision',
     kind: 'number',
-    isOptional: true,
     cell: ({ revision }) => <Count value={revision} />,
   },
 ];

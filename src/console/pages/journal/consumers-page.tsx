@@ -1,14 +1,17 @@
 import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
 import { exactLagMax } from '../../../common/consumer-limits.ts';
 import { describeStreamFilter } from '../../../common/journal-filter.ts';
+import { toHolderName } from '../../../common/lock-holder.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatCount, formatDuration, none } from '../../model/format.ts';
+import { canListConsumers } from '../../sections.ts';
 import { linkTo } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
-import { type Column, Table } from '../../ui/table.tsx';
-import { Count, Name, StateBadge } from '../../ui/values.tsx';
+import { type Column, PagedTable } from '../../ui/table.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Count, StateBadge } from '../../ui/values.tsx';
 
 type Consumer = ResponseBody<'GET /v1/consumers'>['consumers'][number];
 
@@ -17,6 +20,15 @@ function describeState({ holder, overtaken, stuck, error }: Consumer): string {
   if (holder === undefined) return 'stopped';
   if (stuck) return 'stuck';
   return error === undefined ? 'running' : 'failing';
+}
+
+function showProblem({ overtaken, next, error }: Consumer) {
+  if (!overtaken) return <Name text={error ?? none} />;
+  return (
+    <>
+      Lost entries at or after {next || 'its start'}. {error !== undefined && <Name text={error} />}
+    </>
+  );
 }
 
 const consumerColumns: Column<Consumer>[] = [
@@ -30,25 +42,26 @@ const consumerColumns: Column<Consumer>[] = [
   {
     title: 'Stream or prefix',
     kind: 'text',
-    isOptional: true,
     cell: consumer => <Name text={describeStreamFilter(consumer)} />,
   },
   { title: 'State', cell: consumer => <StateBadge state={describeState(consumer)} /> },
-  { title: 'Next entry', kind: 'number', isOptional: true, cell: ({ next }) => next || 'oldest' },
+  {
+    title: 'Process',
+    kind: 'text',
+    cell: ({ holder = none }) => <Name text={toHolderName(holder)} />,
+  },
+  { title: 'Next entry', kind: 'number', cell: ({ next }) => next || 'oldest' },
   {
     title: 'Lag',
     kind: 'number',
-    isOptional: true,
     cell: ({ lag }) => (lag > exactLagMax ? `up to ${formatCount(lag)}` : <Count value={lag} />),
   },
   { title: 'Age', kind: 'number', cell: ({ age_ms: ageMs }) => formatDuration(ageMs) },
-  { title: 'Last error', kind: 'text', cell: ({ error = none }) => <Name text={error} /> },
+  { title: 'Problem', kind: 'text', cell: showProblem },
 ];
 
 export function ConsumersPage() {
-  const access = useAccess();
-  const canList = access.can('locks:read', 'consumers:') || access.can('cluster:monitor');
-  return canList ? <Consumers /> : <Forbidden permission="locks:read" />;
+  return canListConsumers(useAccess()) ? <Consumers /> : <Forbidden permission="locks:read" />;
 }
 
 function Consumers() {
@@ -62,7 +75,7 @@ function Consumers() {
     <Panel title="Consumers" note="The age is that of the first waiting entry.">
       <Loaded resource={list}>
         {({ consumers }) => (
-          <Table
+          <PagedTable
             label="Consumers"
             columns={consumerColumns}
             rows={consumers}

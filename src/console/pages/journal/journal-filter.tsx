@@ -1,7 +1,7 @@
 import { linkTo, navigate } from '../../state/location.ts';
 import { Field } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
-import { Name } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
 
 const msPerMinute = 60_000;
 

@@ -1,24 +1,29 @@
 import { useState } from 'preact/hooks';
-import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
-import { parseJson } from '../../api/http.ts';
+import {
+  type ResponseBody,
+  type RouteQuery,
+  routeRequest,
+} from '../../../api/calls/route-request.ts';
+import { getWithText, toApiError } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { truncate } from '../../model/format.ts';
+import { parseKeepingText } from '../../model/json-text.ts';
 import { linkTo, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
-import { FeedPanel } from '../../ui/feed-panel.tsx';
+import { FeedPanel, lineLengthMax } from '../../ui/feed-panel.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { Name } from '../../ui/text.tsx';
 import { type EntryFilter, FilterForm, readFilter, StreamLink } from './journal-filter.tsx';
 
-type Entry = ResponseBody<'GET /v1/entries'>['entries'][number];
+type EntryPage = ResponseBody<'GET /v1/entries'>;
+/** `data` is the stored text. */
+type Entry = Omit<EntryPage['entries'][number], 'data'> & { readonly data: string };
+type TextPage = Omit<EntryPage, 'entries'> & { readonly entries: readonly Entry[] };
+type EntryQuery = RouteQuery<'GET /v1/entries'>;
 
-const entryLengthMax = 2000;
-
-const EntryText = ({ data }: Entry) => (
-  <bdi class="name">{truncate(JSON.stringify(data), entryLengthMax)}</bdi>
-);
+const EntryText = ({ data }: Entry) => <Name text={data} lengthMax={lineLengthMax} />;
 
 const EntryTime = ({ time }: Entry) => (
   <time dateTime={time} title={time}>
@@ -47,7 +52,7 @@ export function JournalPage() {
 }
 
 function renderEntry({ data }: FeedEvent) {
-  const entry = parseJson<Entry>(data);
+  const entry = parseKeepingText<Entry>(data, { depth: 1, names: ['data'] });
   return (
     <>
       <span class="muted">{entry.seq}</span>
@@ -110,19 +115,42 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
 
 const columns: Column<Entry>[] = [
   { title: 'Sequence', kind: 'number', cell: ({ seq }) => seq },
-  { title: 'Time', isOptional: true, cell: EntryTime },
+  { title: 'Time', cell: EntryTime },
   { title: 'Stream', kind: 'text', cell: StreamLink },
-  { title: 'Entry', kind: 'text', cell: EntryText },
+  { title: 'Entry', kind: 'text', cell: entry => <EntryText {...entry} /> },
 ];
 
+const readPage = (query: EntryQuery): Promise<TextPage> =>
+  getWithText(routeRequest('GET /v1/entries', { query }), { depth: 3, names: ['data'] });
+
+/** Reads the entries that remain, and says which of those that the query asks for are gone. */
+async function readRemaining(query: EntryQuery): Promise<TextPage & { readonly loss?: string }> {
+  try {
+    const page = await readPage({
+      ...query,
+      allowTruncated: query.order === 'descend' || query.from === undefined,
+    });
+    const isRemoved = query.order === 'descend' && Number(query.from) < page.first_kept;
+    return isRemoved ? { ...page, loss: describeLoss(Number(query.from), page) } : page;
+  } catch (error) {
+    if (toApiError(error).code !== 'forgotten') throw error;
+    const page = await readPage({ ...query, allowTruncated: true });
+    return { ...page, loss: describeLoss(Number(query.from), page) };
+  }
+}
+
+const describeLoss = (from: number, { first_kept: firstKept }: TextPage): string =>
+  from < firstKept
+    ? `Entry ${from} has been removed. The journal starts at ${firstKept}.`
+    : `Some entries that this list would show from ${from} on have been removed.`;
+
 function EntryList({ filter }: { readonly filter: EntryFilter }) {
-  const pages = usePages<{ readonly from: number; readonly history: string | undefined }>();
-  const page = useResource(
-    routeRequest('GET /v1/entries', {
-      query: { ...filter, ...pages.start, limit: pageSize, allowTruncated: true },
-    }),
-  );
-  const { next, history } = page.data ?? {};
+  const pages = usePages<EntryQuery>('entries', filter);
+  const query = { ...filter, ...pages.start, limit: pageSize };
+  const page = useResource(routeRequest('GET /v1/entries', { query }), {
+    load: () => readRemaining(query),
+  });
+  const { next, history, as_of: asOf, loss } = page.data ?? {};
   const { stream, prefix } = filter;
   const follow = (
     <a class="button" href={linkTo('/journal', { stream, prefix })}>
@@ -139,6 +167,11 @@ function EntryList({ filter }: { readonly filter: EntryFilter }) {
       }
       actions={follow}
     >
+      {loss !== undefined && (
+        <p class="notice warn" role="status">
+          {loss}
+        </p>
+      )}
       <Loaded resource={page}>
         {({ entries }) => (
           <Table
@@ -150,7 +183,7 @@ function EntryList({ filter }: { readonly filter: EntryFilter }) {
           />
         )}
       </Loaded>
-      <Pager pages={pages} next={next ? { from: next, history } : null} />
+      <Pager pages={pages} next={next ? { from: next, history, asOf } : null} />
     </Panel>
   );
 }

@@ -1,10 +1,11 @@
 import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { formatBytes, formatDuration } from '../../model/format.ts';
+import { formatBytes, formatExactBytes, formatExactDuration } from '../../model/format.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
-import { Name, Time } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Time } from '../../ui/values.tsx';
 
 type Group = Partial<ResponseBody<'GET /v1/retention'>['rules'][number]>;
 
@@ -19,21 +20,21 @@ const groupColumns: Column<Group>[] = [
   {
     title: 'Age limit',
     kind: 'number',
-    isOptional: true,
-    cell: ({ max_age_ms: ageMs }) => formatDuration(ageMs),
+    cell: ({ max_age_ms: ageMs }) => formatExactDuration(ageMs),
   },
   {
     title: 'Size limit',
     kind: 'number',
-    isOptional: true,
-    cell: ({ max_bytes: bytes }) => formatBytes(bytes),
+    cell: ({ max_bytes: bytes }) => formatExactBytes(bytes),
   },
 ];
 
 export function RetentionPanel() {
   const list = useResource(routeRequest('GET /v1/retention', {}));
   const { max_bytes: maxBytes, measuring } = list.data ?? {};
-  const limitNote = maxBytes ? `The whole journal is limited to ${formatBytes(maxBytes)}.` : '';
+  const limitNote = maxBytes
+    ? `The whole journal is limited to ${formatExactBytes(maxBytes)}.`
+    : '';
   return (
     <Panel title="Retention" note={measuring ? 'The leader is still measuring.' : limitNote}>
       <Loaded resource={list}>

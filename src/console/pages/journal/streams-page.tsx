@@ -36,7 +36,7 @@ function Streams(props: {
   readonly prefix: string | undefined;
   readonly readablePrefixes: readonly string[];
 }) {
-  const pages = usePages<string>();
+  const pages = usePages<string>('streams', props.prefix);
   const query = { prefix: props.prefix, start: pages.start, limit: pageSize };
   const page = useResource(routeRequest('GET /v1/streams', { query }));
   const empty = (

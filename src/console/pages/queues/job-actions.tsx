@@ -1,23 +1,22 @@
 import { call } from '../../api/http.ts';
 import { pluralize } from '../../model/format.ts';
 import type { JobState, JobSummary } from '../../model/job-types.ts';
-import { Action } from '../../ui/action.tsx';
+import { Action, type ActionContext } from '../../ui/action.tsx';
+import { Name } from '../../ui/text.tsx';
 import { showToast } from '../../ui/toasts.tsx';
-import { Name } from '../../ui/values.tsx';
 
 const retryableStates: readonly JobState[] = ['dead', 'cancelled', 'expired'];
 const delayedStates: readonly JobState[] = ['scheduled', 'failed'];
 export const isUnfinished = (state: JobState): boolean =>
   state !== 'done' && !retryableStates.includes(state);
 
-async function retry(id: string): Promise<void> {
-  const { kept_failures: kept } = await call('POST /v1/jobs/{id}/retry', { params: { id } });
-  if (kept === undefined) showToast('good', 'The job was requeued.');
-  else
-    showToast(
-      'bad',
-      `The job was requeued, but these steps stay failed: "${kept.join('", "')}". Its page can retry them.`,
-    );
+async function retry({ write }: ActionContext, id: string): Promise<void> {
+  const { kept_failures: kept } = await write('POST /v1/jobs/{id}/retry', { params: { id } });
+  if (kept === undefined) return;
+  showToast(
+    'bad',
+    `In job ${id}, these steps stay failed: "${kept.join('", "')}". Its page can retry them.`,
+  );
 }
 
 /** The actions that a job's state allows. */
@@ -33,14 +32,19 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
   return (
     <>
       {retryableStates.includes(state) && (
-        <Action {...common} label="Retry" run={() => retry(id)} />
+        <Action
+          {...common}
+          label="Retry"
+          run={context => retry(context, id)}
+          done={`Job ${id} was requeued.`}
+        />
       )}
       {delayedStates.includes(state) && (
         <Action
           {...common}
           label="Promote"
-          run={() => call('POST /v1/jobs/{id}/promote', { params })}
-          done="The job is ready."
+          run={({ write }) => write('POST /v1/jobs/{id}/promote', { params })}
+          done={`Job ${id} is ready.`}
         />
       )}
       {isUnfinished(state) && (
@@ -49,8 +53,8 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
           label="Cancel"
           isDestructive
           dialog={{ title: 'Cancel this job?', body: warning, submitLabel: 'Cancel job' }}
-          run={() => call('DELETE /v1/jobs/{id}', { params })}
-          done="The job was cancelled."
+          run={({ write }) => write('DELETE /v1/jobs/{id}', { params })}
+          done={`Job ${id} was cancelled.`}
         />
       )}
     </>
@@ -70,10 +74,10 @@ export function BulkActions(props: {
   const [action, label, outcome] = isUnfinished(state)
     ? (['cancel', 'Cancel all', 'Cancelled'] as const)
     : (['retry', 'Retry all', 'Requeued'] as const);
-  const run = async (): Promise<void> => {
+  // The route takes no idempotency key. A repetition finds only the jobs that are in the state then.
+  const run = () => {
     const signal = AbortSignal.timeout(bulkTimeoutMs);
-    const result = await call('POST /v1/jobs/bulk', { body: { action, queue, state } }, { signal });
-    showToast('good', `${outcome} ${pluralize(result.count, 'job')}.`);
+    return call('POST /v1/jobs/bulk', { body: { action, queue, state } }, { signal });
   };
   const body = (
     <p>
@@ -87,6 +91,7 @@ export function BulkActions(props: {
       needs={['queues:manage', queue]}
       dialog={{ title: `${label} ${state} jobs?`, body }}
       run={run}
+      done={result => `${outcome} ${pluralize(result.count, 'job')}.`}
     />
   );
 }

@@ -5,7 +5,8 @@ import { formatBytes, none } from '../../model/format.ts';
 import type { JobSummary } from '../../model/job-types.ts';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Badge, Name, StateBadge, Time } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Badge, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
 import { describeWaits } from './job-steps.tsx';
 import { JobLink } from './links.tsx';
@@ -37,18 +38,16 @@ const columns: Column<JobSummary>[] = [
   { title: 'Type', kind: 'text', cell: ({ type }) => <Name text={type} /> },
   {
     title: 'Worker',
-    isOptional: true,
     cell: ({ worker }) => (worker === null ? none : <Name text={worker} />),
   },
-  { title: 'Priority', kind: 'number', isOptional: true, cell: ({ priority }) => priority },
-  { title: 'Attempts', kind: 'number', isOptional: true, cell: formatAttempts },
+  { title: 'Priority', kind: 'number', cell: ({ priority }) => priority },
+  { title: 'Attempts', kind: 'number', cell: formatAttempts },
   {
     title: 'Payload',
     kind: 'number',
-    isOptional: true,
     cell: job => formatBytes(job.payload_bytes),
   },
-  { title: 'Changed', kind: 'number', isOptional: true, cell: job => <Time at={job.changed_at} /> },
+  { title: 'Changed', kind: 'number', cell: job => <Time at={job.changed_at} /> },
   { title: 'Actions', kind: 'actions', cell: job => <JobActions job={job} /> },
 ];
 
@@ -59,7 +58,7 @@ const errorColumn: Column<JobSummary> = {
     failure?.error === null ? (
       <StateBadge state={failure.end} />
     ) : (
-      <bdi class="name">{failure?.error ?? none}</bdi>
+      <Name text={failure?.error ?? none} />
     ),
 };
 const waitColumn: Column<JobSummary> = {
@@ -86,7 +85,7 @@ export function JobList({
   readonly filter: RouteQuery<'GET /v1/jobs'>;
   readonly emptyTitle: string;
 }) {
-  const pages = usePages<string>();
+  const pages = usePages<string>('jobs', filter);
   const requestPage = (cursor: string | undefined) =>
     routeRequest('GET /v1/jobs', { query: { ...filter, limit: pageSize, cursor } });
   const load = async () => {

@@ -1,12 +1,16 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
+import { getWithText } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatClock, formatDuration, none, pluralize } from '../../model/format.ts';
 import type { Job, JobState } from '../../model/job-types.ts';
+import { indentJson } from '../../model/json-text.ts';
 import { linkTo } from '../../state/location.ts';
+import { lineLengthMax } from '../../ui/feed-panel.tsx';
 import { Facts, ItemHeader, Panel, Scroller } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, pageSize, Table } from '../../ui/table.tsx';
-import { Code, Name, StateBadge, Time } from '../../ui/values.tsx';
+import { Code, Name } from '../../ui/text.tsx';
+import { StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
 import { formatAttempts, HeldGroup } from './job-list.tsx';
 import { describeWaits, JobSteps } from './job-steps.tsx';
@@ -18,12 +22,11 @@ const attemptColumns: Column<Job['attempts'][number]>[] = [
   {
     title: 'Duration',
     kind: 'number',
-    isOptional: true,
     cell: attempt => formatDuration(Date.parse(attempt.ended_at) - Date.parse(attempt.started_at)),
   },
-  { title: 'Worker', isOptional: true, cell: ({ worker }) => <Name text={worker} /> },
+  { title: 'Worker', cell: ({ worker }) => <Name text={worker} /> },
   { title: 'Outcome', cell: ({ end }) => <StateBadge state={end} /> },
-  { title: 'Error', kind: 'text', cell: ({ error }) => <bdi class="name">{error ?? none}</bdi> },
+  { title: 'Error', kind: 'text', cell: ({ error }) => <Name text={error ?? none} /> },
 ];
 
 /** The event that a job's timer triggers in each state. A finished job is removed. */
@@ -36,7 +39,10 @@ const timerLabels: Readonly<Partial<Record<JobState, string>>> = {
 };
 
 export function JobPage({ id }: { readonly id: string }) {
-  const resource = useResource(routeRequest('GET /v1/jobs/{id}', { params: { id } }));
+  const resource = useResource(routeRequest('GET /v1/jobs/{id}', { params: { id } }), {
+    load: request =>
+      getWithText<Job>(request, { depth: 1, names: ['payload', 'progress', 'result'] }),
+  });
   const job = resource.data;
   const queueCrumbs =
     job === undefined ? [] : [{ label: job.queue, href: linkTo('/queues', { queue: job.queue }) }];
@@ -97,6 +103,7 @@ function Summary({ job }: { readonly job: Job }) {
         <Facts
           items={{
             Type: <Name text={job.type} />,
+            Group: job.group === null ? undefined : <Name text={job.group} />,
             Priority: bullmq?.priority
               ? `${job.priority} (BullMQ: lower runs first)`
               : job.priority,
@@ -119,13 +126,14 @@ function Summary({ job }: { readonly job: Job }) {
         />
       </Panel>
       <div class="columns equal">
-        {documents
-          .filter(([, value]) => value !== undefined)
-          .map(([title, value]) => (
-            <Panel key={title} title={title}>
-              <Code label={`${title} as JSON`} text={JSON.stringify(value, null, 2)} />
-            </Panel>
-          ))}
+        {documents.map(
+          ([title, json]) =>
+            json !== undefined && (
+              <Panel key={title} title={title}>
+                <Code label={`${title} as JSON`} text={indentJson(json)} />
+              </Panel>
+            ),
+        )}
       </div>
     </>
   );
@@ -162,7 +170,7 @@ function Log({ id }: { readonly id: string }) {
                     <span class="muted">
                       {formatClock(at)} #{attempt}
                     </span>
-                    <bdi>{text}</bdi>
+                    <Name text={text} lengthMax={lineLengthMax} />
                   </li>
                 ))}
               </ol>

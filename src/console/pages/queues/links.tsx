@@ -1,8 +1,13 @@
-import { linkTo } from '../../state/location.ts';
-import { Name } from '../../ui/values.tsx';
+import { linkTo, navigate } from '../../state/location.ts';
+import { Lookup } from '../../ui/forms.tsx';
+import { Name } from '../../ui/text.tsx';
 
 export const QueueLink = ({ queue }: { readonly queue: string }) => (
   <Name text={queue} href={linkTo('/queues', { queue })} />
+);
+
+export const JobLookup = () => (
+  <Lookup label="Job ID" button="Open" onSubmit={id => id && navigate('/queues', { job: id })} />
 );
 
 export const JobLink = ({ id }: { readonly id: string }) => (

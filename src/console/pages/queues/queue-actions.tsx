@@ -1,25 +1,13 @@
-import { ApiError, call, parseJson } from '../../api/http.ts';
 import { pluralize } from '../../model/format.ts';
 import type { JobState } from '../../model/job-types.ts';
-import { Action } from '../../ui/action.tsx';
-import { Field } from '../../ui/forms.tsx';
-import { showToast } from '../../ui/toasts.tsx';
-import { Name } from '../../ui/values.tsx';
-
-type FieldReader = (name: string) => string;
+import { stringifyWithText } from '../../model/json-text.ts';
+import { Action, type ActionContext } from '../../ui/action.tsx';
+import { Field, requireJson } from '../../ui/forms.tsx';
+import { Name } from '../../ui/text.tsx';
 
 /** Returns undefined for an empty field. */
 const readNumber = (text: string, factor = 1): number | undefined =>
   text === '' ? undefined : Math.round(factor * Number(text));
-
-export function readJsonField(text: string, subject: string): unknown {
-  try {
-    return parseJson(text);
-  } catch (error) {
-    const detail = `${subject} is not valid JSON: ${(error as Error).message}`;
-    throw new ApiError('wrongShape', detail, 'Put text in double quotes.');
-  }
-}
 
 export function AddJobAction({ queue }: { readonly queue: string }) {
   const body = (
@@ -38,16 +26,15 @@ export function AddJobAction({ queue }: { readonly queue: string }) {
       </Field>
     </>
   );
-  const add = async (field: FieldReader): Promise<void> => {
+  const add = ({ field, write }: ActionContext) => {
     const job = {
       queue,
       type: field('type'),
-      payload: readJsonField(field('payload'), 'the payload'),
       delayMs: readNumber(field('delay'), 1000),
       maxAttempts: readNumber(field('attempts')),
     };
-    const added = await call('POST /v1/jobs', { text: JSON.stringify(job) });
-    if ('id' in added) showToast('good', `Job ${added.id} was added.`);
+    const payload = requireJson(field('payload'), 'the payload');
+    return write('POST /v1/jobs', { text: stringifyWithText(job, 'payload', payload) });
   };
   return (
     <Action
@@ -57,6 +44,7 @@ export function AddJobAction({ queue }: { readonly queue: string }) {
       needs={['queues:submit', queue]}
       dialog={{ title: 'Add a job', body, submitLabel: 'Add' }}
       run={add}
+      done={added => ('id' in added ? `Job ${added.id} was added.` : 'The job was added.')}
     />
   );
 }
@@ -79,20 +67,20 @@ export function CleanAction(props: {
       </Field>
     </>
   );
-  const clean = async (field: FieldReader): Promise<void> => {
+  const clean = async ({ field, write }: ActionContext): Promise<number> => {
     const olderThanMs = readNumber(field('age'), 1000);
     let removedCount = 0;
     let cursor: string | undefined;
     do {
       const request = { state, olderThanMs, cursor };
-      const page = await call('POST /v1/queues/{queue}/clean', {
+      const page = await write('POST /v1/queues/{queue}/clean', {
         params: { queue },
         body: request,
       });
       removedCount += page.ids.length;
       cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);
-    showToast('good', `Removed ${pluralize(removedCount, 'job')}.`);
+    return removedCount;
   };
   return (
     <Action
@@ -102,6 +90,7 @@ export function CleanAction(props: {
       needs={['queues:manage', queue]}
       dialog={{ title: `Remove ${state} jobs?`, body, submitLabel: 'Remove' }}
       run={clean}
+      done={removedCount => `Removed ${pluralize(removedCount, 'job')}.`}
     />
   );
 }

@@ -1,19 +1,22 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
+import { ApiError, call, get } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { formatCount, formatDuration, formatRate } from '../../model/format.ts';
+import { formatCount, formatExactDuration, formatRate } from '../../model/format.ts';
 import { type JobState, jobStates, type Queue } from '../../model/job-types.ts';
 import { historyMs } from '../../model/samples.ts';
-import { linkTo, useLocation } from '../../state/location.ts';
+import { linkTo, navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
+import { useViewState } from '../../state/view-state.ts';
 import { Action } from '../../ui/action.tsx';
 import { Chart } from '../../ui/chart.tsx';
+import { Lookup } from '../../ui/forms.tsx';
 import { Facts, ItemHeader, Panel } from '../../ui/layout.tsx';
 import { Forbidden, Loaded } from '../../ui/states.tsx';
 import { Count, StateBadge, Time } from '../../ui/values.tsx';
 import { BulkActions } from './job-actions.tsx';
 import { JobList } from './job-list.tsx';
+import { JobLookup } from './links.tsx';
 import { AddJobAction, CleanAction } from './queue-actions.tsx';
 
 type RateSample = { readonly atMs: number; readonly rates: Queue['per_second'] };
@@ -24,13 +27,24 @@ const rateSeries = [
 ];
 
 const formatLimit = ({ count, per_ms: perMs }: NonNullable<Queue['rate']>): string =>
-  `${formatCount(count)} per ${formatDuration(perMs)}`;
+  `${formatCount(count)} per ${formatExactDuration(perMs)}`;
+
+/** The route of one queue describes any name, so the list decides whether the queue exists. */
+async function findQueue(name: string): Promise<Queue> {
+  const [queue] = (await call('GET /v1/queues', { query: { prefix: name, limit: 1 } })).queues;
+  if (queue?.queue === name) return queue;
+  throw new ApiError('queueNotFound', `there is no queue "${name}" with jobs or settings`);
+}
 
 export function QueuePage({ name }: { readonly name: string }) {
   const params = { queue: name };
+  // A queue that runs empty stays on the page.
+  const wasFound = useRef(false);
   const resource = useResource(routeRequest('GET /v1/queues/{queue}', { params }), {
     intervalMs: 1000,
+    load: request => (wasFound.current ? get(request) : findQueue(name)),
   });
+  wasFound.current ||= resource.data !== undefined;
   const isPaused = resource.data?.paused;
   return (
     <>
@@ -45,7 +59,10 @@ export function QueuePage({ name }: { readonly name: string }) {
             label={isPaused ? 'Resume queue' : 'Pause queue'}
             icon={isPaused ? 'play' : 'pause'}
             needs={['queues:manage', name]}
-            run={() => call('PATCH /v1/queues/{queue}', { params, body: { paused: !isPaused } })}
+            run={({ write }) =>
+              write('PATCH /v1/queues/{queue}', { params, body: { paused: !isPaused } })
+            }
+            done={isPaused ? 'The queue was resumed.' : 'The queue was paused.'}
           />
         )}
       </ItemHeader>
@@ -107,12 +124,17 @@ function Activity({ queue }: { readonly queue: Queue }) {
 }
 
 function Jobs({ queue: { queue, jobs } }: { readonly queue: Queue }) {
-  const [firstState] = useState<JobState>(jobStates.find(state => jobs[state] > 0) ?? 'ready');
-  const chosenState = useLocation().param('state');
+  const [firstState] = useViewState<JobState>(
+    `state of ${queue}`,
+    jobStates.find(state => jobs[state] > 0) ?? 'ready',
+  );
+  const { param } = useLocation();
+  const [chosenState, type] = [param('state'), param('type')];
   const state = jobStates.find(candidate => candidate === chosenState) ?? firstState;
   if (!useAccess().can('queues:read', queue)) return <Forbidden permission="queues:read" />;
   const selection = { queue, state, count: jobs[state] };
-  const actions = (
+  // These actions ignore the type, so they would reach jobs that the list does not show.
+  const actions = type === undefined && (
     <>
       <BulkActions {...selection} />
       <CleanAction {...selection} />
@@ -124,14 +146,26 @@ function Jobs({ queue: { queue, jobs } }: { readonly queue: Queue }) {
         {jobStates.map(name => (
           <a
             key={name}
-            href={linkTo('/queues', { queue, state: name })}
+            href={linkTo('/queues', { queue, state: name, type })}
             aria-current={name === state}
           >
             <span>{name}</span> <Count value={jobs[name]} />
           </a>
         ))}
       </nav>
-      <JobList key={state} filter={{ queue, state }} emptyTitle={`No ${state} jobs`} />
+      <div class="toolbar">
+        <Lookup
+          label="Job type"
+          button="Filter"
+          value={type}
+          onSubmit={text => navigate('/queues', { queue, state, type: text })}
+        />
+        <JobLookup />
+      </div>
+      <JobList
+        filter={{ queue, state, type }}
+        emptyTitle={`No ${state} jobs${type === undefined ? '' : ' of this type'}`}
+      />
     </Panel>
   );
 }

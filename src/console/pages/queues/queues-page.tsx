@@ -2,32 +2,27 @@ import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatRate } from '../../model/format.ts';
 import type { JobState, Queue } from '../../model/job-types.ts';
-import { navigate, useLocation } from '../../state/location.ts';
+import { queueCountPermissions } from '../../sections.ts';
+import { useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
-import { Lookup, PrefixFilter } from '../../ui/forms.tsx';
+import { PrefixFilter } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Badge, Count, StateBadge, Time } from '../../ui/values.tsx';
 import { JobPage } from './job-page.tsx';
-import { QueueLink } from './links.tsx';
+import { JobLookup, QueueLink } from './links.tsx';
 import { QueuePage } from './queue-page.tsx';
 
-const countColumn = (
-  title: string,
-  states: readonly JobState[],
-  isOptional: boolean,
-): Column<Queue> => ({
+const countColumn = (title: string, states: readonly JobState[]): Column<Queue> => ({
   title,
   kind: 'number',
-  isOptional,
   cell: ({ jobs }) => <Count value={states.reduce((sum, state) => sum + jobs[state], 0)} />,
 });
 
 const rateColumn = (title: string, event: keyof Queue['per_second']): Column<Queue> => ({
   title,
   kind: 'number',
-  isOptional: true,
   cell: queue => formatRate(queue.per_second[event].last_second),
 });
 
@@ -42,17 +37,16 @@ const columns: Column<Queue>[] = [
       </>
     ),
   },
-  countColumn('Ready', ['ready'], false),
-  countColumn('Claimed', ['claimed'], false),
-  countColumn('Waiting', ['scheduled', 'blocked', 'failed'], true),
-  countColumn('Done', ['done'], true),
-  countColumn('Dead', ['dead'], false),
+  countColumn('Ready', ['ready']),
+  countColumn('Claimed', ['claimed']),
+  countColumn('Waiting', ['scheduled', 'blocked', 'failed']),
+  countColumn('Done', ['done']),
+  countColumn('Dead', ['dead']),
   rateColumn('Added/s', 'added'),
   rateColumn('Done/s', 'done'),
   {
     title: 'Oldest ready',
     kind: 'number',
-    isOptional: true,
     cell: queue => <Time at={queue.oldest_ready_at} />,
   },
 ];
@@ -61,9 +55,7 @@ export function QueuesPage() {
   const { param } = useLocation();
   const access = useAccess();
   const [queue, job] = [param('queue'), param('job')];
-  // Every grant on a queue allows reading its counts.
-  const grants = ['cluster:monitor', 'queues:read', 'queues:submit', 'queues:manage'] as const;
-  const granted = grants.flatMap(grant => access.prefixes(grant));
+  const granted = queueCountPermissions.flatMap(permission => access.prefixes(permission));
   const prefixes = granted.includes('') ? [''] : [...new Set(granted)];
   if (prefixes.length === 0) return <Forbidden permission="queues:read" />;
   if (job !== undefined) return <JobPage key={job} id={job} />;
@@ -73,9 +65,7 @@ export function QueuesPage() {
     <Panel
       title="Queues"
       note="Waiting jobs are scheduled, blocked by a parent, or due for a retry."
-      actions={
-        <Lookup label="Job ID" button="Open" onSubmit={id => navigate('/queues', { job: id })} />
-      }
+      actions={<JobLookup />}
     >
       <PrefixFilter
         label="Queue prefix"
@@ -89,7 +79,7 @@ export function QueuesPage() {
 }
 
 function Queues({ prefix }: { readonly prefix: string | undefined }) {
-  const pages = usePages<string>();
+  const pages = usePages<string>('queues', prefix);
   const page = useResource(
     routeRequest('GET /v1/queues', { query: { prefix, start: pages.start, limit: pageSize } }),
   );

@@ -1,26 +1,37 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
+import { ApiError } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { formatDuration, none } from '../../model/format.ts';
+import { formatExactDuration, none } from '../../model/format.ts';
 import type { BullmqScheduler, Schedule } from '../../model/job-types.ts';
 import { navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
-import { Action } from '../../ui/action.tsx';
+import { Action, type ActionContext } from '../../ui/action.tsx';
 import { Lookup } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, Time } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { StateBadge, Time } from '../../ui/values.tsx';
 import { JobLink, QueueLink } from './links.tsx';
 
 const showTiming = ({ cron, timezone, every_ms: everyMs }: Schedule | BullmqScheduler) =>
   cron === undefined ? (
-    `Every ${formatDuration(everyMs)}`
+    `Every ${formatExactDuration(everyMs)}`
   ) : (
     <>
       <code>{cron}</code> <span class="muted">({timezone})</span>
     </>
   );
+
+/** The delay after which the servers report the condition `schedulesLate`. */
+const overdueMs = 5000;
+
+const NextRun = ({ at }: { readonly at: string | null }) => (
+  <>
+    <Time at={at} />{' '}
+    {at !== null && Date.now() - Date.parse(at) > overdueMs && <StateBadge state="overdue" />}
+  </>
+);
 
 function showLastJob({ fires }: Schedule) {
   const id = fires.find(({ job }) => job !== null)?.job;
@@ -31,7 +42,7 @@ function RemoveAction(props: {
   readonly id: string;
   readonly queue: string;
   readonly consequence: string;
-  readonly run: () => Promise<unknown>;
+  readonly run: (context: ActionContext) => Promise<unknown>;
 }) {
   const { id, queue, consequence, run } = props;
   const body = (
@@ -54,15 +65,15 @@ function RemoveAction(props: {
 
 const sharedColumns: Column<Schedule | BullmqScheduler>[] = [
   { title: 'Schedule', cell: ({ id }) => <Name text={id} /> },
-  { title: 'Queue', isOptional: true, cell: QueueLink },
-  { title: 'Job type', isOptional: true, cell: ({ type }) => <Name text={type} /> },
-  { title: 'Timing', isOptional: true, cell: showTiming },
-  { title: 'Next run', cell: schedule => <Time at={schedule.next_at} /> },
+  { title: 'Queue', cell: QueueLink },
+  { title: 'Job type', cell: ({ type }) => <Name text={type} /> },
+  { title: 'Timing', cell: showTiming },
+  { title: 'Next run', cell: schedule => <NextRun at={schedule.next_at} /> },
 ];
 
 const columns: Column<Schedule>[] = [
   ...sharedColumns,
-  { title: 'Last job', isOptional: true, cell: showLastJob },
+  { title: 'Last job', cell: showLastJob },
   {
     title: 'Actions',
     kind: 'actions',
@@ -71,7 +82,7 @@ const columns: Column<Schedule>[] = [
         id={id}
         queue={queue}
         consequence="Its existing jobs are kept."
-        run={() => call('DELETE /v1/schedules/{id}', { params: { id } })}
+        run={({ write }) => write('DELETE /v1/schedules/{id}', { params: { id } })}
       />
     ),
   },
@@ -81,7 +92,6 @@ const schedulerColumns: Column<BullmqScheduler>[] = [
   ...sharedColumns,
   {
     title: 'Next job',
-    isOptional: true,
     cell: ({ next_job: id }) => (id ? <JobLink id={id} /> : none),
   },
   {
@@ -92,11 +102,13 @@ const schedulerColumns: Column<BullmqScheduler>[] = [
         id={id}
         queue={queue}
         consequence="Its next job is removed too, unless it is due."
-        run={() =>
-          call('POST /v1/bullmq/write', {
+        run={async ({ write }) => {
+          const { outcomes } = await write('POST /v1/bullmq/write', {
             body: { operations: [{ op: 'bullmq.unschedule', queue, id }] },
-          })
-        }
+          });
+          if (!(outcomes[0] as { readonly wasThere: boolean }).wasThere)
+            throw new ApiError('scheduleNotFound', 'the schedule had already been removed');
+        }}
       />
     ),
   },
@@ -122,11 +134,11 @@ export function SchedulesPage() {
 }
 
 function ScheduleList({ queue }: { readonly queue: string | undefined }) {
-  const pages = usePages<string>();
+  const pages = usePages<string>('schedules', queue);
   const page = useResource(
     routeRequest('GET /v1/schedules', { query: { queue, start: pages.start, limit: pageSize } }),
   );
-  const bullPages = usePages<string>();
+  const bullPages = usePages<string>('schedulers', queue);
   const bullPage = useResource(
     routeRequest('GET /v1/bullmq/schedulers', {
       query: { queue, start: bullPages.start, limit: pageSize },
@@ -158,13 +170,16 @@ function ScheduleList({ queue }: { readonly queue: string | undefined }) {
           <div class="panel-head">
             <h3>BullMQ job schedulers</h3>
           </div>
-          <Table
-            label="BullMQ job schedulers"
-            columns={schedulerColumns}
-            rows={schedulers}
-            getKey={scheduler => JSON.stringify([scheduler.queue, scheduler.id])}
-            empty={null}
-          />
+          <Loaded resource={bullPage}>
+            {() => (
+              <Table
+                label="BullMQ job schedulers"
+                columns={schedulerColumns}
+                rows={schedulers}
+                getKey={scheduler => JSON.stringify([scheduler.queue, scheduler.id])}
+              />
+            )}
+          </Loaded>
         </>
       )}
       <Pager pages={bullPages} next={nextScheduler} />

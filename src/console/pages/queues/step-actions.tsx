@@ -1,10 +1,9 @@
-import { call } from '../../api/http.ts';
 import type { Job, Step } from '../../model/job-types.ts';
-import { Action } from '../../ui/action.tsx';
-import { Field } from '../../ui/forms.tsx';
-import { Name } from '../../ui/values.tsx';
+import { stringifyWithText } from '../../model/json-text.ts';
+import { Action, type ActionContext } from '../../ui/action.tsx';
+import { Field, requireJson } from '../../ui/forms.tsx';
+import { Name } from '../../ui/text.tsx';
 import { isUnfinished } from './job-actions.tsx';
-import { readJsonField } from './queue-actions.tsx';
 
 export function SendMessage({ job }: { readonly job: Job }) {
   if (job.steps === undefined || !isUnfinished(job.state)) return null;
@@ -19,9 +18,10 @@ export function SendMessage({ job }: { readonly job: Job }) {
       </Field>
     </>
   );
-  const send = async (field: (name: string) => string): Promise<void> => {
-    const body = { name: field('name'), data: readJsonField(field('data'), 'the data') };
-    await call('POST /v1/jobs/{id}/messages', { params: { id: job.id }, body });
+  const send = ({ field, write }: ActionContext) => {
+    const data = requireJson(field('data'), 'the data');
+    const text = stringifyWithText({ name: field('name') }, 'data', data);
+    return write('POST /v1/jobs/{id}/messages', { params: { id: job.id }, text });
   };
   return (
     <Action
@@ -41,7 +41,13 @@ const endEffects: Readonly<Record<Step['kind'], string>> = {
 };
 
 /** Ends the wait of an unfinished job, or retries a job from a failed step. */
-export function StepAction({ job, step }: { readonly job: Job; readonly step: Step }) {
+export function StepAction({
+  job,
+  step,
+}: {
+  readonly job: Job;
+  readonly step: Pick<Step, 'name' | 'kind' | 'state'>;
+}) {
   const { name, kind, state } = step;
   const params = { id: job.id };
   const common = { subject: name, needs: ['queues:manage', job.queue] } as const;
@@ -56,7 +62,7 @@ export function StepAction({ job, step }: { readonly job: Job; readonly step: St
         {...common}
         label="End wait"
         dialog={{ title: 'End this wait?', body: describe(endEffects[kind]) }}
-        run={() => call('POST /v1/jobs/{id}/promote', { params, query: { step: name } })}
+        run={({ write }) => write('POST /v1/jobs/{id}/promote', { params, query: { step: name } })}
         done="The wait has ended."
       />
     );
@@ -70,7 +76,7 @@ export function StepAction({ job, step }: { readonly job: Job; readonly step: St
       {...common}
       label="Retry step"
       dialog={{ title: 'Retry the job from this step?', body }}
-      run={() => call('POST /v1/jobs/{id}/retry', { params, query: { from: name } })}
+      run={({ write }) => write('POST /v1/jobs/{id}/retry', { params, query: { from: name } })}
       done="The job was requeued."
     />
   );

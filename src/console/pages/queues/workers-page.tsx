@@ -7,7 +7,8 @@ import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Count, Name, StateBadge } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Count, StateBadge } from '../../ui/values.tsx';
 import { JobList } from './job-list.tsx';
 import { QueueLink } from './links.tsx';
 
@@ -22,7 +23,7 @@ export function WorkersPage() {
   const canReadJobs = access.can('queues:read');
   const canList = canReadJobs || access.can('cluster:monitor');
   const selected = useLocation().param('worker');
-  const pages = usePages<string>();
+  const pages = usePages<string>('workers');
   const request = routeRequest('GET /v1/workers', {
     query: { idle: true, start: pages.start, limit: pageSize },
   });
@@ -40,7 +41,7 @@ export function WorkersPage() {
       ),
     },
     { title: 'State', cell: ({ jobs }) => <StateBadge state={jobs > 0 ? 'busy' : 'idle'} /> },
-    { title: 'Waits for', kind: 'text', isOptional: true, cell: showQueues },
+    { title: 'Waits for', kind: 'text', cell: showQueues },
     { title: 'Jobs', kind: 'number', cell: ({ jobs }) => <Count value={jobs} /> },
   ];
   const empty = (

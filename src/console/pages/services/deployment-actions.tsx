@@ -1,5 +1,5 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
+import { ApiError } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import type { Deployment, Instance, Service } from '../../model/service-types.ts';
 import { navigate } from '../../state/location.ts';
@@ -19,15 +19,15 @@ export function DeploymentActions({ deployment }: Props) {
         label="Restart"
         needs={needs}
         dialog={{ title: `Restart ${name}?`, body: 'Its instances are replaced one at a time.' }}
-        run={() => call('POST /v1/deployments/{name}/restart', { params })}
+        run={({ write }) => write('POST /v1/deployments/{name}/restart', { params })}
         done="The restart has begun."
       />
       <Action
         label="Roll back"
         needs={needs}
-        obstacle={deployment.can_roll_back ? undefined : 'There is no earlier version'}
+        obstacle={deployment.can_roll_back ? undefined : 'There is no earlier release'}
         dialog={{ title: `Roll back ${name}?`, body: 'Its previous release is restored.' }}
-        run={() => call('POST /v1/deployments/{name}/rollback', { params })}
+        run={({ write }) => write('POST /v1/deployments/{name}/rollback', { params })}
         done="The rollback has begun."
       />
       <Action
@@ -38,9 +38,12 @@ export function DeploymentActions({ deployment }: Props) {
           title: `Remove ${name}?`,
           body: 'All its instances stop. Its volumes are kept until you delete them under Volumes.',
         }}
-        run={() =>
-          call('DELETE /v1/deployments/{name}', { params }).then(() => navigate('/services'))
-        }
+        run={async ({ write }) => {
+          const { removed } = await write('DELETE /v1/deployments/{name}', { params });
+          if (!removed)
+            throw new ApiError('deploymentNotFound', 'the deployment had already been removed');
+          navigate('/services');
+        }}
         done="The deployment was removed."
       />
     </>
@@ -66,8 +69,8 @@ export const ScaleAction = ({ deployment, service }: Props & { readonly service:
         </Field>
       ),
     }}
-    run={field =>
-      call('PATCH /v1/deployments/{name}', {
+    run={({ field, write }) =>
+      write('PATCH /v1/deployments/{name}', {
         params: { name: deployment.name },
         body: { services: { [service.name]: { replicas: Number(field('replicas')) } } },
       })
@@ -83,8 +86,8 @@ export const MoveAction = ({ deployment, instance }: Props & { readonly instance
     needs={needs}
     obstacle={instance.node === null ? 'The instance has no node yet' : undefined}
     dialog={{ title: `Move ${instance.id}`, body: <TargetField from={instance.node} /> }}
-    run={field =>
-      call('POST /v1/deployments/{name}/migrate', {
+    run={({ field, write }) =>
+      write('POST /v1/deployments/{name}/migrate', {
         params: { name: deployment.name },
         body: { instance: instance.id, to: field('to') || undefined },
       })

@@ -1,29 +1,21 @@
-import { useState } from 'preact/hooks';
 import { routeRequest } from '../../../api/calls/route-request.ts';
 import { describeInstanceState, hasCompleted } from '../../../common/service-states.ts';
-import { parseJson } from '../../api/http.ts';
-import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { none } from '../../model/format.ts';
 import type { Deployment, Instance, Service } from '../../model/service-types.ts';
 import { linkTo } from '../../state/location.ts';
-import { FeedPanel } from '../../ui/feed-panel.tsx';
 import { ItemHeader, Panel } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
-import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Count, Name, StateBadge, Time } from '../../ui/values.tsx';
+import { type Column, PagedTable } from '../../ui/table.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Count, StateBadge, Time } from '../../ui/values.tsx';
 import { DeploymentActions, MoveAction, ScaleAction } from './deployment-actions.tsx';
+import { Logs } from './logs.tsx';
 import { PlacementTable } from './placements.tsx';
 import { UpdatePanel } from './update-panel.tsx';
 
 /** As `docker images` shows it. */
 const shortIdLength = 12;
-const logPeriods = {
-  '': 'Last 100 lines',
-  '10m': 'Last 10 minutes',
-  '1h': 'Last hour',
-  '1d': 'Last day',
-};
 
 type Props = { readonly deployment: Deployment };
 
@@ -54,8 +46,6 @@ export function DeploymentPage({ name }: { readonly name: string }) {
 
 function ServicePanel({ deployment, service }: Props & { readonly service: Service }) {
   const { name, replicas, instances, image } = service;
-  const pages = usePages<number>();
-  const start = pages.start ?? 0;
   const healthyCount = instances.filter(({ state }) => state === 'healthy').length;
   const completedCount = instances.filter(hasCompleted).length;
   const progress =
@@ -72,7 +62,6 @@ function ServicePanel({ deployment, service }: Props & { readonly service: Servi
     { title: 'Node', cell: ({ node }) => node ?? none },
     {
       title: 'Addresses',
-      isOptional: true,
       cell: ({ addresses }) => (
         <Name text={addresses.map(({ address }) => address).join(' ') || none} />
       ),
@@ -80,19 +69,16 @@ function ServicePanel({ deployment, service }: Props & { readonly service: Servi
     {
       title: 'Message',
       kind: 'text',
-      isOptional: true,
-      cell: ({ message }) => <bdi>{message || none}</bdi>,
+      cell: ({ message }) => <Name text={message || none} />,
     },
     {
       title: 'Restarts',
       kind: 'number',
-      isOptional: true,
       cell: ({ restarts }) => <Count value={restarts} />,
     },
     {
       title: 'Changed',
       kind: 'number',
-      isOptional: true,
       cell: instance => <Time at={instance.changed_at} />,
     },
     {
@@ -107,72 +93,13 @@ function ServicePanel({ deployment, service }: Props & { readonly service: Servi
       note={[progress, ...(image ? [`image ${image.name}${imageId}`] : []), ...ports].join(', ')}
       actions={<ScaleAction deployment={deployment} service={service} />}
     >
-      <Table
+      <PagedTable
         label={`Instances of ${name}`}
         columns={columns}
-        rows={instances.slice(start, start + pageSize)}
+        rows={instances}
         getKey={({ id }) => id}
         empty={<Empty title="No instances" />}
       />
-      <Pager pages={pages} next={start + pageSize < instances.length ? start + pageSize : null} />
     </Panel>
-  );
-}
-
-const renderLogLine = ({ data }: FeedEvent) => <bdi>{parseJson<{ line: string }>(data).line}</bdi>;
-
-function Logs({ deployment: { name, services } }: Props) {
-  const [service, setService] = useState('');
-  const [since, setSince] = useState('');
-  const started = services
-    .filter(candidate => service === '' || candidate.name === service)
-    .flatMap(({ instances }) => instances)
-    .filter(({ state }) => state !== 'pending' && state !== 'starting');
-  const query = {
-    service: service || undefined,
-    since: since || undefined,
-    timestamps: true,
-    follow: true,
-  };
-  const request = routeRequest('GET /v1/deployments/{name}/logs', { params: { name }, query });
-  // A stream covers the instances that existed when it opened. The fragment, which is not sent,
-  // makes the feed reconnect when they change.
-  const fragment = started.map(({ id, node }) => `${id}@${node}`).join();
-  const filter = (
-    <>
-      <select
-        aria-label="Period"
-        value={since}
-        onChange={event => setSince(event.currentTarget.value)}
-      >
-        {Object.entries(logPeriods).map(([value, label]) => (
-          <option key={value} value={value}>
-            {label}
-          </option>
-        ))}
-      </select>
-      <select
-        aria-label="Service"
-        value={service}
-        onChange={event => setService(event.currentTarget.value)}
-      >
-        <option value="">All services</option>
-        {services.map(candidate => (
-          <option key={candidate.name}>{candidate.name}</option>
-        ))}
-      </select>
-    </>
-  );
-  return (
-    <FeedPanel
-      title="Logs"
-      note="The output of the instances"
-      request={
-        started.length === 0 ? undefined : { ...request, path: `${request.path}#${fragment}` }
-      }
-      renderEvent={renderLogLine}
-      actions={filter}
-      empty={<Empty title="No output yet" />}
-    />
   );
 }

@@ -6,7 +6,8 @@ import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, StateBadge, Time } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { StateBadge, Time } from '../../ui/values.tsx';
 import { DeploymentPage } from './deployment-page.tsx';
 
 const columns: Column<DeploymentSummary>[] = [
@@ -16,7 +17,7 @@ const columns: Column<DeploymentSummary>[] = [
   },
   { title: 'State', cell: ({ state }) => <StateBadge state={state ?? 'unknown'} /> },
   { title: 'Services', kind: 'text', cell: ({ services }) => <Name text={services.join(', ')} /> },
-  { title: 'Changed by', isOptional: true, cell: ({ by }) => <Name text={by} /> },
+  { title: 'Changed by', cell: ({ by }) => <Name text={by} /> },
   { title: 'Changed', kind: 'number', cell: deployment => <Time at={deployment.changed_at} /> },
 ];
 
@@ -27,7 +28,7 @@ export function DeploymentsPage() {
 }
 
 function Deployments() {
-  const pages = usePages<string>();
+  const pages = usePages<string>('deployments');
   const page = useResource(
     routeRequest('GET /v1/deployments', { query: { start: pages.start, limit: pageSize } }),
   );

@@ -1,20 +1,22 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { none } from '../../model/format.ts';
 import type { ServiceNode } from '../../model/service-types.ts';
 import { useAccess } from '../../state/session.ts';
-import { Action } from '../../ui/action.tsx';
+import { Action, type ActionContext } from '../../ui/action.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
-import { Count, Meter, Name, StateBadge } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Count, Meter, StateBadge } from '../../ui/values.tsx';
 
 function NodeActions({ name, state }: ServiceNode) {
   if (state === 'without services') return null;
   const common = { subject: name, needs: ['cluster:admin'] } as const;
-  const post = (action: 'cordon' | 'uncordon' | 'drain') => () =>
-    call(`POST /v1/nodes/{node}/${action}`, { params: { node: name } });
+  const post =
+    (action: 'cordon' | 'uncordon' | 'drain') =>
+    ({ write }: ActionContext) =>
+      write(`POST /v1/nodes/{node}/${action}`, { params: { node: name } });
   const isClosed = state === 'cordoned' || state === 'draining';
   return (
     <>
@@ -22,6 +24,7 @@ function NodeActions({ name, state }: ServiceNode) {
         {...common}
         label={isClosed ? 'Uncordon' : 'Cordon'}
         run={post(isClosed ? 'uncordon' : 'cordon')}
+        done={`${name} is ${isClosed ? 'open' : 'cordoned'}.`}
       />
       <Action
         {...common}
@@ -58,19 +61,17 @@ const columns: Column<ServiceNode>[] = [
   { title: 'Node', cell: ({ name }) => <strong>{name}</strong> },
   { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
   { title: 'CPU', cell: ({ cpu }) => <Meter fraction={cpu} /> },
-  { title: 'Memory', isOptional: true, cell: ({ memory }) => <Meter fraction={memory} /> },
-  { title: 'Load level', kind: 'number', isOptional: true, cell: ({ level }) => level ?? none },
+  { title: 'Memory', cell: ({ memory }) => <Meter fraction={memory} /> },
+  { title: 'Load level', kind: 'number', cell: ({ level }) => level ?? none },
   {
     title: 'Instances',
     kind: 'number',
-    isOptional: true,
     cell: ({ instances }) => <Count value={instances.length} />,
   },
-  { title: 'Drivers', isOptional: true, cell: showDrivers },
+  { title: 'Drivers', cell: showDrivers },
   {
     title: 'Labels',
     kind: 'text',
-    isOptional: true,
     cell: node => <Name text={formatLabels(node)} />,
   },
   { title: 'Actions', kind: 'actions', cell: NodeActions },

@@ -6,7 +6,8 @@ import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, Time } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Time } from '../../ui/values.tsx';
 
 /** The largest page that the API returns. */
 const placementsMax = 1000;
@@ -29,7 +30,7 @@ function showReason({ why, scores }: Placement) {
 }
 
 const columns: Column<Placement>[] = [
-  { title: 'When', isOptional: true, cell: ({ at }) => <Time at={at} /> },
+  { title: 'When', cell: ({ at }) => <Time at={at} /> },
   {
     title: 'Instance',
     cell: ({ deployment, instance }) => (
@@ -56,7 +57,7 @@ export const PlacementTable = ({ placements }: { readonly placements: readonly P
 
 export function PlacementsPage() {
   const canRead = useAccess().can('services:read');
-  const pages = usePages<number>();
+  const pages = usePages<number>('placements');
   const start = pages.start ?? 0;
   const end = start + pageSize;
   // The API has no cursor here, so load all pages up to this one, and one more decision.

@@ -2,7 +2,9 @@ import type { Deployment } from '../../model/service-types.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty } from '../../ui/states.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
-import { Count, Name, StateBadge } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { Count, StateBadge } from '../../ui/values.tsx';
+import { Visible } from '../../ui/visible.tsx';
 
 type Update = NonNullable<Deployment['update']>;
 
@@ -23,7 +25,7 @@ export function UpdatePanel({ update }: Pick<Deployment, 'update'>) {
   const note =
     failure && `${failure.instance} failed: ${failure.message.split('\n')[0]}${keptNote}`;
   return (
-    <Panel title="Update" note={note ?? 'Instances are being replaced'}>
+    <Panel title="Update" note={<Visible text={note ?? 'Instances are being replaced'} />}>
       <Table
         label="Update"
         columns={columns}

@@ -1,5 +1,4 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatBytes, none } from '../../model/format.ts';
 import type { VolumeCopy } from '../../model/service-types.ts';
@@ -8,7 +7,8 @@ import { Action } from '../../ui/action.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, StateBadge } from '../../ui/values.tsx';
+import { Name } from '../../ui/text.tsx';
+import { StateBadge } from '../../ui/values.tsx';
 
 const obstacles: Partial<Record<VolumeCopy['state'], string>> = {
   used: 'The deployment uses it',
@@ -32,8 +32,8 @@ function DeleteAction({ deployment, name, id, kind, node, state }: VolumeCopy) {
           ? 'Its data stays, but no longer ties the next deployment to this node.'
           : 'Its data is deleted. This cannot be undone.',
       }}
-      run={() =>
-        call('DELETE /v1/volumes/{name}', { params: { name: deployment }, query: { volume: id } })
+      run={({ write }) =>
+        write('DELETE /v1/volumes/{name}', { params: { name: deployment }, query: { volume: id } })
       }
       done={isHostData ? 'The volume was forgotten.' : 'The volume is being deleted.'}
     />
@@ -45,16 +45,14 @@ const columns: Column<VolumeCopy>[] = [
   { title: 'Deployment', cell: ({ deployment }) => <Name text={deployment} /> },
   { title: 'Node', cell: ({ node }) => node },
   { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
-  { title: 'Size', kind: 'number', isOptional: true, cell: copy => formatBytes(copy.size_bytes) },
+  { title: 'Size', kind: 'number', cell: copy => formatBytes(copy.size_bytes) },
   {
     title: 'Last user',
-    isOptional: true,
     cell: ({ services }) => <Name text={services.join(', ') || none} />,
   },
   {
     title: 'Message',
     kind: 'text',
-    isOptional: true,
     cell: ({ message }) => <Name text={message || none} />,
   },
   { title: 'Actions', kind: 'actions', cell: DeleteAction },
@@ -62,7 +60,7 @@ const columns: Column<VolumeCopy>[] = [
 
 export function VolumesPage() {
   const canRead = useAccess().can('services:read');
-  const pages = usePages<string>();
+  const pages = usePages<string>('volumes');
   const page = useResource(
     canRead
       ? routeRequest('GET /v1/volumes', { query: { start: pages.start, limit: pageSize } })

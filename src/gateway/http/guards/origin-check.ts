@@ -15,7 +15,7 @@ import { isAllowedHost } from './host-check.ts';
 
 /** Paths that expose no stored values and can be read from any origin. */
 const publicPaths: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
-const consolePaths: ReadonlySet<string> = new Set(['/ui', '/ui/']);
+const consolePaths: ReadonlySet<string> = new Set(['/', '/ui', '/ui/']);
 /** Sec-Fetch-Site values of requests that are same-origin or not initiated by a page. */
 const trustedFetchSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
 const csrfHeader = 'X-Gossip-Raft';
