@@ -21,6 +21,7 @@ const threads = [
   'sdk/jobs/renewal/lease-renewer-thread',
   'server/mirrors/sqlite-thread',
   'simulation/seed-worker',
+  'storage/archive/compress-thread',
   'storage/fs/read-thread',
 ];
 

@@ -105,8 +105,8 @@ export const archiveMutants: readonly Mutant[] = [
     'archive: a rewrite copies a block that has lost entries',
     inFile(
       'storage/archive/block.ts',
-      'return isUnchanged ? origin.deflated : undefined;',
-      'return origin?.deflated;',
+      'return isUnchanged ? origin.compressed : undefined;',
+      'return origin?.compressed;',
     ),
   ),
   mutant(

@@ -1,4 +1,4 @@
-import { inflateRawSync } from 'node:zlib';
+import { zstdDecompressSync } from 'node:zlib';
 import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
 
 /* Reads the format of archive files without the shipped readers, which the simulator checks. */
@@ -24,7 +24,7 @@ export function listIntactBatches(written: Buffer, present: Buffer): ArchivedBat
 }
 
 function* splitBlock(payload: Buffer): Generator<ArchivedBatch> {
-  const content = inflateRawSync(payload.subarray(blockHeaderBytes));
+  const content = zstdDecompressSync(payload.subarray(blockHeaderBytes));
   for (let end = 0; end < content.length;) {
     const start = end + lengthBytes;
     end = start + content.readUInt32LE(end);

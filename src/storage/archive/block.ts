@@ -4,7 +4,7 @@ import type { Compression } from './compression.ts';
 
 /*
  * A frame of an archive file holds one batch, or a block: consecutive batches of one stream, each
- * after its length, and deflated together. A block's header has five doubles like that of a batch,
+ * after its length, and compressed together with Zstandard. A block's header has five doubles like that of a batch,
  * with the first sequence number and the count in the same places.
  */
 const fields = { marker: 0, previousCrc: 8, contentBytes: 16, firstSeq: 24, count: 32 } as const;
@@ -24,7 +24,7 @@ export type BlockHeader = {
 /** The blocks that were read, by their first batch. */
 const origins = new WeakMap<
   ArchivedBatch,
-  { readonly batches: readonly ArchivedBatch[]; readonly deflated: Buffer }
+  { readonly batches: readonly ArchivedBatch[]; readonly compressed: Buffer }
 >();
 
 export const isBlock = (bytes: Buffer, start = 0): boolean =>
@@ -48,13 +48,13 @@ export function encodeBlockHeader(header: BlockHeader): Buffer {
 }
 
 /** Returns the batches of a block whose checksum is correct. */
-export async function inflateBlock(
+export async function decompressBlock(
   payload: Buffer,
-  compression: Pick<Compression, 'inflate'>,
+  compression: Pick<Compression, 'decompress'>,
 ): Promise<ArchivedBatch[]> {
-  const deflated = payload.subarray(headerBytes);
+  const compressed = payload.subarray(headerBytes);
   const contentBytes = payload.readDoubleLE(fields.contentBytes);
-  const content = await compression.inflate(deflated, contentBytes);
+  const content = await compression.decompress(compressed, contentBytes);
   if (content.length !== contentBytes)
     throw new CorruptFileError(`the block of journal entry ${readFirstSeq(payload)} is incomplete`);
   const batches: ArchivedBatch[] = [];
@@ -63,15 +63,15 @@ export async function inflateBlock(
     offset = start + content.readUInt32LE(offset);
     batches.push(decodeBatch(content, start, offset));
   }
-  origins.set(batches[0] as ArchivedBatch, { batches, deflated });
+  origins.set(batches[0] as ArchivedBatch, { batches, compressed });
   return batches;
 }
 
-/** If the batches are exactly those of a block that was read, returns its deflated content. */
-export function findDeflated(batches: readonly ArchivedBatch[]): Buffer | undefined {
+/** If the batches are exactly those of a block that was read, returns its compressed content. */
+export function findCompressed(batches: readonly ArchivedBatch[]): Buffer | undefined {
   const origin = origins.get(batches[0] as ArchivedBatch);
   const isUnchanged =
     origin?.batches.length === batches.length &&
     origin.batches.every((batch, at) => batch === batches[at]);
-  return isUnchanged ? origin.deflated : undefined;
+  return isUnchanged ? origin.compressed : undefined;
 }

@@ -8,15 +8,15 @@ import {
 } from '../../formats/journal-batch.ts';
 import { type FrameSink, FrameWriter } from '../fs/frames.ts';
 import { archiveMagic } from './archive-file.ts';
-import { batchLengthBytes, encodeBlockHeader, findDeflated } from './block.ts';
+import { batchLengthBytes, encodeBlockHeader, findCompressed } from './block.ts';
 import type { Compression } from './compression.ts';
 import { IndexBuilder } from './index/builder.ts';
 
-/** The blocks of this much content are deflated together. More would delay the log's writes. */
+/** The blocks of this much content are compressed in one trip to the thread. */
 const roundBytes = 256 * 1024;
 const writeMinBytes = mebibyte;
 /** A block that keeps more than this share of its size is stored as plain frames. */
-const deflatedShareMax = 0.8;
+const compressedShareMax = 0.8;
 
 /** The batches that can form one block, and the place of their content. */
 type Group = { readonly batches: ArchivedBatch[]; readonly start: number; end: number };
@@ -61,16 +61,12 @@ export class FileEncoder {
   /** Makes frames of the waiting batches. Do not call `add` until this resolves. */
   async encode(): Promise<void> {
     const content = this.#content.finish();
-    const blocks = new Map<Group, Buffer | undefined>();
-    const minBytes = this.#compression?.blockMinBytes ?? Number.POSITIVE_INFINITY;
-    const large = this.#groups.filter(({ start, end }) => end - start >= minBytes);
-    await Promise.all(
-      large.map(async group => blocks.set(group, await this.#deflate(group, content))),
-    );
+    const blocks = await this.#compress(content);
     for (const group of this.#groups) {
-      const deflated = blocks.get(group);
-      if (deflated === undefined) this.#addPlain(group, content);
-      else this.#addBlock(group, deflated);
+      const compressed = blocks.get(group);
+      const maxBytes = compressedShareMax * (group.end - group.start);
+      if (compressed === undefined || compressed.length > maxBytes) this.#addPlain(group, content);
+      else this.#addBlock(group, compressed);
     }
     this.#groups = [];
     this.#content.clear();
@@ -95,10 +91,17 @@ export class FileEncoder {
     return sizeBytes <= (this.#compression?.blockMaxBytes ?? 0) ? group : undefined;
   }
 
-  async #deflate({ batches, start, end }: Group, content: Buffer): Promise<Buffer | undefined> {
-    const deflated =
-      findDeflated(batches) ?? (await this.#compression?.deflate(content.subarray(start, end)));
-    return deflated && deflated.length <= deflatedShareMax * (end - start) ? deflated : undefined;
+  async #compress(content: Buffer): Promise<Map<Group, Buffer | undefined>> {
+    const minBytes = this.#compression?.blockMinBytes ?? Number.POSITIVE_INFINITY;
+    const large = this.#groups.filter(({ start, end }) => end - start >= minBytes);
+    const blocks = new Map(large.map(group => [group, findCompressed(group.batches)]));
+    const fresh = large.filter(group => blocks.get(group) === undefined);
+    if (fresh.length === 0) return blocks;
+    const results = await this.#compression?.compress(
+      fresh.map(({ start, end }) => content.subarray(start, end)),
+    );
+    for (const [at, group] of fresh.entries()) blocks.set(group, results?.[at]);
+    return blocks;
   }
 
   #addPlain({ batches, start }: Group, content: Buffer): void {
@@ -112,7 +115,7 @@ export class FileEncoder {
     }
   }
 
-  #addBlock({ batches, start, end }: Group, deflated: Buffer): void {
+  #addBlock({ batches, start, end }: Group, compressed: Buffer): void {
     const { position } = this.#frames;
     const header = encodeBlockHeader({
       previousCrc: position.crc,
@@ -120,7 +123,7 @@ export class FileEncoder {
       firstSeq: (batches[0] as ArchivedBatch).firstSeq,
       count: batches.reduce((sum, { count }) => sum + count, 0),
     });
-    this.#frames.add(header, deflated);
+    this.#frames.add(header, compressed);
     const blockBytes = this.#frames.position.offset - position.offset;
     for (const batch of batches) this.index.add(batch, position, blockBytes);
   }

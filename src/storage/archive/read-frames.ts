@@ -11,7 +11,7 @@ import {
   openFrame,
 } from '../fs/frames.ts';
 import { type ArchiveFile, archiveMagic } from './archive-file.ts';
-import { inflateBlock, isBlock, readCount, readFirstSeq, readPreviousCrc } from './block.ts';
+import { decompressBlock, isBlock, readCount, readFirstSeq, readPreviousCrc } from './block.ts';
 import type { Compression } from './compression.ts';
 
 /** An unreadable sector spoils one read of this size. */
@@ -36,7 +36,7 @@ export const decodeFrame = (
   { payload }: ArchiveFrame,
   compression: Compression,
 ): ArchivedBatch[] | Promise<ArchivedBatch[]> =>
-  isBlock(payload) ? inflateBlock(payload, compression) : [decodeBatch(payload)];
+  isBlock(payload) ? decompressBlock(payload, compression) : [decodeBatch(payload)];
 
 /** Yields a file's frames, read by read. Throws a CorruptFileError unless they cover its range. */
 export async function* readFrames(

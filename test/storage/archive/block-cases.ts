@@ -21,18 +21,18 @@ const createBatches = (count: number, getData = () => `["${'log line '.repeat(11
     return { ...batch, data: Buffer.from(getData()), ...(at % 7 === 0 && { trace: '{}' }) };
   });
 
-/** Stores batches at a level, and counts the calls of zlib. */
+/** Stores batches at a level, and counts the blocks that are compressed and decompressed. */
 async function store(batches: readonly ArchivedBatch[], level = featureLevels.compressedArchive) {
-  const [disk, calls] = [new SimulatedFileSystem(), { deflate: 0, inflate: 0 }];
+  const [disk, calls] = [new SimulatedFileSystem(), { compress: 0, decompress: 0 }];
   const compression: typeof nodeCompression = {
     ...nodeCompression,
-    deflate(content) {
-      calls.deflate += 1;
-      return nodeCompression.deflate(content);
+    compress(contents) {
+      calls.compress += contents.length;
+      return nodeCompression.compress(contents);
     },
-    inflate(deflated, contentBytes) {
-      calls.inflate += 1;
-      return nodeCompression.inflate(deflated, contentBytes);
+    decompress(compressed, contentBytes) {
+      calls.decompress += 1;
+      return nodeCompression.decompress(compressed, contentBytes);
     },
   };
   const archive = new JournalArchive(disk, '/data', undefined, {
@@ -52,7 +52,7 @@ export const blockCases: readonly Case[] = [
     async run() {
       const batches = createBatches(1500);
       const [plain, packed] = [await store(batches, servedLevelMin), await store(batches)];
-      assert.equal(plain.calls.deflate, 0);
+      assert.equal(plain.calls.compress, 0);
       assert.ok(packed.archive.sizeBytes < plain.archive.sizeBytes / 10);
       const describe = async (disk: SimulatedFileSystem) => {
         const archive = new JournalArchive(disk, '/data');
@@ -90,13 +90,13 @@ export const blockCases: readonly Case[] = [
     },
   },
   {
-    title: 'a read inflates, and a deletion compresses again, nothing of other streams',
+    title: 'a read decompresses, and a deletion compresses again, nothing of other streams',
     async run() {
       const batches = createBatches(320);
       const { archive, calls } = await store(batches);
-      const blockCount = calls.deflate;
+      const blockCount = calls.compress;
       const read = await archive.select({ stream: 'logs/1', firstSeq: 1, lastSeq: 320 }, 1000);
-      assert.deepEqual([read.batches.length, calls.inflate], [160, blockCount / 2]);
+      assert.deepEqual([read.batches.length, calls.decompress], [160, blockCount / 2]);
       const hide = (batch: ArchivedBatch): ArchivedBatch =>
         batch.stream === 'logs/1' && batch.firstSeq < 290
           ? toHole(batch, batch.firstSeq, batch.firstSeq + 1)
@@ -106,7 +106,7 @@ export const blockCases: readonly Case[] = [
       }
       await archive.rewrite(1, remove as unknown as HiddenEntryRemover);
       // Only the 31 remaining entries of the last run form new blocks.
-      assert.ok(calls.deflate - blockCount <= 3, `${calls.deflate - blockCount} new blocks`);
+      assert.ok(calls.compress - blockCount <= 3, `${calls.compress - blockCount} new blocks`);
       assert.deepEqual(await readAll(archive), batches.map(hide));
     },
   },
@@ -177,7 +177,7 @@ export const blockCases: readonly Case[] = [
     async run() {
       const batches = createBatches(2, () => JSON.stringify(times(200_000, at => `entry ${at}`)));
       const { archive, calls } = await store(batches);
-      assert.deepEqual([await readAll(archive), calls.deflate], [batches, 2]);
+      assert.deepEqual([await readAll(archive), calls.compress], [batches, 2]);
     },
   },
 ];

@@ -7,7 +7,7 @@ import { type ArchivedBatch, isSelected, toHole } from '../../../src/formats/jou
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { toIndexPath } from '../../../src/storage/archive/archive-file.ts';
 import type { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
-import { inflateArchive } from '../../fixtures/archive-files.ts';
+import { decompressArchive } from '../../fixtures/archive-files.ts';
 import { openArchive, toAsync } from './archive-corruption.ts';
 import { floorAt } from './floors.ts';
 
@@ -142,6 +142,6 @@ export class IndexedArchive {
   findText(text: string): string[] {
     return this.disk
       .paths()
-      .filter(path => inflateArchive(path, this.disk.content(path)).includes(text));
+      .filter(path => decompressArchive(path, this.disk.content(path)).includes(text));
   }
 }

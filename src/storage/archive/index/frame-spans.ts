@@ -2,7 +2,7 @@ import { overlaps } from '../../../common/seq-range.ts';
 import { type ArchivedBatch, decodeBatch, toRange } from '../../../formats/journal-batch.ts';
 import { frameHeaderBytes, joinPayloads } from '../../fs/frames.ts';
 import { type ArchiveFile, requireFile } from '../archive-file.ts';
-import { inflateBlock, isBlock } from '../block.ts';
+import { decompressBlock, isBlock } from '../block.ts';
 import type { Compression } from '../compression.ts';
 import { isUncheckedHole } from '../read-frames.ts';
 import type { Place } from './format.ts';
@@ -83,7 +83,7 @@ export async function decodeSpans(
     for (let next = 1; next < bounds.length; next += 1) {
       const [start, end] = [bounds[next - 1], bounds[next]];
       if (isBlock(frames, start)) {
-        const block = await inflateBlock(frames.subarray(start, end), compression);
+        const block = await decompressBlock(frames.subarray(start, end), compression);
         batches.push(...(isDescending ? block.toReversed() : block));
       } else batches.push(decodeBatch(frames, start, end));
     }
