@@ -99,6 +99,9 @@ export const isHole = ({ data }: Pick<ArchivedBatch, 'data'>): boolean => data.l
 
 const noData = Buffer.alloc(0);
 
+/** For a hole whose entries this server has never seen. */
+export const unknownPosition = { index: 0, term: 0, wallMs: 0 };
+
 /** Returns a hole in place of a batch's entries in `[firstSeq, endSeq)`. */
 export const toHole = (
   { index, term, wallMs }: Pick<ArchivedBatch, 'index' | 'term' | 'wallMs'>,

@@ -65,8 +65,8 @@ export const archiveMutants: readonly Mutant[] = [
     'archive: a download takes any error for a gap',
     inFile(
       'host/journal/scan-journal.ts',
-      'if (missing === undefined) throw error;',
-      'if (missing === undefined) return seq + 1;',
+      'if (gapEnd === undefined) throw error;',
+      'if (gapEnd === undefined) return seq + 1;',
     ),
   ),
   mutant(

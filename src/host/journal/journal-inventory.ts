@@ -36,3 +36,11 @@ export function listMissingEntries(sources: Sources): SeqRanges {
     getJournalState(sources.state).lostRanges,
   );
 }
+
+/** If this server has dropped entry `seq` or is known to lack it, returns the end of that range. */
+export function findGapEnd(sources: Sources, seq: number): number | undefined {
+  const startSeq = Math.max(firstRetainedSeq(sources), sources.archive.firstSeq ?? 1);
+  return [{ firstSeq: 1, lastSeq: startSeq - 1 }, ...listMissingEntries(sources)].find(
+    gap => gap.firstSeq <= seq && seq <= gap.lastSeq,
+  )?.lastSeq;
+}

@@ -1,8 +1,15 @@
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
-import { type ArchivedBatch, clipHole, sliceBatch, toHole } from '../../formats/journal-batch.ts';
+import {
+  type ArchivedBatch,
+  clipHole,
+  sliceBatch,
+  toHole,
+  unknownPosition,
+} from '../../formats/journal-batch.ts';
 import { getState } from '../../machines/contract/draft.ts';
 import { isAppend } from '../../machines/journal/appends.ts';
 import { findSkipped } from '../../machines/journal/histories.ts';
+import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
 import { type JournalState, journalSlot } from '../../machines/journal/state.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
@@ -164,7 +171,7 @@ async function* readArchiveOrLog(
   limit: number | undefined,
 ): AsyncGenerator<ArchivedBatch> {
   const { archive, state } = sources;
-  let cursorSeq = nextSeq;
+  let [cursorSeq, previous] = [nextSeq, unknownPosition];
   const batches =
     nextSeq <= archive.lastSeq
       ? archive.read(nextSeq, limit)
@@ -173,9 +180,12 @@ async function* readArchiveOrLog(
     for await (const batch of hideTrimmed(journal, batches)) {
       const endSeq = batch.firstSeq + batch.count;
       if (endSeq > cursorSeq) yield batch;
-      cursorSeq = Math.max(cursorSeq, endSeq);
+      [cursorSeq, previous] = [Math.max(cursorSeq, endSeq), batch];
     }
   } catch (error) {
+    // The files get this hole only from the next repair, which a running backup delays.
+    const [lost] = listLostParts(journal, { firstSeq: cursorSeq, lastSeq: archive.lastSeq });
+    if (lost?.firstSeq === cursorSeq) return yield toHole(previous, cursorSeq, lost.lastSeq + 1);
     requireMoved(error, cursorSeq);
     yield* readArchiveOrLog(sources, cursorSeq, journal, limit);
   }

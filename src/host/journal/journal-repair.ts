@@ -7,6 +7,7 @@ import {
   isSelected,
   measureFrame,
   toHole,
+  unknownPosition,
 } from '../../formats/journal-batch.ts';
 import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import type { Observer, SnapshotStore } from '../core/environment.ts';
@@ -87,9 +88,10 @@ export class JournalRepair {
     return hasStored;
   }
 
-  /** Whether this server lacks entries for which it has yet to ask its peers. */
+  /** Whether this server lacks entries that are declared lost, or for which it has yet to ask its peers. */
   get hasNewGaps(): boolean {
-    return this.#listGaps().some(this.#isNew);
+    const journal = getJournalState(this.#options.sources.state);
+    return this.#listGaps().some(gap => this.#isNew(gap) || listLostParts(journal, gap).length > 0);
   }
 
   readonly #isNew = (gap: SeqRange): boolean => findGaps(gap, this.#oldGaps).length > 0;
@@ -170,9 +172,7 @@ export class JournalRepair {
       const before = archive.listReadable().findLast(({ lastSeq }) => lastSeq < lost.firstSeq);
       const { batches = [] } =
         (before && (await archive.select({ ...before, isDescending: true }, 1))) ?? {};
-      holes.push(
-        toHole(batches[0] ?? { index: 0, term: 0, wallMs: 0 }, lost.firstSeq, lost.lastSeq + 1),
-      );
+      holes.push(toHole(batches[0] ?? unknownPosition, lost.firstSeq, lost.lastSeq + 1));
     }
     return holes.length > 0 && (await this.supply(holes));
   }

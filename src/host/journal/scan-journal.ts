@@ -1,7 +1,6 @@
-import type { SeqRange } from '../../common/seq-range.ts';
 import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
+import { findGapEnd } from './journal-inventory.ts';
 import {
-  findJournalGap,
   firstRetainedSeq,
   getJournal,
   getJournalState,
@@ -31,9 +30,9 @@ export async function* readAvailableBatches(
   throughSeq = getJournal(sources.state).lastSeq,
 ): AsyncGenerator<ArchivedBatch> {
   const findResumeSeq = (seq: number, error: Error): number => {
-    const missing = findMissingAt(sources, seq);
-    if (missing === undefined) throw error;
-    return missing.lastSeq + 1;
+    const gapEnd = findGapEnd(sources, seq);
+    if (gapEnd === undefined) throw error;
+    return gapEnd + 1;
   };
   for await (const chunk of readPastGaps(sources, from, throughSeq, findResumeSeq))
     if (chunk.type === 'batch') yield chunk.batch;
@@ -54,7 +53,7 @@ export async function* scanJournal(
     archive.lastSeq + 1,
   ].sort((a, b) => a - b);
   const findResumeSeq = (seq: number): number => {
-    const missingEnd = (findMissingAt(sources, seq)?.lastSeq ?? Infinity) + 1;
+    const missingEnd = (findGapEnd(sources, seq) ?? Infinity) + 1;
     return Math.min(missingEnd, resumeSeqs.find(other => other > seq) ?? Infinity, lastSeq + 1);
   };
   const chunks = readPastGaps(sources, firstRetainedSeq(sources), lastSeq, findResumeSeq);
@@ -90,15 +89,6 @@ async function* readPastGaps(
       nextSeq = resumeSeq;
     }
   }
-}
-
-/** Returns the entries from `seq` on that this server has dropped or is known to lack, if any. */
-function findMissingAt(sources: JournalSources, seq: number): SeqRange | undefined {
-  const { archive } = sources;
-  const dropped = { firstSeq: 1, lastSeq: (archive.firstSeq ?? 1) - 1 };
-  return [dropped, archive.findMissing(seq)[0], findJournalGap(sources)].find(
-    range => range !== undefined && range.firstSeq <= seq && seq <= range.lastSeq,
-  );
 }
 
 /** A file that a crash or a partial repair has left beside its copy may have entries of a gap. */

@@ -7,9 +7,8 @@ import {
   takeEntriesThrough,
 } from '../../formats/journal-batch.ts';
 import { createHoleGuard, getTrimMark } from '../../host/journal/holes-state.ts';
-import { listMissingEntries } from '../../host/journal/journal-inventory.ts';
+import { findGapEnd } from '../../host/journal/journal-inventory.ts';
 import {
-  firstRetainedSeq,
   getJournal,
   getJournalState,
   type JournalSources,
@@ -77,11 +76,4 @@ function createHoleFilter(sources: JournalSources, trimMark: string) {
       return { type: 'gap', firstSeq, lastSeq: firstSeq + count - 1, reason: error.message };
     }
   };
-}
-
-function findGapEnd(sources: JournalSources, seq: number): number | undefined {
-  const dropped = { firstSeq: 1, lastSeq: firstRetainedSeq(sources) - 1 };
-  return [dropped, ...listMissingEntries(sources)].find(
-    gap => gap.firstSeq <= seq && seq <= gap.lastSeq,
-  )?.lastSeq;
 }

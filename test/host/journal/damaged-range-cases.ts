@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { isHole } from '../../../src/formats/journal-batch.ts';
+import { readBatches } from '../../../src/host/journal/journal-reader.ts';
 import { offerJournal, storeOfferedJournal } from '../../../src/host/journal/journal-transfer.ts';
 import { JournalPurger } from '../../../src/host/retention/journal-purger.ts';
 import { JournalUsage } from '../../../src/host/retention/journal-usage.ts';
@@ -90,6 +92,13 @@ export const damagedRangeCases: readonly Case[] = [
         [7, 9],
       ] as const)
         assert.equal(server.run({ op: 'journal.declareLost', firstSeq, lastSeq }), undefined);
+      // A backup need not wait for the repair.
+      const read = await Array.fromAsync(readBatches(server.sources, 7)).catch(assert.ifError);
+      assert.deepEqual(read?.map(batch => [batch.count, isHole(batch)]).slice(0, 2), [
+        [3, true],
+        [1, false],
+      ]);
+      assert.ok(repair.hasNewGaps);
       await repair.run();
       assert.equal(listMissing(server.archive), '6-6');
       assert.equal(await server.checkPage(10, 20, false), undefined);
