@@ -76,7 +76,11 @@ testUnless(missingRelease(release))(
     cluster.wipe('n2');
     cluster.startServer('n2');
     await beginReplacement(cluster, 'n2');
-    await until('the download', async () => (await readKept(cluster, 'n2').catch(() => [])).length > 0, 60_000);
+    await until(
+      'the download',
+      async () => (await readKept(cluster, 'n2').catch(() => [])).length > 0,
+      60_000,
+    );
     await awaitGreen(cluster);
     for (const id of cluster.ids) t.deepEqual(await readKept(cluster, id), expected, id);
 
