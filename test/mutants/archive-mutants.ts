@@ -54,6 +54,10 @@ export const archiveMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'archive: a part of a hole keeps the log index of its end',
+    inFile(mender, 'Math.min(batch.index, throughIndex)', 'batch.index'),
+  ),
+  mutant(
     'archive: a hole without a checksum is trusted alone',
     inFile(
       'storage/archive/read-frames.ts',

@@ -51,7 +51,6 @@ export async function readForRecovery(
     position = { term: entry.term, index: entry.index };
   }
   const term = (Math.max(disk.term, position.term) + 1) as Term;
-  const snapshotIndex = disk.snapshotPosition.index;
   const sources = { state, log, archive, timers: offlineTimers };
   const chunks = await collect(scanReplayedJournal(sources, snapshotLastSeq));
   await archive.close();
@@ -61,7 +60,7 @@ export async function readForRecovery(
   for (const batch of journal) {
     // The end of the log need not be committed, but the state has applied it.
     const mismatch =
-      batch.index <= snapshotIndex
+      batch.firstSeq <= snapshotLastSeq
         ? checker.journal?.findMismatch(
             batch,
             ({ seq, stream }) =>

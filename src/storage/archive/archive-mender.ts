@@ -3,6 +3,7 @@ import {
   type ArchivedBatch,
   type BatchTransform,
   clipBatches,
+  isHole,
   measureFrame,
   sliceBatch,
 } from '../../formats/journal-batch.ts';
@@ -24,7 +25,7 @@ export type MenderOptions = {
   /** Throws ENOSPC if the archive must not grow by this much. */
   readonly requireRoom: (bytes: number) => void;
   /** Returns the entries that the files may hold. */
-  readonly getBounds: () => SeqRange;
+  readonly getBounds: () => SeqRange & { readonly throughIndex: number };
 };
 
 /** Puts the entries that an archive lacks back into its files. */
@@ -88,14 +89,17 @@ export class ArchiveMender {
 
   /** Stores the parts that belong into one damaged file, or between two files. Returns where that ends. */
   async #fillFirstFile(parts: readonly ArchivedBatch[], prepare: BatchTransform): Promise<number> {
-    const { fileSet, writer, requireRoom } = this.#options;
+    const { fileSet, writer, requireRoom, getBounds } = this.#options;
     const firstSeq = parts[0]?.firstSeq;
     if (firstSeq === undefined) return Number.POSITIVE_INFINITY;
     const next = findFileFrom(fileSet.listed, firstSeq);
     const damaged = next !== undefined && next.firstSeq <= firstSeq ? next : undefined;
     const lastSeq = damaged?.lastSeq ?? (next?.firstSeq ?? Number.POSITIVE_INFINITY) - 1;
-    const supplied = await Array.fromAsync(
-      prepare(toAsync(clipBatches(parts, [{ firstSeq, lastSeq }]))),
+    const { throughIndex } = next ?? getBounds();
+    const prepared = prepare(toAsync(clipBatches(parts, [{ firstSeq, lastSeq }])));
+    // A part of a longer hole has the log index of that hole's end, which a file must not promise.
+    const supplied = await Array.fromAsync(prepared, batch =>
+      isHole(batch) ? { ...batch, index: Math.min(batch.index, throughIndex) } : batch,
     );
     requireRoom(supplied.reduce((sum, batch) => sum + measureFrame(batch), 0));
     if (damaged !== undefined) await this.#rewrite(damaged, supplied);

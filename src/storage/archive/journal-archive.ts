@@ -106,7 +106,11 @@ export class JournalArchive {
         if (bytes > smallFileShare * options.fileMaxBytes)
           requireFreeSpace(fileSystem, directory, { bytes, reserveBytes: options.getKeptBytes() });
       },
-      getBounds: () => ({ firstSeq: this.#deletedBefore, lastSeq: this.lastSeq }),
+      getBounds: () => ({
+        firstSeq: this.#deletedBefore,
+        lastSeq: this.lastSeq,
+        throughIndex: this.throughIndex,
+      }),
     });
   }
 

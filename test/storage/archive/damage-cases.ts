@@ -182,6 +182,17 @@ export const damageCases: readonly Case[] = [
     },
   },
   {
+    title: 'a part of a longer hole does not make the archive claim a later log index',
+    async run() {
+      const subject = await create(2);
+      subject.disk.remove(subject.archive.files[1]?.path ?? '');
+      await subject.restart();
+      await subject.archive.mender.fill([toHole({ index: 900, term: 1, wallMs: 1 }, 5, 500)]);
+      await subject.restart();
+      assert.deepEqual([listMissing(subject.archive), subject.archive.throughIndex], ['', 20]);
+    },
+  },
+  {
     title: 'a hole to which 0.10.0 gave the checksum 0 is read, and its file is rewritten',
     async run() {
       const subject = await create();
