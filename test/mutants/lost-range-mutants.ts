@@ -11,6 +11,12 @@ export const lostRangeMutants: readonly Mutant[] = [
     'return undefined;',
   ),
   lostMutant(
+    'a descending read passes a lost range',
+    'host/journal/journal-queries.ts',
+    '!request.isDescending || request.allowTruncated ||',
+    'true ||',
+  ),
+  lostMutant(
     'a page is checked only at its position',
     'host/journal/journal-queries.ts',
     'page.next - 1 : undefined',

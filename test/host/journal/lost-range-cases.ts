@@ -86,7 +86,8 @@ export const lostRangeCases: readonly Case[] = [
         [{ from: 4 }, 'forgotten 5'],
         [{ from: 5 }, '5,6,7'],
         [{ allowTruncated: true }, '1,2,5,6,7,truncated'],
-        [newestFirst, '7,6,5,2,1,truncated'],
+        [newestFirst, 'forgotten 5'],
+        [{ ...newestFirst, allowTruncated: true }, '7,6,5,2,1,truncated'],
         [{ ...newestFirst, limit: 3 }, '7,6,5'],
         [{ stream: 'old/1' }, '1'],
         [{ stream: 'new/1', continuesStream: true }, '6,7'],
@@ -96,7 +97,7 @@ export const lostRangeCases: readonly Case[] = [
         [{ stream: 'a/1', continuesStream: true }, 'forgotten 5'],
         [{ stream: 'a/1', continuesStream: true, from: 6 }, ''],
         [{ stream: 'a/2', continuesStream: true }, 'forgotten 5'],
-        [{ stream: 'a/2', ...newestFirst, limit: 1 }, 'truncated'],
+        [{ stream: 'a/2', ...newestFirst, limit: 1 }, 'forgotten 5'],
       ];
       for (let round = 0; round < 2; round += 1) {
         for (const [request, expected] of rows)
@@ -142,7 +143,11 @@ export const lostRangeCases: readonly Case[] = [
       server.run(put('a/1'), lose(8, 8));
       assert.equal(await describeRead(server, { stream: 'a/1', limit: 2 }), 'forgotten 9');
       const request = { stream: 'a/1', from: 5, isDescending: true };
-      assert.equal(await describeRead(server, request), '5,2,truncated');
+      assert.equal(await describeRead(server, { ...request, from: 99, limit: 1 }), 'forgotten 9');
+      assert.equal(
+        await describeRead(server, { ...request, allowTruncated: true }),
+        '5,2,truncated',
+      );
     },
   },
   {

@@ -74,6 +74,7 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
     from: Number.MAX_SAFE_INTEGER,
     limit: pageSize,
     order: 'descend',
+    allowTruncated: true,
   } as const;
   const latest = useResource(
     start === undefined ? routeRequest('GET /v1/entries', { query }) : undefined,
