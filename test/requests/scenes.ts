@@ -194,15 +194,20 @@ export const scenes = {
   },
 
   /** One entry in each stream below `s/`, and the consumer `c`. */
-  async streams(store, { scaled }) {
+  async streams(store, facts) {
     const batch = {
       op: 'journal.appendToStream',
       batchId: 'b',
       count: 1,
       data: Buffer.from('[{}]'),
     } as const;
-    for (let page = 0; page < scaled(50); page += 1)
-      await store.run(...times(1000, index => ({ ...batch, stream: `s/${page}/${index}` })));
+    for (let page = 0; page < facts.scaled(50); page += 1) {
+      const results = await store.run(
+        ...times(1000, index => ({ ...batch, stream: `s/${page}/${index}` })),
+      );
+      const result = results.at(-1);
+      facts.lastEntry = result?.op === 'journal.appendToStream' ? result.last : 0;
+    }
     await store.run({ op: 'journal.openConsumer', name: 'c', next: 0 });
   },
 

@@ -134,14 +134,15 @@ test.serial('simulateMachine reports faulty invariants and input generators', as
 });
 
 test.serial('simulateMachine checks the state that a rolling upgrade migrates', async t => {
-  const simulate = (migrate: (state: Accounts) => Accounts) => {
+  const simulate = (migrate: (state: Accounts) => Accounts, runs = 1) => {
     const previous = defineBank(transfer);
     const machine = defineMachine({ ...previous, version: 2, previous, migrate });
-    return simulateMachine(machine, { ...scenario, previousCommands: scenario.commands });
+    return simulateMachine(machine, { ...scenario, runs, previousCommands: scenario.commands });
   };
   await t.notThrowsAsync(simulate(state => state));
   await t.throwsAsync(
-    simulate(({ ada }) => ({ ada, bob: 50 })),
+    // In some runs, the balance happens to be 50 at the migration.
+    simulate(({ ada }) => ({ ada, bob: 50 }), 5),
     failure(/returned false after the migration/),
   );
   await t.throwsAsync(

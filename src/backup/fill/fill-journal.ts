@@ -63,7 +63,7 @@ export async function fillJournal(task: FillTask, source: FillSource): Promise<S
       );
     if (trimmed.length > 0)
       task.report(
-        `${source.name} lacks ${describeEntries(trimmed)} because of a trim that the cluster does not have`,
+        `${source.name} lacks ${describeEntries(trimmed)} because of a trim or a declared loss that the cluster does not have`,
       );
     return filled;
   });

@@ -30,7 +30,7 @@ export function declareLost(first: number, last: number, options: DeclareOptions
 function explainRefusal(error: unknown): never {
   if (!(error instanceof RequestProblem) || error.code !== 'notLost') throw error;
   throw new StartupError(
-    `${error.message}; nothing was changed. Start every member, and name a range that ` +
-      '"gossip-raft doctor" reports. To delete the remaining copies too, pass --force',
+    `${error.message}; nothing was changed. Name a range that "gossip-raft doctor" reports ` +
+      'while every member runs. With --force, the command would delete the intact copies too',
   );
 }

@@ -35,12 +35,14 @@ export const createSupplyHandler =
   (context: ServerContext, auditor = new RequestAuditor(context)) =>
   (call: Call): StreamHandler<Request> => {
     const caller = new RpcCaller(call);
-    const stopMonitoring = context.access.monitor(caller, adminRule, refusal =>
-      denyStream(call, refusal),
-    );
-    for (const event of ['cancelled', 'close']) call.on(event, stopMonitoring);
     const upload = new BatchUpload(call);
     let isReceiving = true;
+    let stopMonitoring: (() => void) | undefined;
+    for (const event of ['cancelled', 'close']) call.on(event, () => stopMonitoring?.());
+    const deny = (refusal: Refused): void => {
+      isReceiving = false;
+      denyStream(call, refusal);
+    };
     const refuse = (refused: Refused): void => {
       isReceiving = false;
       endStreamWith(call, { refused });
@@ -64,6 +66,7 @@ export const createSupplyHandler =
     };
     return {
       handle(request) {
+        stopMonitoring ??= context.access.monitor(caller, adminRule, deny);
         const refusal = isReceiving ? receive(request) : undefined;
         if (refusal !== undefined) refuse(refusal);
       },

@@ -10,7 +10,7 @@ import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import type { DispatcherConnection } from '../../host/jobs/claim-connection.ts';
 import { type EntryPage, type PageRequest, readPage } from '../../host/journal/journal-page.ts';
-import { getJournal } from '../../host/journal/journal-reader.ts';
+import { getJournal, UnreadableJournalError } from '../../host/journal/journal-reader.ts';
 import { proposeWrites } from '../../host/write-path.ts';
 import { QueryRefused } from '../../machines/contract/machine.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
@@ -263,6 +263,9 @@ export class ServerEndpoint {
       readPage(process.sources, range)
         .then(page => respond(page, appliedIndex))
         .catch((error: Error) => {
+          // After a start, the files can have holes of trims that the state has yet to apply again.
+          const isAhead = (process.archive.holesState?.index ?? 0) > appliedIndex;
+          if (isAhead && error instanceof UnreadableJournalError) return;
           if (isServing()) this.#env.fail(`${this.#server.id}: ${error.message}`);
         });
     });

@@ -47,7 +47,7 @@ const parameters: readonly InvalidCase[] = [
   ['GET', '/readyz?verbose', /unknown parameter "verbose"$/],
   ['GET', '/v1/batches/x?x=1', /unknown parameter "x"$/],
   ['DELETE', '/v1/kv/a?prefix=a', /unknown parameter "prefix"$/],
-  ['DELETE', '/v1/members/n0?force=1', /unknown parameter "force"$/],
+  ['DELETE', '/v1/members/n0?now=1', /unknown parameter "now"/],
   ['POST', '/v1/kv/a/incr?ny=2', /did you mean "by"\?/],
   ['POST', '/v1/leader/transfer?to=n1', /unknown parameter "to"$/],
   ['POST', '/put_all?idempotencyKey=1', /unknown parameter "idempotencyKey"$/],
