@@ -1,6 +1,11 @@
 import type { ActiveCondition } from '../../common/conditions/condition.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
-import { isEstablished, isReplaying, type MemberView } from './member-view.ts';
+import {
+  isEstablished,
+  isReplaying,
+  type MemberView,
+  runsOnOtherDirectory,
+} from './member-view.ts';
 
 /** GREEN: healthy. YELLOW: available but degraded. RED: unavailable. */
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
@@ -159,8 +164,8 @@ function describeCorruption({ damagedFiles }: MemberView): string[] {
 
 /** Reports a member that is unreachable, partitioned or not participating. */
 function describeConnectivity(member: MemberView, leader: string | undefined): string[] {
-  const { reachable, standing, isFollowing, fact } = member;
-  const isDisplaced = reachable ? fact?.role === 'fresh' : member.hasOtherDirectory === true;
+  const { reachable, standing, isFollowing } = member;
+  const isDisplaced = reachable ? runsOnOtherDirectory(member) : member.hasOtherDirectory === true;
   if (isDisplaced && standing !== 'awaited') {
     return ['is not participating (unexpected data directory)'];
   }

@@ -48,6 +48,8 @@ export type MemberView = {
   readonly hasRevokedCertificate?: boolean;
   /** A peer has seen this server run with another data directory than the registered one. */
   readonly hasOtherDirectory?: boolean;
+  /** The data directory with which the server is registered. */
+  readonly directoryId?: string | undefined;
   readonly telemetry?: ServerDescription['telemetry'];
   readonly machineProblems?: ServerDescription['machineProblems'] | undefined;
   /** Describes how the server's timing settings differ from the leader's. */
@@ -79,6 +81,10 @@ export type MemberView = {
 /** Whether a member that would otherwise be ready has yet to apply the leader's entries. */
 export const isReplaying = ({ standing, isFollowing, isRecovering, fact }: MemberView): boolean =>
   isEstablished(standing) && isFollowing && !isRecovering && fact?.isReplaying === true;
+
+/** A member that was just admitted is `fresh` too, until the configuration reaches it. */
+export const runsOnOtherDirectory = ({ fact, directoryId }: MemberView): boolean =>
+  fact?.role === 'fresh' && fact.directoryId !== directoryId;
 
 /** Returns how long a server may be silent. Either of the two may have asked for more time. */
 const getTimeoutMs = (leader: Fact, { neededTimeoutMs = 0 }: Fact): number =>
@@ -114,6 +120,7 @@ export function buildMemberView(
     security: description?.security,
     hasRevokedCertificate: isReported('certificateRevoked'),
     hasOtherDirectory: isReported('wrongDataDirectory'),
+    directoryId: member?.directoryId,
     telemetry: description?.telemetry,
     machineProblems: description?.machineProblems,
     timingProblem: describeTimingMismatch(

@@ -1,7 +1,14 @@
 import { type ClusterView, mergeViews } from '../../../src/client/cluster/cluster-view.ts';
 import type { Health } from '../../../src/client/cluster/health.ts';
 import type { ServerDescription } from '../../../src/client/cluster-client.ts';
-import type { Config, Fact, Member, Position, Term } from '../../../src/consensus/state/types.ts';
+import type {
+  Config,
+  DirectoryId,
+  Fact,
+  Member,
+  Position,
+  Term,
+} from '../../../src/consensus/state/types.ts';
 import {
   at,
   fact,
@@ -177,15 +184,30 @@ export const healthCases: readonly Case[] = [
     1,
   ],
   [
+    'a learner has yet to get the configuration that admits it',
+    { n0: {}, n1: {}, n2: {}, n3: { member: { isVoter: false }, own: { role: 'fresh' } } },
+    'YELLOW',
+    /^n3 is catching up$/,
+    1,
+  ],
+  [
     'a server has lost its disk',
-    { n0: {}, n1: {}, n2: { own: { role: 'fresh' }, factAgeMs: staleAgeMs } },
+    {
+      n0: {},
+      n1: {},
+      n2: { own: { role: 'fresh', directoryId: 'new' as DirectoryId }, factAgeMs: staleAgeMs },
+    },
     'YELLOW',
     /^n2 is not participating \(unexpected data directory\)$/,
     0,
   ],
   [
     'a server has lost its disk, and the leader still has recent gossip from the old one',
-    { n0: {}, n1: {}, n2: { own: { role: 'fresh', isReplaying: true } } },
+    {
+      n0: {},
+      n1: {},
+      n2: { own: { role: 'fresh', directoryId: 'new' as DirectoryId, isReplaying: true } },
+    },
     'YELLOW',
     /^n2 is not participating \(unexpected data directory\)$/,
     0,

@@ -2,7 +2,12 @@ import { conditionRegistry } from '../../../common/conditions/registry.ts';
 import { describeWrongDirectory } from '../../../common/conditions/wrong-directory.ts';
 import { quorumSize } from '../../../consensus/state/quorum.ts';
 import type { ClusterView } from '../cluster-view.ts';
-import { isEstablished, isReplaying, type MemberView } from '../member-view.ts';
+import {
+  isEstablished,
+  isReplaying,
+  type MemberView,
+  runsOnOtherDirectory,
+} from '../member-view.ts';
 import { findZoneProblems } from './check-zones.ts';
 import { type Check, error, type Finding, warning } from './finding.ts';
 
@@ -63,7 +68,7 @@ function findMemberProblems(member: MemberView, leader: string | undefined): Fin
     const remedy = `Start all listed servers, or add it with "gossip-raft member add ${id}".`;
     return [warning('notMember', [id], `${id} is running but is not a member`, remedy)];
   }
-  if (fact?.role === 'fresh') {
+  if (runsOnOtherDirectory(member)) {
     const { cause, remedy } = describeWrongDirectory(id);
     return [error('wrongDataDirectory', [id], cause, remedy)];
   }
