@@ -14,12 +14,13 @@ import type { SimulatedServer } from '../../../src/simulation/cluster/server.ts'
 import { Random } from '../../../src/simulation/core/random.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { deleteKey, putKey } from '../../fixtures/commands.ts';
+import { createNoise } from '../../fixtures/log-lines.ts';
 import { SimulatedCluster } from '../scale/simulated-cluster.ts';
 
 const dayMs = 86_400_000;
 /** The small disk has room for this many large entries. */
 const capacityEntries = 80;
-const largeData = Buffer.from(JSON.stringify([{ text: 'x'.repeat(100_000) }]));
+const largeData = Buffer.from(JSON.stringify([{ text: createNoise(100_000) }]));
 const getProcess = ({ process }: SimulatedServer) => process ?? assert.fail();
 
 /** Three voters, of which one follower has a small disk. The simulator fails if it overfills. */
