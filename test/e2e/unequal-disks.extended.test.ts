@@ -10,6 +10,8 @@ import { until } from '../fixtures/until.ts';
 
 const test = testUnless(missingNamespaces());
 const smallDiskMiB = 64;
+/** Equal entries would be compressed. */
+const largeBatch = Array.from({ length: 16 }, (_, at) => ({ text: createNoise(65_000 + at) }));
 
 /** Starts three servers, of which only the follower n2 has a small disk. */
 async function startFixture(t: ExecutionContext) {
@@ -33,7 +35,7 @@ async function startFixture(t: ExecutionContext) {
     /** Appends an order after each mebibyte. */
     async append(stream: string, sizeMiB: number): Promise<void> {
       for (let done = 0; done < sizeMiB; done += 1) {
-        await post(`/put_all?stream=${stream}`, Array(16).fill({ text: createNoise(65_000) }));
+        await post(`/put_all?stream=${stream}`, largeBatch);
         await post('/put_all?stream=orders', [{ order: orderCount++ }]);
       }
     },

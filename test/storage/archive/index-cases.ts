@@ -145,6 +145,19 @@ export const indexCases: readonly Case[] = [
     },
   },
   {
+    title: 'a damaged name in a leaf hides no entry of its stream',
+    async run() {
+      const subject = await fill(1, 4, at => (at % 2 === 0 ? 'first' : 'second'));
+      const [path = ''] = subject.runPaths;
+      const content = subject.disk.content(path);
+      content.write('X', content.indexOf('second') + 1);
+      subject.disk.overwrite(path, content);
+      await subject.restart();
+      await subject.check({ stream: 'second' }, 10);
+      await subject.archive.close();
+    },
+  },
+  {
     title: 'reads work while indexes of an older format are replaced, and on a full disk',
     async run() {
       for (const isFull of [false, true]) {
