@@ -116,9 +116,9 @@ test.serial(
     if (!(error instanceof ClusterError)) return;
     t.is(error.code, 'unreadable');
     t.is(error.outcome, 'rejected');
-    t.regex(error.message, /^n0 is missing journal entry 2; /);
-    t.regex(error.message, /object 2 cannot be read here/);
-    t.regex(error.message, /n2 is missing/);
+    t.regex(error.message, /^n0: n0 is missing journal entry 2; /);
+    t.regex(error.message, /n1: object 2 cannot be read here/);
+    t.regex(error.message, /n2 is missing.*gossip-raft doctor/);
   },
 );
 
