@@ -212,8 +212,8 @@ export const jobDispatcherCases: readonly Case[] = [
       connection.claim(claimRequest('a'));
       add('1');
       connection.close();
-      // Commit the add and the claim. The release stays in flight.
-      commit(2);
+      // Commit the entry with the add and the claim. The release stays in flight.
+      commit(1);
       const reconnected = open('again ');
       reconnected.claim(claimRequest('b'));
       reconnected.claim(claimRequest('a'));
