@@ -54,6 +54,19 @@ const rows: readonly (readonly [name: string, file: string, from: string, to: st
     '0',
   ],
   ['a quiet range outlives the start for which it holds', consumers, 'hasAccepted ?', 'false ?'],
+  [
+    'a consumer of the previous release passes the floor of a trim',
+    overtaking,
+    'groupFloors: [] }',
+    'groupFloors: [], floors: journal.floors.constructor.empty() }',
+  ],
+  ['a consumer of the previous release stops at any rule', overtaking, 'ignoresRules ?', 'false ?'],
+  [
+    'a forced trim deletes a stream unnoticed at the previous level',
+    trim,
+    'overtaken === undefined',
+    'true',
+  ],
   ['a trim relies on its plan alone', overtaking, 'draft.require(isSpared,', 'draft.require(true,'],
   [
     'a trim takes further entries from an overtaken consumer',

@@ -13,10 +13,11 @@ export function isOvertaken(journal: JournalState, consumer: Consumer, firstKept
   const { name, stream, prefix } = consumer;
   const from = skipQuietRange(journal, consumer);
   const { asOf } = getStart(journal, consumer);
-  // Without a record, its position can lie behind floors for which no quiet range was stored.
-  if (!journal.consumerStarts.has(name) && asOf !== undefined && from >= firstKept) return false;
+  // Without a record, `missed` is exact for rules, whose floors come without quiet ranges.
+  const ignoresRules = !journal.consumerStarts.has(name) && asOf !== undefined && from >= firstKept;
+  const state = ignoresRules ? { ...journal, groupFloors: [] } : journal;
   const reader = { stream, prefix, from, asOf, needsStarts: true };
-  return findLoss(journal, reader, firstKept) !== undefined;
+  return findLoss(state, reader, firstKept) !== undefined;
 }
 
 /** Like `isOvertaken`, on a server that has dropped all that the state allows it to. */

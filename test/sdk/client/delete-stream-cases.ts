@@ -129,7 +129,9 @@ export const deleteStreamCases: readonly Case[] = [
       server.raiseLevel(undefined, featureLevels.streamDeletion - 1);
       for (const stream of ['a/1', 'b', 'a/1', 'c']) server.run(put(stream));
       server.run(open({ prefix: 'a/', next: 2 }), open({ name: 'd', stream: 'c', next: 1 }));
-      server.run({ op: 'journal.trimStreams', name: 'a/1', isPrefix: false, before: 3 });
+      server.run({ op: 'journal.setRule', prefix: 'a/', maxAgeMs: 1 });
+      const step = { group: 'a/', before: 3, ruleVersion: 1, isWholePrefix: true, unread: [] };
+      server.runAsLeader({ op: 'journal.trimGroup', ...step });
       server.raiseLevel();
       await withClient(server, ({ log }) => log.trim({ stream: 'b', ...atOnce }));
       assert.deepEqual(await listOvertaken(server), []);

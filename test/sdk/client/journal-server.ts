@@ -8,7 +8,10 @@ import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { startRead } from '../../../src/host/journal/journal-queries.ts';
 import { planTrim } from '../../../src/host/retention/trim-plan.ts';
-import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
+import {
+  requiredFeatureLevel,
+  type Transaction,
+} from '../../../src/machines/runtime/transaction.ts';
 import { Client } from '../../../src/sdk/client/client.ts';
 import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
 import { Session } from '../../../src/sdk/session/session.ts';
@@ -38,6 +41,8 @@ export function connectToFixture(server: JournalFixture): Client {
     [readJsonKey]: (range, _server, timeoutMs) =>
       selectEntries({ query }, range, { consistency: 'quorum' }, timeoutMs),
     transact: async transaction => {
+      if (requiredFeatureLevel(transaction as Transaction) > server.state.level)
+        throw new ClusterError('level', 'the feature level is too low');
       const result = server.transact(transaction as Transaction);
       return toTransactResponse({
         result,

@@ -205,6 +205,29 @@ export const overtakingCases: readonly Case[] = [
       await assert.rejects(consume(server, { name: 'late', prefix: 'a/' }), { code: 'forgotten' });
     },
   })),
+  ...[{ stream: 'a/1' }, { prefix: 'a/' }].map(filter => ({
+    title: `a consumer of ${JSON.stringify(filter)} stops at a trim of the previous release, unless it was past it`,
+    async run() {
+      const server = await createOldServer();
+      server.run(put('a/1'), put('a/1'), open({ name: 'd', ...filter, next: 5 }));
+      server.run(open({ name: 'past', ...filter, next: 6 }), trimOf('a/1', 6));
+      await assert.rejects(consume(server, { name: 'd', ...filter }), { code: 'forgotten' });
+      assert.deepEqual(await consume(server, { name: 'past', ...filter }), [6, 7]);
+    },
+  })),
+  {
+    title: 'a forced trim is refused at the previous level until its consumers have moved',
+    async run() {
+      const server = await createOldServer();
+      server.run({ op: 'journal.removeConsumer', name: 'late' });
+      const trim = () =>
+        withClient(server, log => log.trim({ stream: 'a/1', force: true, ...atOnce }));
+      await assert.rejects(trim(), { code: 'consumerBehind', message: /"c" .*level 19/ });
+      assert.ok(getJournalState(server.state).streams.get('a/1'));
+      server.run(move(6));
+      assert.equal((await trim()).trimmed, 1);
+    },
+  },
   {
     title: 'a consumer of the previous release stops at a later loss',
     async run() {
