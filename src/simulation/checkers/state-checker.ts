@@ -333,10 +333,17 @@ export class StateChecker {
     const { firstSeq, lastSeq, trims, streams } = getJournalData(
       this.#modelLog.at(index) ?? this.latest,
     );
-    const { firstKept } = page;
+    const firstKept = Math.max(page.firstKept, firstSeq);
+    // A page starts at its reader's position if the trim has taken no entry of its filter.
+    const { stream, prefix, from } = request;
+    const [missed] = selectModelEntries(this.#journal.slice(0, firstSeq - 1), {
+      stream,
+      prefix,
+      from,
+    }).filter(entry => !isTrimmed(trims, entry));
     assertInvariant(
-      firstKept >= firstSeq,
-      `journal entry ${firstKept} was served after it was trimmed`,
+      page.firstKept === firstKept || (page.firstKept === from && missed === undefined),
+      `journal entry ${page.firstKept} was served after it was trimmed`,
     );
     assertInvariant(
       firstKept <= getJournalData(this.latest).firstSeq,
