@@ -42,6 +42,14 @@ export const archiveMutants: readonly Mutant[] = [
     inFile(mender, 'copy.missing.length === 0', 'true'),
   ),
   mutant(
+    'archive: a partial repair deletes a file that has more than its copy',
+    inFile(fileSet, 'this.#leftOut.get(original) ?? []', 'missing'),
+  ),
+  mutant(
+    'archive: each partial repair leaves a spare file',
+    inFile(fileSet, 'this.#leftOut.set(copy, missing);', ''),
+  ),
+  mutant(
     'archive: a spare file goes while its entries are missing',
     inFile(fileSet, 'return findGaps(range, this.listReadable()).length === 0;', 'return true;'),
   ),

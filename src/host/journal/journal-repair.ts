@@ -90,11 +90,12 @@ export class JournalRepair {
 
   /** Whether this server lacks entries that are declared lost, or for which it has yet to ask its peers. */
   get hasNewGaps(): boolean {
-    const journal = getJournalState(this.#options.sources.state);
-    return this.#listGaps().some(gap => this.#isNew(gap) || listLostParts(journal, gap).length > 0);
+    return this.#listGaps().some(this.#isNew);
   }
 
-  readonly #isNew = (gap: SeqRange): boolean => findGaps(gap, this.#oldGaps).length > 0;
+  readonly #isNew = (gap: SeqRange): boolean =>
+    findGaps(gap, this.#oldGaps).length > 0 ||
+    listLostParts(getJournalState(this.#options.sources.state), gap).length > 0;
 
   #schedule(delayMs: number): void {
     this.#cancelTimer = this.#options.sources.timers.after(delayMs, () => {

@@ -1,4 +1,10 @@
-import { findGaps, overlaps, type SeqRange } from '../../common/seq-range.ts';
+import {
+  findGaps,
+  overlaps,
+  type SeqRange,
+  type SeqRanges,
+  subtractRanges,
+} from '../../common/seq-range.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
@@ -42,6 +48,8 @@ export class ArchiveFileSet {
   #listed: readonly ArchiveFile[];
   #spares: readonly ArchiveFile[];
   readonly #damage = new Map<ArchiveFile, Damage>();
+  /** The entries without which this process has written a copy. */
+  readonly #leftOut = new WeakMap<ArchiveFile, SeqRanges>();
   readonly #checks = new Map<ArchiveFile, Promise<string | undefined>>();
 
   constructor(fileSystem: FileSystem, directory: string, options: FileSetOptions) {
@@ -156,12 +164,15 @@ export class ArchiveFileSet {
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
   }
 
-  /** Lists a copy that still lacks entries. The original stays, because its read errors may pass. */
-  replacePartly(original: ArchiveFile, copy: ArchiveFile, missing: readonly SeqRange[]): void {
+  /** Lists a copy that still lacks entries. An original with those stays, as read errors may pass. */
+  async replacePartly(original: ArchiveFile, copy: ArchiveFile, missing: SeqRanges): Promise<void> {
     this.#unlist(original);
     this.add(copy, { isRewritten: true });
     this.#spares = [...this.#spares, original];
     this.#damage.set(copy, { reason: `${copy.path} lacks journal entries`, missing });
+    this.#leftOut.set(copy, missing);
+    if (subtractRanges(missing, this.#leftOut.get(original) ?? []).length === 0)
+      await this.#removeSpare(original);
   }
 
   /** Deletes the spares whose entries from `firstSeq` on are all intact in the listed files. */

@@ -124,7 +124,7 @@ export class ArchiveMender {
     const batches = withoutOverlaps(this.#merge(file, supplied), firstSeq);
     for await (const copy of writer.write(batches, { name, mayHaveGaps: true })) {
       if (copy.missing.length === 0) await fileSet.replace([file], copy);
-      else fileSet.replacePartly(file, copy, copy.missing);
+      else await fileSet.replacePartly(file, copy, copy.missing);
     }
   }
 

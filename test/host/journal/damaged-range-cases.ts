@@ -105,6 +105,20 @@ export const damagedRangeCases: readonly Case[] = [
     },
   },
   {
+    title: 'repeated partial repairs of a file keep only the original beside the copy',
+    async run() {
+      const server = await scrub(await createDamaged(5, 6, 7, 8));
+      const countFiles = () => server.archiveFiles.length;
+      const [repair, intactCount] = [createRepair(server, noPeers), countFiles()];
+      for (const seq of [5, 6, 7]) {
+        server.run({ op: 'journal.declareLost', firstSeq: seq, lastSeq: seq });
+        await repair.run();
+        assert.equal(listMissing(server.archive), `${seq + 1}-8`);
+        assert.equal(countFiles(), intactCount + 1);
+      }
+    },
+  },
+  {
     title: 'a download carries a gap as a gap, wherever it is',
     async run() {
       for (const [seqs, expected] of [
