@@ -20,9 +20,13 @@ export const missingEntryMutants: readonly Mutant[] = [
     'missing entries: a backup takes the failure of all servers for a gap',
     inFile(
       'client/cluster/backup-journal.ts',
-      'if (lacking.size > 0) return',
-      'if (lacking) return',
+      'let isLacking = lacking.size > 0;',
+      'let isLacking = true;',
     ),
+  ),
+  rangeMutant(
+    'missing entries: a backup takes a later trim for a gap',
+    inFile('client/cluster/backup-journal.ts', 'failure?.code === status.ABORTED', 'false'),
   ),
   mutant(
     'missing entries: a journal object spans a gap',

@@ -1,3 +1,4 @@
+import { type ServiceError, status } from '@grpc/grpc-js';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { SeqRange } from '../../common/seq-range.ts';
 import { type BackupItem, getRange, type JournalGap } from '../../formats/backup-items.ts';
@@ -39,15 +40,18 @@ export class JournalCollector {
   async *#read(range: SeqRange, lacking: Reasons, call: BackupCall): AsyncGenerator<BackupItem> {
     /** The servers that lack the range, and those that have failed since the last progress. */
     let errors = new Map(lacking);
+    let isLacking = lacking.size > 0;
     const rest = { firstSeq: range.firstSeq, lastSeq: range.lastSeq };
     try {
       for (let isStarted = call.serverId !== ''; rest.firstSeq <= rest.lastSeq; isStarted = false) {
         if (!isStarted && !this.#start(call, rest, errors))
-          return yield giveUp(rest, errors, lacking);
+          return yield giveUp(rest, errors, isLacking);
         const startSeq = rest.firstSeq;
         const failure = yield* this.#readCall(call, rest, lacking);
         if (rest.firstSeq > startSeq) errors = new Map(lacking);
-        errors.set(call.serverId, failure ?? 'the stream ended early');
+        errors.set(call.serverId, failure?.message ?? 'the stream ended early');
+        // The server has met a later trim, so a new backup may need none of these entries.
+        if (failure?.code === status.ABORTED) isLacking = false;
       }
     } finally {
       call.cancel();
@@ -59,7 +63,7 @@ export class JournalCollector {
     call: BackupCall,
     rest: { firstSeq: number },
     lacking: Reasons,
-  ): AsyncGenerator<BackupItem, string | undefined> {
+  ): AsyncGenerator<BackupItem, Partial<ServiceError> | undefined> {
     try {
       for await (const item of call.readSection()) {
         const range = getRange(item);
@@ -72,7 +76,7 @@ export class JournalCollector {
       if (error instanceof ClusterError) throw error;
       throwIfDenied(error);
       this.#failedServers.add(call.serverId);
-      return (error as Error).message;
+      return error as Error;
     }
   }
 
@@ -91,9 +95,9 @@ export class JournalCollector {
 }
 
 /** Failures alone are no gap, or a lost connection would yield a backup without its journal. */
-function giveUp(range: SeqRange, errors: Reasons, lacking: Reasons): JournalGap {
+function giveUp(range: SeqRange, errors: Reasons, isLacking: boolean): JournalGap {
   const reason = [...errors].map(([id, text]) => `${id}: ${text}`).join('; ');
-  if (lacking.size > 0) return { type: 'gap', ...range, reason };
+  if (isLacking) return { type: 'gap', ...range, reason };
   throw new ClusterError(
     'unreadable',
     `no server can read journal entries ${range.firstSeq} to ${range.lastSeq} (${reason}); no backup was made`,

@@ -33,7 +33,7 @@ export async function* readJournalItems(
   request: JournalRequest,
 ): AsyncGenerator<BackupItem> {
   const { lastSeq, journal } = request;
-  const toItem = createHoleFilter(sources, request.trimMark);
+  const checkHole = createHoleCheck(sources, request.trimMark);
   // The range can end within a batch.
   const endSeq = Math.max(lastSeq, getJournal(sources.state).lastSeq);
   let retriedSeq = 0;
@@ -41,7 +41,7 @@ export async function* readJournalItems(
     try {
       const batches = readBatches(sources, firstSeq, endSeq, { journal });
       for await (const batch of takeEntriesThrough(batches, lastSeq)) {
-        yield toItem(sliceBatch(batch, firstSeq));
+        yield { type: 'batch', batch: checkHole(sliceBatch(batch, firstSeq)) };
         firstSeq = batch.firstSeq + batch.count;
       }
     } catch (error) {
@@ -57,23 +57,19 @@ export async function* readJournalItems(
   }
 }
 
-/** Turns a hole into a gap if the backup's state may show its entries. */
-function createHoleFilter(sources: JournalSources, trimMark: string) {
+/** Fails the call at a hole whose entries the backup's state may show. A trim is no gap. */
+function createHoleCheck(sources: JournalSources, trimMark: string) {
   const requireExplained = createHoleGuard(sources);
-  return (batch: ArchivedBatch): BackupItem => {
-    if (!isHole(batch)) return { type: 'batch', batch };
-    const { firstSeq, count } = batch;
+  return (batch: ArchivedBatch): ArchivedBatch => {
+    if (!isHole(batch)) return batch;
+    const { firstSeq } = batch;
+    if (trimMark && trimMark !== getTrimMark(getJournalState(sources.state)))
+      throw new Error(`journal entry ${firstSeq} may have been trimmed after the backup began`);
     try {
       requireExplained(firstSeq);
-      if (trimMark && trimMark !== getTrimMark(getJournalState(sources.state)))
-        throw new UnreadableJournalError(
-          firstSeq,
-          'the journal was trimmed after the backup began',
-        );
-      return { type: 'batch', batch };
-    } catch (error) {
-      if (!(error instanceof UnreadableJournalError)) throw error;
-      return { type: 'gap', firstSeq, lastSeq: firstSeq + count - 1, reason: error.message };
+      return batch;
+    } catch (cause) {
+      throw new Error((cause as Error).message, { cause });
     }
   };
 }

@@ -116,7 +116,8 @@ async function backUpFromFollower(advance: (server: JournalFixture) => unknown):
   for (const path of leader.archiveFiles) leader.disk.remove(path);
   advance(follower);
   const scope = new TeardownScope();
-  return runBackup(await startCluster(scope, [leader, follower])).finally(() => scope.end());
+  const directory = await startCluster(scope, [leader, follower]);
+  return runBackup(directory, { allowsGaps: true }).finally(() => scope.end());
 }
 
 /** Creates servers with identical journals: three files of 40 entries, and one more entry. */
@@ -202,7 +203,7 @@ export const backupRangeCases: readonly Case[] = [
     },
   },
   {
-    title: 'a server that fills a gap sends no hole of a later trim or expiry',
+    title: 'a hole of a later trim or expiry fails a backup, even one that allows gaps',
     async run() {
       const group = { group: '', before: 2, ruleVersion: 0, isWholePrefix: false, unread: [] };
       const changes: ((server: JournalFixture) => unknown)[] = [
@@ -213,7 +214,7 @@ export const backupRangeCases: readonly Case[] = [
       for (const change of changes)
         await assert.rejects(
           backUpFromFollower(change),
-          /n1: journal entry 1 .* trimmed after the backup began/,
+          /n1: .*journal entry 1 .* trimmed after the backup began/,
         );
     },
   },
