@@ -95,6 +95,12 @@ export const lostRangeMutants: readonly Mutant[] = [
     'if (true) return',
   ),
   lostMutant(
+    'all members leave although a download may lack entries',
+    'host/journal/last-copies.ts',
+    'ids.length < 2',
+    'true',
+  ),
+  lostMutant(
     'a member that is down counts as having nothing',
     'host/journal/last-copies.ts',
     'readable ?? lacking',

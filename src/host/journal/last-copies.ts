@@ -15,6 +15,8 @@ export type Removal = {
   readonly staying: readonly NodeId[];
   /** Whether the request adds a server too. A member that is down then delays nothing. */
   readonly isReplacement: boolean;
+  /** Whether all members leave, after the new servers have downloaded the journal from any of them. */
+  readonly replacesAll: boolean;
 };
 
 export type MemberArchives = {
@@ -34,6 +36,7 @@ export async function findLastCopies(
 ): Promise<string | undefined> {
   const { staying, isReplacement } = removal;
   const running = removal.leaving.filter(id => archives.isReachable(id));
+  if (removal.replacesAll) return await findIncompleteSource(sources, archives, running);
   const leaving = isReplacement ? running : removal.leaving;
   if (leaving.length === 0) return undefined;
   const known = await askAll(archives, [...leaving, ...staying], false);
@@ -48,6 +51,17 @@ export async function findLastCopies(
   if (hasTwoCopies) return undefined;
   const verified = await askAll(archives, staying, true);
   return judge(new Map([...known].filter(([id]) => leaving.includes(id)).concat([...verified])));
+}
+
+/** A download leaves out what its source lacks, so each member must have what any of them has. */
+async function findIncompleteSource(
+  sources: Sources,
+  archives: MemberArchives,
+  ids: readonly NodeId[],
+): Promise<string | undefined> {
+  if (ids.length < 2) return undefined;
+  const verified = await askAll(archives, ids, true);
+  return ids.map(id => describeLastCopies(sources, verified, ids, [id])).find(Boolean);
 }
 
 async function askAll(

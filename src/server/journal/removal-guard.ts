@@ -51,8 +51,6 @@ export class RemovalGuard {
       change.type === 'remove' && !change.isForced && listHolders(config).includes(change.id);
     const leaving = changes.filter(isChecked).map(({ id }) => id);
     if (config === undefined || leaving.length === 0) return undefined;
-    // The servers that replace all members download their journal before they vote.
-    if (listHolders(config).every(id => leaving.includes(id))) return undefined;
     const key = JSON.stringify([config.id, changes]);
     this.#forgetIdle();
     const check = this.#checks.get(key) ?? this.#start(key, config, changes, leaving);
@@ -90,9 +88,10 @@ export class RemovalGuard {
     const isReplacement = changes.some(
       ({ type, id }) => type === 'put' && !listHolders(config).includes(id),
     );
+    const replacesAll = listHolders(config).every(id => leaving.includes(id));
     const { host } = this.#context;
     const verdict = this.#findProblem(
-      { leaving, staying, isReplacement },
+      { leaving, staying, isReplacement, replacesAll },
       this.#stopController.signal,
     )
       .then(problem => ({ problem }))

@@ -21,7 +21,11 @@ const toRanges = (text: string): SeqRanges =>
  * Removes the first member. Each has four entries: `#` is intact, `.` is missing and `?` has damage
  * that only a verification finds. A member without a text is down.
  */
-async function remove(members: readonly (string | undefined)[], isReplacement = false) {
+async function remove(
+  members: readonly (string | undefined)[],
+  isReplacement = false,
+  leavingCount = 1,
+) {
   const { sources } = await createServer();
   const ids = members.map((_, at) => `n${at}` as NodeId);
   const getText = (id: NodeId) => members[ids.indexOf(id)];
@@ -34,7 +38,8 @@ async function remove(members: readonly (string | undefined)[], isReplacement = 
       return Promise.resolve({ readable: toRanges(text), archivedSeq: 4 });
     },
   };
-  const removal = { leaving: ids.slice(0, 1), staying: ids.slice(1), isReplacement };
+  const [leaving, staying] = [ids.slice(0, leavingCount), ids.slice(leavingCount)];
+  const removal = { leaving, staying, isReplacement, replacesAll: staying.length === 0 };
   const problem = await findLastCopies(sources, archives, removal);
   return [problem?.match(/entries ([^.]+)/)?.[1] ?? 'allowed', ...verified].join(' ');
 }
@@ -60,7 +65,7 @@ function createGuard() {
   });
   const check = (id: string, fields = {}) =>
     guard.check([{ type: 'remove', id, ...fields } as MemberChange]);
-  return { config, checks, check };
+  return { config, checks, check, guard };
 }
 
 export const lastCopyCases: readonly Case[] = [
@@ -115,6 +120,17 @@ export const lastCopyCases: readonly Case[] = [
       assert.equal(await remove(['####', '#?##']), '2 to 2 n1');
       assert.equal(await remove(['####', '#?##', '#.##']), '2 to 2 n1 n2');
       assert.equal(await remove(['####', '##?#', '#.##']), 'allowed n1 n2');
+    },
+  },
+  {
+    title: 'all members are replaced only if each has what any of them has',
+    async run() {
+      assert.equal(await remove(['####', '#?##', '####'], true, 3), '2 to 2 n0 n1 n2');
+      assert.equal(await remove(['#?##', '#.##', undefined], true, 3), 'allowed n0 n1');
+      assert.equal(await remove(['#?##'], true, 1), 'allowed');
+      const { checks, guard, config } = createGuard();
+      await guard.check(config.members.map(({ id }) => ({ type: 'remove', id }) as MemberChange));
+      assert.equal(checks[0]?.replacesAll, true);
     },
   },
   {
