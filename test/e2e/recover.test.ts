@@ -113,7 +113,7 @@ test.serial(
 );
 
 test.serial(
-  'the export command saves the readable entries of a corrupt data directory and lists the missing ones without modifying it',
+  'export saves the readable entries of a corrupt data directory without modifying it, and recover keeps them on request',
   async t => {
     const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
     const cluster = await TestCluster.start(t, { count: 1, limits });
@@ -173,5 +173,24 @@ test.serial(
       readdirSync(corrupt),
       namesBefore.filter(name => name !== 'metadata.json'),
     );
+
+    const damagedPath = join(directory, archived[1] ?? '');
+    const bytes = readFileSync(damagedPath);
+    const at = bytes.length >> 1;
+    bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+    writeFileSync(damagedPath, bytes);
+    const recover = (...flags: string[]) =>
+      cli('recover', directory, '--config', config, '--yes', ...flags);
+    const refusal = (await recover()).output;
+    const [, firstLost, lastLost] =
+      /entries (\d+) to (\d+) cannot be read .*--allow-journal-loss/.exec(refusal) ?? [];
+    t.truthy(firstLost, refusal);
+    const recovery = await recover('--allow-journal-loss');
+    t.is(recovery.code, 0, recovery.output);
+    cluster.startServer('n0');
+    const readEntry = (seq: number) => cluster.get(`/v1/entries?from=${seq}&limit=1`);
+    await until('the new cluster', async () => (await readEntry(1)).status === 200);
+    t.like((await readEntry(Number(firstLost))).body, { code: 'unreadable' });
+    t.like((await readEntry(Number(lastLost) + 1)).body, { entries: [entries[Number(lastLost)]] });
   },
 );

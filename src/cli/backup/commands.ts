@@ -173,6 +173,7 @@ function addDirectoryCommands(program: Command): void {
     .description('create a new cluster from one data directory after a permanent loss of quorum')
     .argument('<directory>', 'data directory of a stopped server, such as data/n2')
     .option('--dry-run', 'report the contents and possible data loss without changing anything')
+    .option('--allow-journal-loss', 'recover without the journal entries that cannot be read')
     .option('--declare-lost', 'record trimmed journal entries as lost if the log lacks their trims')
     .option('--yes', 'skip the confirmation prompt')
     .addOption(machineOption())

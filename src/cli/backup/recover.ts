@@ -3,11 +3,13 @@ import { basename, resolve } from 'node:path';
 import { encodeAddress } from '../../common/addresses.ts';
 import { createClusterId } from '../../common/cluster-lineage.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { SeqRange, SeqRanges } from '../../common/seq-range.ts';
 import type { ClusterId, NodeId, Term } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { findServer } from '../../config/stateful-set-settings.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import { countEntries } from '../../formats/backup-items.ts';
+import { describeEntries, missingEntriesRemedy } from '../../formats/entry-ranges.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import {
   findCommittedStart,
@@ -47,6 +49,7 @@ type RecoverOptions = {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   readonly declareLost?: boolean;
+  readonly allowJournalLoss?: boolean;
   readonly machine?: readonly string[];
 };
 
@@ -80,8 +83,15 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
     scanJournal(inspection),
     inspection.hasReachedHolesState,
   );
-  print(await formatReport(inspection, holes, nodeId, path));
-  await assertRecoverable(inspection, path);
+  const { missing, summary } = await surveyJournal(inspection);
+  print(formatReport(inspection, { summary, holes }, nodeId, path));
+  assertRecoverable(inspection, path);
+  if (missing.length > 0 && options.allowJournalLoss !== true) {
+    throw new StartupError(
+      `${describeEntries(missing)} cannot be read in ${path}. Use another directory, or pass ` +
+        '--allow-journal-loss to recover without them. Nothing was changed',
+    );
+  }
   if (holes !== undefined && options.declareLost !== true) {
     throw new StartupError(
       `the journal in ${path} lacks entries that a later trim has deleted, and a read would take ` +
@@ -103,10 +113,17 @@ async function recoverLocked(path: string, options: RecoverOptions): Promise<voi
   const clusterId = createClusterId(inspection.clusterId, Date.now(), randomUUID());
   recordLaterTrims(inspection.sources, holes);
   const content = buildDirectoryContent(inspection, { clusterId, nodeId, address });
-  const previousStatePath = await replaceState(path, { clusterName, nodeId }, content);
+  const mayHaveGaps = missing.length > 0;
+  const previousStatePath = await replaceState(
+    path,
+    { clusterName, nodeId },
+    { ...content, mayHaveGaps },
+  );
   print(`${path} is now the only server of a new cluster (${clusterId})`);
   print(describeRestored(content.state));
   print(`the previous state was moved to ${previousStatePath}`);
+  if (mayHaveGaps)
+    printWarnings([`reads of ${describeEntries(missing)} fail; ${missingEntriesRemedy}`]);
 }
 
 function print(text: string): void {
@@ -114,12 +131,12 @@ function print(text: string): void {
 }
 
 /** Formats a report of the directory's contents and the risks of recovering from it. */
-async function formatReport(
+function formatReport(
   inspection: DirectoryInspection,
-  holes: LaterHoles | undefined,
+  { summary, holes }: { readonly summary: string; readonly holes: LaterHoles | undefined },
   nodeId: string,
   path: string,
-): Promise<string> {
+): string {
   const { metadata, snapshot, log, position, sources, problems } = inspection;
   const metrics = collectMachineMetrics(sources.state);
   const [keys, locks] = ['keys', 'locks'].map(name => findMetric(metrics, 'keys', name));
@@ -145,7 +162,7 @@ async function formatReport(
     `  log                    entries ${logRangeText}`,
     `  last entry             ${position.index} of term ${position.term}`,
     `  keys, locks            ${keys}, ${locks}`,
-    `  journal entries        ${await describeJournal(inspection)}`,
+    `  journal entries        ${summary}`,
     `  other members          ${otherMemberIds.join(', ') || 'unknown'}`,
     'consequences of creating a new cluster from this directory:',
     `  - any writes that the other servers committed after entry ${position.index} are lost; ` +
@@ -209,18 +226,23 @@ const describePromotion = (nodeId: string): string =>
   `${nodeId} is a non-voter, so it may lag behind the voters; it becomes the only voter, so ` +
   'remove its "voter": false from the configuration';
 
-async function describeJournal(inspection: DirectoryInspection): Promise<string> {
-  let count = 0;
-  const gaps: string[] = [];
+async function surveyJournal(
+  inspection: DirectoryInspection,
+): Promise<{ readonly missing: SeqRanges; readonly summary: string }> {
+  let [count, gaps] = [0, ''];
+  const missing: SeqRange[] = [];
   for await (const chunk of scanJournal(inspection)) {
     if (chunk.type === 'batch') count += countEntries(chunk);
-    else gaps.push(`; ${chunk.from} to ${chunk.to} are missing (${chunk.reason})`);
+    else {
+      missing.push({ firstSeq: chunk.from, lastSeq: chunk.to });
+      gaps += `; ${chunk.from} to ${chunk.to} are missing (${chunk.reason})`;
+    }
   }
-  return `${count}, up to ${getJournal(inspection.sources.state).lastSeq}${gaps.join('')}`;
+  const { lastSeq } = getJournal(inspection.sources.state);
+  return { missing, summary: `${count}, up to ${lastSeq}${gaps}` };
 }
 
-async function assertRecoverable(inspection: DirectoryInspection, path: string): Promise<void> {
-  const { position, metadata } = inspection;
+function assertRecoverable({ position, metadata }: DirectoryInspection, path: string): void {
   if (metadata?.isDeparted === true) {
     throw new StartupError(
       `cannot recover from ${path}: its server was removed from the cluster; use the ` +
@@ -229,14 +251,6 @@ async function assertRecoverable(inspection: DirectoryInspection, path: string):
   }
   if (position.index === 0) {
     throw new StartupError(`cannot recover from ${path}: it has no usable snapshot or log entries`);
-  }
-  for await (const chunk of scanJournal(inspection)) {
-    if (chunk.type === 'batch') continue;
-    throw new StartupError(
-      `journal entries ${chunk.from} to ${chunk.to} cannot be read in ${path}, and the ` +
-        'journal must have no gaps; use another directory, or save the readable data with ' +
-        '"gossip-raft export"',
-    );
   }
 }
 
