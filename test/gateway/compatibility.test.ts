@@ -77,12 +77,12 @@ test('a route that takes no request body accepts an empty JSON object and reject
   t.is((await send('DELETE', '/v1/kv/empty', '{}')).status, 200);
 });
 
-test('only the health probes and /metrics accept a Host header that is not on the allow-list', async t => {
+test('on loopback, only the health probes accept a Host header that is not on the allow-list', async t => {
   const headers = { host: 'raft.internal' };
-  for (const path of ['/metrics', '/livez', '/readyz']) {
+  for (const path of ['/livez', '/readyz']) {
     t.is((await send('GET', path, '', headers)).status, 200, path);
   }
-  for (const path of ['/v1/kv/a', '/v1/cluster']) {
+  for (const path of ['/v1/kv/a', '/v1/cluster', '/metrics']) {
     const { body } = await send('GET', path, '', headers);
     t.like(body, { status: 403, code: 'foreignHost' });
     t.regex(body.detail, /raft\.internal.*allowedHosts/);

@@ -1,5 +1,6 @@
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { jsonTypePattern, type MediaTypes } from '../../../api/core/request-body.ts';
+import { isLoopback } from '../../../common/addresses.ts';
 import { type Exchange, isHttps } from '../exchange.ts';
 import { isAllowedHost } from './host-check.ts';
 
@@ -39,9 +40,12 @@ export function setSecurityHeaders(ctx: Exchange): void {
 export function checkHostAndOrigin(ctx: Exchange, allowedHosts: readonly string[] | 'any'): void {
   requireHost(ctx);
   const isPublicRead = (ctx.method === 'GET' || ctx.method === 'HEAD') && publicPaths.has(ctx.path);
-  // Probes and metrics scrapers use whichever name service discovery gave them.
+  // Probes and metrics scrapers use whichever name service discovery gave them. On loopback, which
+  // needs no token by default, a rebinding page could read the names of queues and consumers.
+  const acceptsAnyHost =
+    isPublicRead && (ctx.path !== '/metrics' || !isLoopback(ctx.req.socket.localAddress ?? ''));
+  if (allowedHosts !== 'any' && !acceptsAnyHost) requireAllowedHost(ctx, allowedHosts);
   if (isPublicRead) return;
-  if (allowedHosts !== 'any') requireAllowedHost(ctx, allowedHosts);
   // Other sites may link to the console. Its page holds no data and cannot be framed.
   if (ctx.method === 'GET' && consolePaths.has(ctx.path)) return;
   requireSameOrigin(ctx);

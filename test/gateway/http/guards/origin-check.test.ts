@@ -1,5 +1,6 @@
 import { request } from 'node:http';
 import test from 'ava';
+import { checkHostAndOrigin } from '../../../../src/gateway/http/guards/origin-check.ts';
 import { TeardownScope } from '../../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../../fixtures/test-cluster.ts';
 import { checkHosts } from './host-checks.ts';
@@ -157,6 +158,7 @@ test('an unlisted Host header is rejected to prevent DNS rebinding', async t => 
   ]) {
     for (const [method, path] of [
       ['GET', '/v1/kv'],
+      ['GET', '/metrics'],
       ['POST', '/metrics'],
       ['DELETE', '/v1/members/n0'],
     ] as const) {
@@ -171,6 +173,14 @@ test('an unlisted Host header is rejected to prevent DNS rebinding', async t => 
 
 test('the Host header check accepts IP addresses, localhost and allow-listed names, and rejects names that only resemble them', t => {
   t.is(checkHosts(), undefined);
+});
+
+test('beyond loopback, a scraper may use any name for /metrics', t => {
+  const req = { headers: { host: 'raft.internal' }, socket: { localAddress: '10.0.0.7' } };
+  const check = (path: string) => () =>
+    checkHostAndOrigin({ method: 'GET', path, req } as never, []);
+  t.notThrows(check('/metrics'));
+  t.throws(check('/v1/kv'), { code: 'foreignHost' });
 });
 
 test('responses set nosniff, and stored HTML is served with a sandbox CSP', async t => {
