@@ -76,7 +76,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     fails('trim --before 3', /the next entry will be 2/),
     fails('trim --older-than 30', /Add the unit s, m, h or d, as in 30d/),
     fails('trim', /pass --before SEQ or --older-than/),
-    fails('journal declare-lost 1 1 --yes', /can still read entries 1 to 1.*pass --force/),
+    fails('journal declare-lost 1 1 --yes', /can still read entries 1 to 1.*With --force/),
     fails('journal declare-lost 1 2 --force', /the last entry is 1/),
     fails('journal declare-lost 1 1 --force', /gives up entries 1 to 1.*pass --yes/),
     row('trim --before 2', /^trimmed 1 entry; the journal is empty/),

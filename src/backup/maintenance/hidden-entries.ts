@@ -13,7 +13,7 @@ import {
 import { getJournalState } from '../../host/journal/journal-reader.ts';
 import { withoutTrimmed } from '../../host/journal/trimmed-entries.ts';
 import type { BatchRow } from '../../machines/journal/batch-table.ts';
-import { listLostRanges, withoutLost } from '../../machines/journal/lost-ranges.ts';
+import { withoutLost } from '../../machines/journal/lost-ranges.ts';
 import { journal as journalMachine } from '../../machines/journal/machine.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
@@ -150,7 +150,7 @@ export class HiddenEntries {
       const first = last < span.first ? span.first : earlier.#findStart(stream, span);
       if (first <= last) spans.push({ first, last });
     };
-    for (const range of listLostRanges(this.#journal))
+    for (const range of this.#journal.lostRanges)
       for (const { firstSeq, lastSeq } of withoutLost(earlier.#journal, range))
         spans.push({ first: firstSeq, last: lastSeq });
     compare(undefined, { first: 1, last: lastSeq });

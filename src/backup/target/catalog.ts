@@ -1,4 +1,4 @@
-import type { SeqRange } from '../../common/seq-range.ts';
+import { findGaps, type SeqRange } from '../../common/seq-range.ts';
 import { describeEntries } from '../../formats/entry-ranges.ts';
 import type { ObjectStore } from '../stores/store.ts';
 import { type BackupObject, type ObjectKind, parseObject } from './objects.ts';
@@ -297,16 +297,11 @@ export const findMissing = (intervals: readonly Interval[], from: number): numbe
   (findChain(intervals, from).at(-1)?.last ?? from - 1) + 1;
 
 /** Lists the parts of a span that none of the sorted intervals holds. */
-export function listGaps(intervals: readonly Interval[], span: Interval): Interval[] {
-  const gaps: Interval[] = [];
-  let next = span.first;
-  for (const { first, last } of intervals) {
-    if (first > span.last) break;
-    if (first > next) gaps.push({ first: next, last: first - 1 });
-    next = Math.max(next, last + 1);
-  }
-  return next > span.last ? gaps : [...gaps, { first: next, last: span.last }];
-}
+export const listGaps = (intervals: readonly Interval[], span: Interval): Interval[] =>
+  findGaps(toSeqRange(span), intervals.map(toSeqRange)).map(gap => ({
+    first: gap.firstSeq,
+    last: gap.lastSeq,
+  }));
 
 export const sumSizes = (objects: readonly BackupObject[]): number =>
   objects.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

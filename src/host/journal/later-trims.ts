@@ -1,9 +1,10 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { isHole } from '../../formats/journal-batch.ts';
 import { lostRangesMax } from '../../machines/journal/declare-lost.ts';
 import { skipUnused } from '../../machines/journal/histories.ts';
-import { type LostRange, withoutLost } from '../../machines/journal/lost-ranges.ts';
+import { withoutLost } from '../../machines/journal/lost-ranges.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { raiseLevel } from '../../machines/runtime/apply/raise-level.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
@@ -22,7 +23,7 @@ type Chunks = AsyncIterable<JournalChunk> | Iterable<JournalChunk>;
 
 /** The loss that covers every hole of a directory. */
 export type LaterHoles = {
-  readonly ranges: readonly LostRange[];
+  readonly ranges: readonly SeqRange[];
   /** The intact entries in the ranges, if there were too many holes to give each its own. */
   readonly intactCount: number;
 };

@@ -1,9 +1,10 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { Steps } from '../../common/steps.ts';
 import { getState } from '../contract/draft.ts';
 import { stepwiseOperation } from '../contract/machine.ts';
 import { beginRemoval } from './begin-removal.ts';
-import { type LostRange, listLostFor, lostRangeFields, withoutLost } from './lost-ranges.ts';
+import { listLostFor, lostRangeFields, withoutLost } from './lost-ranges.ts';
 import { type Consumer, type JournalState, journalSlot } from './state.ts';
 import type { StreamMap } from './stream-map.ts';
 import { adminRules, listTrim } from './trims.ts';
@@ -46,7 +47,7 @@ export const declareLost = stepwiseOperation({
   text: ({ firstSeq, lastSeq }) => `LOST ${firstSeq} ${lastSeq}`,
 });
 
-function addRange(ranges: readonly LostRange[], added: LostRange): LostRange[] {
+function addRange(ranges: readonly SeqRange[], added: SeqRange): SeqRange[] {
   const earlier = ranges.filter(({ lastSeq }) => lastSeq + 1 < added.firstSeq);
   const later = ranges.filter(({ firstSeq }) => firstSeq - 1 > added.lastSeq);
   const joined = [added, ...ranges.slice(earlier.length, ranges.length - later.length)];
@@ -59,7 +60,7 @@ function addRange(ranges: readonly LostRange[], added: LostRange): LostRange[] {
  * Records the streams that overlap the ranges now. A stream that ended before them has lost nothing,
  * which its row no longer shows after its next append.
  */
-function* addGaps(journal: JournalState, ranges: readonly LostRange[]): Steps<StreamMap> {
+function* addGaps(journal: JournalState, ranges: readonly SeqRange[]): Steps<StreamMap> {
   let gaps = journal.streamGaps;
   let count = 0;
   for (const { name, first, last } of journal.streams.values()) {

@@ -1,39 +1,31 @@
 import { count, fields } from '../../common/codec/codecs.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
-import { subtractRanges } from '../../common/seq-range.ts';
+import { intersectRanges, type SeqRange, subtractRanges } from '../../common/seq-range.ts';
 import { persistedList } from './retention-state.ts';
 import { type StreamTable, toNameRange } from './streams.ts';
 
 /* The entries that an operator has declared lost. See "Lost ranges" in docs/internals/journal.md. */
 
-export type LostRange = { readonly firstSeq: number; readonly lastSeq: number };
-type LostRanges = { readonly lostRanges: readonly LostRange[] };
+/** The ranges are ascending. No two of them overlap or touch. */
+type LostRanges = { readonly lostRanges: readonly SeqRange[] };
 
 export const lostRangeFields = { firstSeq: count({ min: 1 }), lastSeq: count({ min: 1 }) };
 export const lostRangesSection = persistedList(fields(lostRangeFields));
 
-/** Returns the lost ranges in ascending order. No two of them overlap or touch. */
-export const listLostRanges = ({ lostRanges }: LostRanges): readonly LostRange[] => lostRanges;
-
 /** Returns the parts of a range that are lost. */
-export const listLostParts = (journal: LostRanges, { firstSeq, lastSeq }: LostRange): LostRange[] =>
-  journal.lostRanges
-    .filter(lost => Math.max(lost.firstSeq, firstSeq) <= Math.min(lost.lastSeq, lastSeq))
-    .map(lost => ({
-      firstSeq: Math.max(lost.firstSeq, firstSeq),
-      lastSeq: Math.min(lost.lastSeq, lastSeq),
-    }));
+export const listLostParts = ({ lostRanges }: LostRanges, range: SeqRange): SeqRange[] =>
+  intersectRanges([range], lostRanges);
 
 /** Returns the parts of a range that are not lost. */
-export const withoutLost = ({ lostRanges }: LostRanges, range: LostRange): LostRange[] =>
+export const withoutLost = ({ lostRanges }: LostRanges, range: SeqRange): SeqRange[] =>
   subtractRanges([range], lostRanges);
 
 /** Yields the lost parts of a range in which a filter may have had an entry, with one such stream. */
 export function* listLostFor(
   journal: LostRanges & StreamTable,
   { stream, prefix }: StreamFilter,
-  range: LostRange,
-): Generator<LostRange & { readonly stream: string | undefined }> {
+  range: SeqRange,
+): Generator<SeqRange & { readonly stream: string | undefined }> {
   for (const part of listLostParts(journal, range)) {
     const names = toNameRange({ stream, prefix });
     const gap = journal.streamGaps.findOverlapping(names, part.firstSeq, part.lastSeq);

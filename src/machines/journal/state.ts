@@ -1,11 +1,11 @@
 import { text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
 import type { Slot } from '../contract/draft.ts';
 import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import type { GroupFloor } from './groups.ts';
 import type { HistoryStart, SkippedRange } from './histories.ts';
-import type { LostRange } from './lost-ranges.ts';
 import { PositionTable } from './position-table.ts';
 import {
   type ConsumerStart,
@@ -52,7 +52,7 @@ export type JournalState = StreamTable &
     /** The numbers that restores have skipped, in ascending order. */
     readonly skipped: readonly SkippedRange[];
     /** The entries that an operator has declared lost, in ascending order. */
-    readonly lostRanges: readonly LostRange[];
+    readonly lostRanges: readonly SeqRange[];
   };
 
 /**

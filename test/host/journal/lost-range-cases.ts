@@ -11,7 +11,6 @@ import { JournalWatch } from '../../../src/host/journal/journal-watch.ts';
 import { JournalPurger } from '../../../src/host/retention/journal-purger.ts';
 import { JournalUsage } from '../../../src/host/retention/journal-usage.ts';
 import { lostRangesMax } from '../../../src/machines/journal/declare-lost.ts';
-import { listLostRanges } from '../../../src/machines/journal/lost-ranges.ts';
 import { countRemovals } from '../../../src/machines/journal/removals.ts';
 import { formatTransaction } from '../../../src/machines/runtime/encoding/command-text.ts';
 import { parseCommandLine } from '../../../src/machines/runtime/encoding/parse-command-text.ts';
@@ -66,8 +65,8 @@ async function describeTail(server: JournalFixture, prefix: string, reader: Tail
 }
 
 const getRanges = (server: JournalFixture): string =>
-  listLostRanges(getJournalState(server.state))
-    .map(({ firstSeq, lastSeq }) => `${firstSeq}-${lastSeq}`)
+  getJournalState(server.state)
+    .lostRanges.map(({ firstSeq, lastSeq }) => `${firstSeq}-${lastSeq}`)
     .join();
 
 export const lostRangeCases: readonly Case[] = [
