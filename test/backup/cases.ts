@@ -17,6 +17,7 @@ import { serializeState } from '../machines/runtime/log-harness.ts';
 import { fillCases } from './fill/fill-cases.ts';
 import { BackedUpLog, createHistory, listIntervals, whileFollowing } from './harness.ts';
 import { damageCases } from './maintenance/damage-cases.ts';
+import { lostRangeCases } from './maintenance/lost-range-cases.ts';
 import { purgeCases } from './maintenance/purge-cases.ts';
 import { clockCases } from './restore/clock-cases.ts';
 import { holeCases } from './restore/hole-cases.ts';
@@ -68,6 +69,7 @@ export const continuousBackupCases: readonly Case[] = [
   ...holeCases,
   ...laterRevocationCases,
   ...purgeCases,
+  ...lostRangeCases,
   ...s3Cases,
   ...silenceCases,
   {

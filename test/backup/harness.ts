@@ -20,7 +20,7 @@ import {
   type WriterOptions,
 } from '../../src/backup/write/target-writer.ts';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
-import { intersectRanges, type SeqRange } from '../../src/common/seq-range.ts';
+import { intersectRanges, type SeqRange, subtractRanges } from '../../src/common/seq-range.ts';
 import { runToEnd } from '../../src/common/steps.ts';
 import type { Position } from '../../src/common/types.ts';
 import { dayMs } from '../../src/common/units.ts';
@@ -46,13 +46,13 @@ import { LogHarness } from '../machines/runtime/log-harness.ts';
 export const computeHash = (state: ReplicatedState): string =>
   runToEnd(hashState(state, () => createHash('sha256'))).hash;
 
-/** Returns a backup's state and the objects in its journal. */
 export const readPoint = async <Result>(
   options: ReaderOptions,
   point: Point,
   save: (backup: RestoredPoint) => Promise<Result>,
 ): Promise<Result> => readLocation(options, await locatePoint(options, point), save);
 
+/** Returns a backup's state and the objects in its journal. */
 export async function loadItems({ items }: Pick<DecodedBackup, 'items'>) {
   const builder = new StateBuilder();
   const journal: unknown[] = [];
@@ -125,7 +125,7 @@ export type JournalObject = {
 type Trim = {
   readonly index: number;
   readonly before: number;
-  readonly matches: (stream: string) => boolean;
+  readonly matches: (stream: string, seq: number) => boolean;
 };
 
 /** The state machines as the source of a backup. It remembers the data at every log index. */
@@ -180,7 +180,7 @@ export class BackedUpLog extends LogHarness implements Source {
       journal: this.#objects
         .slice(journal.firstSeq - 1, journal.lastSeq)
         .filter(({ seq, stream = '' }) =>
-          this.#trims.every(({ before, matches }) => seq >= before || !matches(stream)),
+          this.#trims.every(({ before, matches }) => seq >= before || !matches(stream, seq)),
         ),
     });
   }
@@ -223,6 +223,28 @@ export class BackedUpLog extends LogHarness implements Source {
     const matches = (stream: string) => (isPrefix ? stream.startsWith(name) : stream === name);
     this.#trims.push({ index: this.index + 1, before, matches });
     this.do({ op: 'journal.trimStreams', name, isPrefix, before });
+    return this;
+  }
+
+  deleteStream(stream: string): this {
+    const before = this.journal.lastSeq + 1;
+    this.#trims.push({ index: this.index + 1, before, matches: name => name === stream });
+    this.do({
+      op: 'journal.deleteStream',
+      stream,
+      after: undefined,
+      history: undefined,
+      force: false,
+    });
+    return this;
+  }
+
+  /** Gives up a range, as `journal declare-lost --force` does. The cluster then sends a hole for it. */
+  declareLost(firstSeq: number, lastSeq: number): this {
+    const matches = (_: string, seq: number) => seq >= firstSeq;
+    this.#trims.push({ index: this.index + 1, before: lastSeq + 1, matches });
+    this.missing = subtractRanges(this.missing, [{ firstSeq, lastSeq }]);
+    this.do({ op: 'journal.declareLost', firstSeq, lastSeq });
     return this;
   }
 

@@ -4,6 +4,7 @@ const rangeMutant = withFocus('gateway');
 const fill = 'backup/fill/fill-journal.ts';
 const proof = 'backup/fill/prove-backup.ts';
 const hidden = 'backup/maintenance/hidden-entries.ts';
+const join = 'backup/restore/join-batches.ts';
 const base = 'backup/write/store-base.ts';
 
 /** Mutants of backups beside entries that no server has, and of the repair from a backup. */
@@ -67,5 +68,45 @@ export const missingEntryMutants: readonly Mutant[] = [
   mutant(
     'missing entries: a repair takes placeholders for entries',
     inFile(fill, 'if (holdsPlaceholders(batch)) continue;', ''),
+  ),
+  mutant(
+    'missing entries: a restore has holes in place of a lost object',
+    inFile(join, 'yield holeSet.has(range)', 'yield holeSet.size >= 0'),
+  ),
+  mutant(
+    'missing entries: a restore takes skipped numbers for a gap',
+    inFile(join, 'journal.skipped.map(toSeqRange)', '[]'),
+  ),
+  mutant(
+    'missing entries: a restore takes a declared loss for a gap',
+    inFile(join, 'subtractRanges(used, journal.lostRanges)', 'used'),
+  ),
+  mutant(
+    'missing entries: a restore from an old level lets the oldest ones expire',
+    inFile('backup/restore/replay.ts', 'unread.gaps[0]?.firstSeq === firstSeq', 'false'),
+  ),
+  mutant(
+    'missing entries: a target keeps those that were declared lost',
+    inFile(
+      hidden,
+      'return withoutLost(this.#journal, { firstSeq, lastSeq });',
+      'return firstSeq > lastSeq ? [] : [{ firstSeq, lastSeq }];',
+    ),
+  ),
+  mutant(
+    'missing entries: a purge compares only the number of entries that two bases hide',
+    inFile(
+      'backup/maintenance/purge.ts',
+      'subtractRanges(newest.listShown(batch), hidden.listShown(batch)).length === 0',
+      'newest.count(batch) >= hidden.count(batch)',
+    ),
+  ),
+  mutant(
+    'missing entries: a trim past a lost range counts as a rollback',
+    inFile(hidden, 'lastSeq: earlier.firstSeq - 1', 'lastSeq: 0'),
+  ),
+  mutant(
+    'missing entries: the hole of a declared loss makes an old object unusable',
+    inFile('host/journal/stream-ends.ts', ' && !isLost(seq)', ''),
   ),
 ];

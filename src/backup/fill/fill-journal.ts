@@ -10,7 +10,7 @@ import {
   sliceBatch,
   sliceBatchThrough,
 } from '../../formats/journal-batch.ts';
-import { holdsPlaceholders } from '../restore/join-batches.ts';
+import { holdsPlaceholders } from './placeholders.ts';
 import { type ProofTask, proveBackup } from './prove-backup.ts';
 
 /** Each call makes an archive file. It must stay below the server's limit even with a larger batch. */

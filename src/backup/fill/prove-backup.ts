@@ -3,8 +3,8 @@ import type { SeqRange } from '../../common/seq-range.ts';
 import type { BackupItem } from '../../formats/backup-items.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
 import { type HiddenEntries, JournalStateBuilder } from '../maintenance/hidden-entries.ts';
-import { holdsPlaceholders } from '../restore/join-batches.ts';
 import { digestEntry } from '../source/summary.ts';
+import { holdsPlaceholders } from './placeholders.ts';
 
 /*
  * A backup can be of another cluster, or of a history that a restore or a rollback has discarded,

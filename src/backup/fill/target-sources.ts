@@ -14,7 +14,7 @@ export async function listTargetSources(
   const catalogs = await requireCatalogs(store);
   const isOwn = ({ folder }: { readonly folder: string }): number =>
     Number(folder === `${clusterId}/`);
-  const options = { store, machines: [], report, allowsJournalLoss: true, keepsGaps: true };
+  const options = { store, machines: [], report, allowsJournalLoss: true };
   return catalogs
     .toSorted((a, b) => isOwn(b) - isOwn(a))
     .flatMap(catalog =>

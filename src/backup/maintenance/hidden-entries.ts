@@ -2,13 +2,16 @@ import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { binarySearch } from '../../common/collections/binary-search.ts';
+import { type SeqRange, subtractRanges } from '../../common/seq-range.ts';
 import { type BackupItem, encodeItem } from '../../formats/backup-items.ts';
 import {
   type ArchivedBatch,
   isHole,
   joinHoles,
   sliceBatch,
+  sliceBatchThrough,
   toHole,
+  toRange,
 } from '../../formats/journal-batch.ts';
 import { getJournalState } from '../../host/journal/journal-reader.ts';
 import { withoutTrimmed } from '../../host/journal/trimmed-entries.ts';
@@ -78,18 +81,23 @@ export class HiddenEntries {
 
   /** Whether an entry exists, and is neither trimmed nor declared lost. */
   shows(stream: string | undefined, seq: number): boolean {
-    return (
-      seq <= this.#journal.lastSeq &&
-      this.#findStart(stream, { first: seq, last: seq }) === seq &&
-      withoutLost(this.#journal, { firstSeq: seq, lastSeq: seq }).length > 0
-    );
+    const range = { firstSeq: seq, lastSeq: seq };
+    return seq <= this.#journal.lastSeq && this.#listShownOf(stream, range).length > 0;
   }
 
-  /** Returns the number of hidden entries, which are always at the start of a batch. */
+  /** Lists the entries of a batch that are neither trimmed nor declared lost. */
+  listShown(batch: ArchivedBatch): SeqRange[] {
+    return isHole(batch) ? [] : this.#listShownOf(batch.stream, toRange(batch));
+  }
+
+  /** Returns the number of hidden entries in a batch. A hole has none. */
   count(batch: ArchivedBatch): number {
     if (isHole(batch)) return 0;
-    const { stream, firstSeq, count } = batch;
-    return this.#findStart(stream, { first: firstSeq, last: firstSeq + count - 1 }) - firstSeq;
+    const shown = this.listShown(batch);
+    return shown.reduce(
+      (rest, { firstSeq, lastSeq }) => rest - (lastSeq - firstSeq + 1),
+      batch.count,
+    );
   }
 
   /** Encodes batches with holes in place of their hidden entries. */
@@ -102,9 +110,14 @@ export class HiddenEntries {
 
   async *#replaceByHoles(batches: readonly ArchivedBatch[]): AsyncGenerator<ArchivedBatch> {
     for (const batch of batches) {
-      const count = this.count(batch);
-      if (count > 0) yield toHole(batch, batch.firstSeq, batch.firstSeq + count);
-      if (count < batch.count) yield sliceBatch(batch, batch.firstSeq + count);
+      let seq = batch.firstSeq;
+      for (const { firstSeq, lastSeq } of this.listShown(batch)) {
+        if (seq < firstSeq) yield toHole(batch, seq, firstSeq);
+        yield sliceBatchThrough(sliceBatch(batch, firstSeq), lastSeq);
+        seq = lastSeq + 1;
+      }
+      const endSeq = batch.firstSeq + batch.count;
+      if (seq < endSeq) yield toHole(batch, seq, endSeq);
     }
   }
 
@@ -150,7 +163,9 @@ export class HiddenEntries {
       const first = last < span.first ? span.first : earlier.#findStart(stream, span);
       if (first <= last) spans.push({ first, last });
     };
-    for (const range of this.#journal.lostRanges)
+    // A state forgets the lost ranges before the start of its journal.
+    const trimmed = [{ firstSeq: 1, lastSeq: earlier.firstSeq - 1 }];
+    for (const range of subtractRanges(this.#journal.lostRanges, trimmed))
       for (const { firstSeq, lastSeq } of withoutLost(earlier.#journal, range))
         spans.push({ first: firstSeq, last: lastSeq });
     compare(undefined, { first: 1, last: lastSeq });
@@ -160,6 +175,11 @@ export class HiddenEntries {
       if (++count % streamsPerTurn === 0) await setImmediate();
     }
     return spans;
+  }
+
+  #listShownOf(stream: string | undefined, { firstSeq: first, lastSeq }: SeqRange): SeqRange[] {
+    const firstSeq = this.#findStart(stream, { first, last: lastSeq });
+    return withoutLost(this.#journal, { firstSeq, lastSeq });
   }
 
   /** Returns the first number of a span from which a stream is visible, or the one after the span. */

@@ -1,5 +1,6 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { subtractRanges } from '../../common/seq-range.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { StoreError } from '../stores/store.ts';
 import { type Base, type Catalog, isPurgeInput, type JournalObject } from '../target/catalog.ts';
@@ -162,7 +163,9 @@ class Purge {
     }
     await merger.flush();
     if (removedCount > 0)
-      report(`removed ${removedCount} journal entries that were trimmed before --keep`);
+      report(
+        `removed ${removedCount} journal entries that were trimmed or declared lost before --keep`,
+      );
     return versions.concat(merger.merged);
   }
 
@@ -193,7 +196,10 @@ class Purge {
     this.#newest ??= this.#load(listedBases.at(-1) ?? this.#base);
     const newest = await this.#newest;
     return (
-      newest !== undefined && batches.every(batch => newest.count(batch) >= hidden.count(batch))
+      newest !== undefined &&
+      batches.every(
+        batch => subtractRanges(newest.listShown(batch), hidden.listShown(batch)).length === 0,
+      )
     );
   }
 

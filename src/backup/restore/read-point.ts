@@ -3,12 +3,8 @@ import type { ObjectStore } from '../stores/store.ts';
 import { type Base, Catalog, describeRanges, formatTime } from '../target/catalog.ts';
 import { DamagedObjectError } from '../target/objects.ts';
 import { type Crossing, findTime } from './find-time.ts';
-import { placeholder } from './join-batches.ts';
 import { Replay, type ReplayInput, type RestoredPoint } from './replay.ts';
 import { LaterHoleError } from './unnamed-holes.ts';
-
-/** A lost object that had holes can leave thousands of ranges. */
-const listedRangesMax = 10;
 
 /** A log index, or a time by the leader's clock. Without either, the newest point. */
 export type Point = { readonly index?: number | undefined; readonly atMs?: number | undefined };
@@ -17,8 +13,6 @@ export type ReaderOptions = Pick<ReplayInput, 'store' | 'machines' | 'fromSeq'> 
   readonly report: (message: string) => void;
   /** Restores a point although journal objects are damaged or missing. */
   readonly allowsJournalLoss?: boolean | undefined;
-  /** Leaves their entries as gaps, instead of placeholders. */
-  readonly keepsGaps?: boolean | undefined;
 };
 
 /** A stored point, and all the clusters of its target. */
@@ -50,9 +44,9 @@ export async function readLocation<Result>(
       await replay.advance(index);
       if (replay.verifiedIndex !== undefined)
         report(`the state hash equals the cluster's at log entry ${replay.verifiedIndex}`);
-      const backup = await replay.toBackup(options.keepsGaps);
+      const backup = await replay.toBackup();
       const result = await save(backup);
-      listWarnings(backup).forEach(warn);
+      backup.warnings.forEach(warn);
       return result;
     } catch (error) {
       if (!(error instanceof DamagedObjectError)) throw error;
@@ -65,20 +59,6 @@ export async function readLocation<Result>(
         .withStateIndexes(stateIndexes);
     }
   }
-}
-
-function listWarnings({ warnings, lost, header }: RestoredPoint): string[] {
-  const ranges = lost.slice(0, listedRangesMax).map(({ first, last }) => {
-    const effect =
-      last < header.firstSeq
-        ? 'the journal begins after them'
-        : `each is restored as ${placeholder}, unless retention hides it`;
-    return `journal entries ${first} to ${last} are lost; ${effect}`;
-  });
-  if (lost.length <= listedRangesMax) return [...warnings, ...ranges];
-  const count = lost.reduce((sum, { first, last }) => sum + last - first + 1, 0);
-  const total = `in all, ${count} journal entries in ${lost.length} ranges are lost; --json lists them`;
-  return [...warnings, ...ranges, total];
 }
 
 export async function requireCatalogs(store: ObjectStore): Promise<Catalog[]> {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { SeqRanges } from '../../common/seq-range.ts';
 import { runToEnd } from '../../common/steps.ts';
 import type { Position } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
@@ -17,6 +18,7 @@ import type { BatchTable } from '../../machines/journal/batch-table.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { keysSlot } from '../../machines/kv/state.ts';
+import { raiseLevel } from '../../machines/runtime/apply/raise-level.ts';
 import {
   captureBackup,
   countKeysInRecord,
@@ -31,16 +33,9 @@ import {
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
 import type { DecodedBackup } from '../../storage/snapshot/backup-file.ts';
 import type { ObjectStore } from '../stores/store.ts';
-import {
-  type Base,
-  type Catalog,
-  findChain,
-  formatTime,
-  type Interval,
-  overlaps,
-} from '../target/catalog.ts';
+import { type Base, type Catalog, findChain, formatTime, toSeqRange } from '../target/catalog.ts';
 import { readObject, readObjects } from '../target/objects.ts';
-import { addGaps, joinBatches, listUsed } from './join-batches.ts';
+import { addUnread, classifyUnread, joinBatches } from './join-batches.ts';
 import { readEntries } from './read-entries.ts';
 import { StoredJournal } from './stored-journal.ts';
 
@@ -56,8 +51,8 @@ export type ReplayInput = {
 
 /** The content of a backup file, and the sequence numbers of the journal entries that it lacks. */
 export type RestoredPoint = DecodedBackup & {
-  /** These have placeholders, unlike the entries in the backup's gaps. */
-  readonly lost: readonly Interval[];
+  /** The gaps among the items. */
+  readonly lost: SeqRanges;
   readonly warnings: readonly string[];
   readonly auth: AuthState;
 };
@@ -163,24 +158,21 @@ export class Replay {
   }
 
   /** Returns the state and the journal as the content of a backup file. Call it once, at the end. */
-  async toBackup(keepsGaps = false): Promise<RestoredPoint> {
-    const { store, catalog, base } = this.#input;
+  async toBackup(): Promise<RestoredPoint> {
+    const { store, base } = this.#input;
     const state = this.#state;
     const journal = getJournalState(state);
     const stored = this.openJournal();
     const firstSeq = stored.span.first;
-    const missing = catalog.listMissingEntries(base);
-    // Entries that the cluster lacked stay missing, so that another backup can still supply them.
-    const isGap = (range: Interval) => keepsGaps || missing.some(span => overlaps(span, range));
-    const { gaps = [], unread = [] } = Object.groupBy(await stored.listUnread(), range =>
-      isGap(range) ? 'gaps' : 'unread',
-    );
-    const lost = unread.flatMap(range => listUsed(journal, range));
+    const unread = classifyUnread(journal, (await stored.listUnread()).map(toSeqRange));
+    // Below this level, the new cluster would take a gap at the start for an expiry.
+    if (unread.gaps[0]?.firstSeq === firstSeq)
+      raiseLevel(state, { type: 'raiseLevel', level: featureLevels.committedJournalStart });
     const header = {
       ...(await readObject(store, base)),
       position: { term: this.#term, index: state.appliedIndex } as Position,
       keys: getState(state.states, keysSlot).keys.size,
-      firstSeq: unread[0]?.first === firstSeq ? unread[0].last + 1 : firstSeq,
+      firstSeq,
       lastSeq: journal.lastSeq,
       madeAt: formatTime(state.clock.wallMs),
     };
@@ -190,12 +182,11 @@ export class Replay {
     async function* listItems(): AsyncGenerator<BackupItem> {
       for (const bytes of captureBackup(state))
         yield { type: 'record', bytes, keys: countKeysInRecord(bytes) };
-      yield* addGaps(
-        removeTrimmed(journal, joinBatches(batches, header.firstSeq, unread, journal)),
-        gaps,
-      );
+      const end = { ...header.position, wallMs: state.clock.wallMs };
+      yield* addUnread(removeTrimmed(journal, joinBatches(batches, firstSeq)), unread, end);
     }
-    return { header, items: listItems(), lost, warnings: stored.warnings, auth: this.access.auth };
+    const { warnings } = stored;
+    return { header, items: listItems(), lost: unread.gaps, warnings, auth: this.access.auth };
   }
 
   /** Yields the base's batches, which may repeat, and then those that the replay has appended. */

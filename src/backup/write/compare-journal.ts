@@ -1,4 +1,5 @@
-import { isHole } from '../../formats/journal-batch.ts';
+import type { SeqRange } from '../../common/seq-range.ts';
+import { type ArchivedBatch, isHole, toRange } from '../../formats/journal-batch.ts';
 import { HiddenEntries, ignoreNewerState } from '../maintenance/hidden-entries.ts';
 import type { Source } from '../source/source.ts';
 import { digestEntry, requireCluster, summarizeCluster } from '../source/summary.ts';
@@ -97,11 +98,12 @@ class JournalComparison {
     for (const object of unproven.sort((a, b) => b.last - a.last)) {
       const present = await this.#downloadPresent();
       if (object.last < (present?.firstSeq ?? 0)) break;
-      const batch = decodeBatches((await this.#task.inspector.read(object)) ?? []).findLast(
-        batch => !isHole(batch) && (present?.count(batch) ?? 0) < batch.count,
-      );
+      const listShown = (batch: ArchivedBatch): SeqRange[] =>
+        isHole(batch) ? [] : (present?.listShown(batch) ?? [toRange(batch)]);
+      const batches = decodeBatches((await this.#task.inspector.read(object)) ?? []);
+      const batch = batches.findLast(batch => listShown(batch).length > 0);
       if (batch === undefined) continue;
-      const seq = batch.firstSeq + batch.count - 1;
+      const seq = listShown(batch).at(-1)?.lastSeq ?? 0;
       return seq > this.#provenSeq ? { seq, digest: digestEntry(batch, seq) } : undefined;
     }
     return undefined;

@@ -10,7 +10,12 @@ import { createPartialPath, createPrivateFile } from '../../common/platform/priv
 import type { SeqRange } from '../../common/seq-range.ts';
 import { hourMs } from '../../common/units.ts';
 import { type BackupItem, CorruptBackupError, countEntries } from '../../formats/backup-items.ts';
-import { describeEntries, pushRange, toRangeBodies } from '../../formats/entry-ranges.ts';
+import {
+  describeEntries,
+  missingEntriesRemedy,
+  pushRange,
+  toRangeBodies,
+} from '../../formats/entry-ranges.ts';
 import { restoreStep } from '../../machines/runtime/apply/restore-jump.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
@@ -96,7 +101,7 @@ export async function saveBackup(
     );
     if (missing.length > 0)
       printNotice(
-        `warning: the backup lacks ${describeEntries(missing)}, which a restore leaves missing`,
+        `warning: the backup lacks ${describeEntries(missing)}, which a restore leaves missing; ${missingEntriesRemedy}`,
       );
   };
   await read(save).catch(error => {

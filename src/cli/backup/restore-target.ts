@@ -7,6 +7,7 @@ import { adviseRepair, verifyCatalog } from '../../backup/restore/verify.ts';
 import { isTarget, openStore } from '../../backup/stores/open-store.ts';
 import { describeRanges, formatTime } from '../../backup/target/catalog.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { toRangeBodies } from '../../formats/entry-ranges.ts';
 import { containRejections } from '../../server/core/contain-rejections.ts';
 import { encodeBackup } from '../../storage/snapshot/backup-file.ts';
 import { parseTime } from '../journal/log.ts';
@@ -50,9 +51,7 @@ export async function restoreTarget(target: string, options: TargetOptions): Pro
   if (options.out === '-' || isTarget(options.out ?? ''))
     throw new StartupError('--out needs a file name, not standard output or a folder');
   const describeLoss = ({ lost }: RestoredPoint) =>
-    options.allowJournalLoss === true
-      ? { lost_entries: lost.map(({ first, last }) => ({ first_seq: first, last_seq: last })) }
-      : {};
+    options.allowJournalLoss === true ? { lost_entries: toRangeBodies(lost) } : {};
   if (options.out !== undefined)
     return saveBackup(resolve(options.out), options, save =>
       readPointWithRevocations(reader, point, backup => save(backup, describeLoss(backup))),

@@ -1,4 +1,5 @@
 import { binarySearch } from '../../common/collections/binary-search.ts';
+import { withoutLost } from '../../machines/journal/lost-ranges.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { findEntryStart } from './trimmed-entries.ts';
 
@@ -12,9 +13,11 @@ export class StreamEnds {
     span: { readonly first: number; readonly last: number },
   ) {
     const seqs: number[] = [];
+    const isLost = (seq: number): boolean =>
+      withoutLost(point, { firstSeq: seq, lastSeq: seq }).length === 0;
     for (const { name, first, last } of base.streams.values()) {
       const start = Math.max(span.first, findEntryStart(point, name));
-      seqs.push(...[first, last].filter(seq => seq >= start && seq <= span.last));
+      seqs.push(...[first, last].filter(seq => seq >= start && seq <= span.last && !isLost(seq)));
     }
     this.#seqs = Float64Array.from(seqs).sort();
   }

@@ -7,7 +7,7 @@ import type { BackupItem } from '../../../src/formats/backup-items.ts';
 import { type ArchivedBatch, isHole } from '../../../src/formats/journal-batch.ts';
 import { BatchTable } from '../../../src/machines/journal/batch-table.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { BackedUpLog, readPoint } from '../harness.ts';
+import { BackedUpLog } from '../harness.ts';
 
 async function listItems(log: BackedUpLog, fromSeq = 1): Promise<BackupItem[]> {
   let all: BackupItem[] = [];
@@ -120,17 +120,26 @@ export const fillCases: readonly Case[] = [
     },
   },
   {
-    title: 'the placeholders of a damaged target are not supplied, neither from it nor from a file',
+    title: 'a damaged target supplies its remaining entries',
     async run() {
       const log = new BackedUpLog();
       await log.write(4).backUp(undefined, 1);
       log.store.damage(log.store.listKeys('journal')[1]);
-      const items = await readPoint({ ...log.options, allowsJournalLoss: true }, {}, point =>
-        Array.fromAsync(point.items),
-      );
       const target = await listTargetSources(log.store, log.clusterId, log.options.report);
-      for (const sources of [[toFile(items)], target])
-        assert.equal(await fill(log, sources, [3, 6]), '5/0 6/0');
+      assert.equal(await fill(log, target, [3, 6]), '5/0 6/0');
+    },
+  },
+  {
+    title: 'the placeholders in a file of 0.10.0 are not supplied',
+    async run() {
+      const log = new BackedUpLog().write(4);
+      const data = Buffer.from('[{"lost":true},{"lost":true}]');
+      const items = (await listItems(log)).map(item =>
+        item.type === 'batch' && item.batch.firstSeq === 3
+          ? { ...item, batch: { ...item.batch, data } }
+          : item,
+      );
+      assert.equal(await fill(log, [toFile(items)], [3, 6]), '5/0 6/0');
     },
   },
   {

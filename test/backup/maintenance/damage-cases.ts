@@ -6,6 +6,8 @@ import {
   NotRetrievedError,
   StoreError,
 } from '../../../src/backup/stores/store.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { formatRanges } from '../../../src/common/seq-range.ts';
 import { dayMs } from '../../../src/common/units.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
@@ -13,11 +15,11 @@ import {
   BackedUpLog,
   computeHash,
   createHistory,
-  listIntervals,
   loadItems,
   readPoint,
   whileFollowing,
 } from '../harness.ts';
+import { listRestored } from '../restore/list-restored.ts';
 
 /** Returns a log whose bases each add a journal object of two entries, with no log between them. */
 async function createBases(count: number): Promise<BackedUpLog> {
@@ -90,17 +92,41 @@ export const damageCases: readonly Case[] = [
         {},
         async point => ({ ...(await loadItems(point)), lost: point.lost }),
       );
-      assert.equal(listIntervals(lost), '1-2 5-6 9-10');
+      assert.equal(formatRanges(lost), '1 to 2, 5 to 6, 9 to 10');
       assert.equal(computeHash(state), computeHash(log.state));
-      const expected = [3, 4, 0, 0, 7, 8, 0, 0, 11, 12].map(seq =>
-        seq ? { seq, history: 0 } : { lost: true },
+      assert.deepEqual(
+        journal,
+        [3, 4, 7, 8, 11, 12].map(seq => ({ seq, history: 0 })),
       );
-      assert.deepEqual(journal, expected);
-      assert.deepEqual(log.reports.join().match(/\d+ to \d+(?= are lost)/g), [
-        '1 to 2',
-        '5 to 6',
-        '9 to 10',
-      ]);
+      assert.equal(await listRestored(log), '1-2? 3 5-6? 7 9-10? 11');
+    },
+  },
+  {
+    title:
+      'a restore does not count the skipped numbers and declared losses of a lost object as missing',
+    async run() {
+      const log = new BackedUpLog().write(3).declareLost(3, 4);
+      log.do({ op: 'journal.skipNumbers', through: 100 });
+      await log.backUp();
+      for (const key of log.store.listKeys('journal')) log.store.objects.delete(key);
+      assert.equal(await listRestored(log), '1-2? (3-4) 5-6? (7-100)');
+    },
+  },
+  {
+    title: 'a restore without the oldest entries has a level at which they cannot count as expired',
+    async run() {
+      const { committedJournalStart: level } = featureLevels;
+      for (const [offset, expected] of [level, level - 1].entries()) {
+        const log = new BackedUpLog(undefined, 'a', level - 1);
+        await log.write(3).backUp(undefined, 1);
+        log.store.damage(log.store.listKeys('journal')[offset]);
+        const { state } = await readPoint(
+          { ...log.options, allowsJournalLoss: true },
+          {},
+          loadItems,
+        );
+        assert.equal(state.level, expected);
+      }
     },
   },
   {

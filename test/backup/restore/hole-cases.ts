@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { verifyCatalog } from '../../../src/backup/restore/verify.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { formatRanges } from '../../../src/common/seq-range.ts';
 import { dayMs, hourMs } from '../../../src/common/units.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import {
@@ -60,9 +61,9 @@ export const holeCases: readonly Case[] = [
           { index: 5 },
           async point => ({ ...(await loadItems(point)), lost: point.lost }),
         );
-        assert.equal(listIntervals(lost), '1-2 5-6');
+        assert.equal(formatRanges(lost), '1 to 2, 5 to 6');
         const invoices = [3, 4].map(seq => ({ seq, history: 0, stream: 'invoices/1' }));
-        assert.deepEqual(journal, [...invoices, { lost: true }, { lost: true }]);
+        assert.deepEqual(journal, invoices);
       },
     },
     {

@@ -15,8 +15,11 @@ const streams = [undefined, 'orders/1', 'orders/2', 'logs/a', 'logs/b', 'logs/au
 /** A batch has about 110 bytes, so writers with different sizes cut objects at different places. */
 const objectSizes = [150, 300, 500, objectTargetBytes] as const;
 
-/** With `rollbacks`, most rounds roll the disks back, and trim and compact before the next backup. */
-export type Focus = 'faults' | 'rollbacks';
+/**
+ * With `rollbacks`, most rounds roll the disks back, and trim and compact before the next backup.
+ * With `losses`, ranges are also declared lost, and streams deleted.
+ */
+export type Focus = 'faults' | 'rollbacks' | 'losses';
 
 /** Runs one seed, and adds the kinds of events that it has met to `outcomes`. */
 export const runTrial = (seed: number, focus: Focus, outcomes = new Set<string>()): Promise<void> =>
@@ -138,6 +141,14 @@ class Trial {
     for (let writes = random.below(3); writes > 0; writes -= 1)
       this.#log.write(1, streams[random.below(streams.length)]);
     if (random.chance(0.5)) this.#hideEntries();
+    if (this.#focus === 'losses' && random.chance(0.4)) this.#loseEntries();
+  }
+
+  #loseEntries(): void {
+    const [log, random] = [this.#log, this.#random];
+    const lastSeq = Math.max(1, log.journal.lastSeq - random.below(16));
+    log.declareLost(Math.max(1, lastSeq - random.below(4)), lastSeq);
+    if (random.chance(0.3)) log.deleteStream(random.pick(['orders/1', 'logs/b']));
   }
 
   #hideEntries(): void {

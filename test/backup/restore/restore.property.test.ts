@@ -26,3 +26,8 @@ test.serial('under random faults, each restore gives the true state or fails wit
 test.serial('after rollbacks that trims and gaps conceal, each restore is exact or refused', t =>
   runSeeds(t, 'rollbacks', 'pruned fork killed unproven'),
 );
+
+test.serial(
+  'beside declared losses, each restore is exact, and hidden entries leave the target',
+  t => runSeeds(t, 'losses', 'pruned forgotten killed damaged'),
+);

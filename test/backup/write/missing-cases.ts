@@ -1,23 +1,13 @@
 import assert from 'node:assert/strict';
 import { dayMs } from '../../../src/common/units.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { BackedUpLog, expectAllPoints, listIntervals, readPoint } from '../harness.ts';
+import { BackedUpLog, expectAllPoints, listIntervals } from '../harness.ts';
+import { listRestored } from '../restore/list-restored.ts';
 
 /* A continuous backup of a cluster in which no server can read some journal entries. */
 
 const lose = (log: BackedUpLog, firstSeq: number, lastSeq: number): BackedUpLog =>
   Object.assign(log, { missing: [{ firstSeq, lastSeq }] });
-
-/** Lists the items of the journal that `--allow-journal-loss` restores. */
-const listRestored = (log: BackedUpLog): Promise<string> =>
-  readPoint({ ...log.options, allowsJournalLoss: true }, {}, async ({ items }) =>
-    (await Array.fromAsync(items))
-      .flatMap(item => {
-        if (item.type === 'record') return [];
-        return item.type === 'gap' ? `${item.firstSeq}-${item.lastSeq}?` : item.batch.firstSeq;
-      })
-      .join(' '),
-  );
 
 export const missingEntryCases: readonly Case[] = [
   {
@@ -108,10 +98,8 @@ export const missingEntryCases: readonly Case[] = [
       const log = lose(new BackedUpLog().write(3), 3, 4);
       await log.backUp();
       const { index } = log;
-      log.do({ op: 'journal.declareLost', firstSeq: 3, lastSeq: 4 });
-      log.missing = [];
-      await log.backUp();
-      assert.equal(await listRestored(log), '1 3 5');
+      await log.declareLost(3, 4).backUp();
+      assert.equal(await listRestored(log), '1 (3-4) 5');
       await log.expectRefusal({ index }, /journal entries 3 to 4 are missing/);
     },
   },

@@ -237,19 +237,17 @@ test.serial(
     for (const output of [['--out', join(cluster.folder, 'point.backup')], []]) {
       const flags = ['--index', index, '--allow-journal-loss', '--json', ...output];
       const text = await succeed('restore', target, ...flags);
-      t.regex(text, /entries 3 to 4 are lost/);
+      t.regex(text, /lacks journal entries 3 to 4.*journal repair.*declare-lost/);
       t.regex(text, /"lost_entries":\[{"first_seq":3,"last_seq":4}]/);
     }
     cluster.startServer('n0');
     cluster.startGateway();
     await cluster.leader();
     t.is((await cluster.send('GET', '/v1/kv/orders/1')).body, 'x');
-    t.deepEqual(
-      (await cluster.entries()).map(({ data }) => data),
-      [{ n: 1 }, { lost: true }, { n: 3 }].flatMap(data => [data, data]),
-    );
-    t.is((await succeed('log', '--stream', 's')).trim(), '1\t{"n":1}\n5\t{"n":3}');
-    t.is((await succeed('log', '--stream', 'only2')).trim(), '');
+    t.like(await run('log', '--stream', 's'), { code: 1 });
+    await succeed('journal', 'declare-lost', '3', '4', '--yes');
+    const remaining = await succeed('log', '--stream', 's', '--allow-truncated');
+    t.regex(remaining, /^1\t{"n":1}\n5\t{"n":3}$/m);
     for (const n of [4, 5]) {
       t.notRegex(await succeed('backup', target), /gap/);
       await cluster.put([{ n }]);

@@ -69,7 +69,7 @@ export const checkers: readonly Checker[] = [
   },
   {
     name: 'continuous backup',
-    modules: ['backup', 'machines'],
+    modules: ['backup', 'host', 'machines'],
     cases: () => continuousBackupCases,
   },
   {
