@@ -39,12 +39,15 @@ const createNode = (writeToken: object): Node => ({
   first: 0,
 });
 
+/** No map owns it, so the first write copies it. Most of a queue's maps stay empty. */
+const emptyRoot = createNode({});
+
 /**
  * A mutable sorted map with sparse integer keys, implemented as a radix tree. Finding the smallest
  * key is as cheap as a lookup, which suits queues. Snapshots are O(1) through copy-on-write.
  */
 export class RadixMap<Item> {
-  #root: Node;
+  #root = emptyRoot;
   /** Height of the root; leaves have height 0. */
   #height = 0;
   #size = 0;
@@ -58,7 +61,6 @@ export class RadixMap<Item> {
   /** If `memory` is given, the map tracks its estimated overhead there, excluding its items. */
   constructor(memory?: MemoryCounter) {
     this.#memory = memory;
-    this.#root = createNode(this.#writeToken);
   }
 
   get size(): number {
@@ -99,7 +101,7 @@ export class RadixMap<Item> {
       for (let height = this.#height; height > 0; height -= 1)
         this.#trackChildMemory(key, height, -1);
       this.#trackMemory(-mapOverheadBytes);
-      this.#root = createNode(this.#writeToken);
+      this.#root = emptyRoot;
       this.#height = 0;
       return;
     }
