@@ -83,6 +83,10 @@ export const deletionMutants: readonly Mutant[] = [
     inFile(journalStart, 'if (hasCommittedStart(sources.state)) return false;', ''),
   ),
   retentionMutant(
+    'deletion: a recovery of old data leaves its dropped start missing',
+    inFile('host/journal/later-trims.ts', 'recordOldStart(state, firstRetainedSeq(sources));', ''),
+  ),
+  retentionMutant(
     'deletion: the leader never commits the start that all voters share',
     inFile(journalStart, 'if (isCurrentLeader(this.#context)) void', 'if (false) void'),
   ),

@@ -15,6 +15,7 @@ import {
   toRangeBodies,
 } from '../../formats/entry-ranges.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { recordOldStart } from '../../host/journal/later-trims.ts';
 import { StateBuilder } from '../../machines/runtime/encoding/snapshot-records.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
@@ -166,6 +167,7 @@ async function loadBackup(input: BackupInput): Promise<LoadedBackup> {
     if (state.appliedIndex !== position.index) {
       throw new StartupError(`the state in ${path} does not match its header; nothing was changed`);
     }
+    recordOldStart(state, header.firstSeq);
     return {
       header,
       journalEntryCount,

@@ -12,8 +12,9 @@ import {
   applyLeaderOperations,
   type ReplicatedState,
 } from '../../machines/runtime/replicated-state.ts';
-import { getJournalState, type JournalSources } from './journal-reader.ts';
+import { firstRetainedSeq, getJournalState, type JournalSources } from './journal-reader.ts';
 import type { JournalChunk } from './scan-journal.ts';
+import { hasCommittedStart } from './start-levels.ts';
 import { StreamEnds } from './stream-ends.ts';
 
 /* A server's files can reflect trims that its log lacks. `recover` must not continue without them. */
@@ -53,10 +54,22 @@ export function findLaterStart(sources: Sources): number | undefined {
   return before > Math.max(firstSeq, expiredBefore) ? before : undefined;
 }
 
+/**
+ * Records as expired the entries that an old release has dropped before `before`. A new cluster
+ * raises its level at once, so `JournalStart` has no chance to.
+ */
+export function recordOldStart(state: ReplicatedState, before: number): void {
+  const { firstSeq, expiredBefore } = getJournalState(state);
+  if (hasCommittedStart(state) || before <= Math.max(firstSeq, expiredBefore)) return;
+  raiseLevel(state, { type: 'raiseLevel', level: featureLevels.committedJournalStart });
+  apply(state, [{ op: 'journal.expire', before }]);
+}
+
 /** Changes the state so that every reader that may need one of the deleted entries fails. */
 export function recordLaterTrims(sources: Sources, holes: LaterHoles | undefined): void {
   const { state } = sources;
   const before = findLaterStart(sources);
+  recordOldStart(state, firstRetainedSeq(sources));
   if (before !== undefined) apply(state, [{ op: 'journal.trim', before }]);
   if (holes === undefined) return;
   raiseLevel(state, { type: 'raiseLevel', level: featureLevels.lostRanges });

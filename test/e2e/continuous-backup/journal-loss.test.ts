@@ -100,3 +100,21 @@ for (const level of [featureLevels.streamTrims - 1, featureLevels.committedJourn
     t.deepEqual([await read('all'), await read('only0')], ['unreadable', 'unreadable']);
   });
 }
+
+for (const level of [featureLevels.streamTrims - 1, featureLevels.committedJournalStart - 1]) {
+  test.serial(
+    `the entries that level ${level} has dropped are expired after a restore`,
+    async t => {
+      const { cluster, target, restore, read } = await createCluster(t, 'create');
+      const log = new BackedUpLog(undefined, 'a', level).write(2, 'old').write(2, 'new');
+      log.archiveFirstSeq = 5;
+      await log.backUp();
+      const store = new FolderStore(target);
+      for (const [key, bytes] of log.store.objects) await store.put(key, bytes);
+      await restore();
+      await awaitGreen(cluster);
+      t.deepEqual([await read('old'), await read('new')], ['', '5,6,7,8']);
+      t.like((await cluster.get('/v1/entries?from=1')).body, { code: 'forgotten' });
+    },
+  );
+}

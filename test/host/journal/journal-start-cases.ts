@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { getReceivedFloor } from '../../../src/host/journal/deletions.ts';
+import { findCommittedStart } from '../../../src/host/journal/journal-reader.ts';
 import { JournalStart } from '../../../src/host/journal/journal-start.ts';
 import { offerJournal } from '../../../src/host/journal/journal-transfer.ts';
+import { recordLaterTrims } from '../../../src/host/journal/later-trims.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -85,6 +87,21 @@ export const journalStartCases: readonly Case[] = [
     async run() {
       const expected = { proposed: [], published: [], levelMax: Number.POSITIVE_INFINITY };
       assert.deepEqual(await lead(9, 9, { level: featureLevels.committedJournalStart }), expected);
+    },
+  },
+  {
+    title: 'a recovery records the start of old data as an expiry, but not a later loss',
+    async run() {
+      for (const [level, expected] of [
+        [15, 9],
+        [17, 9],
+        [18, 1],
+      ] as const) {
+        const { sources } = await createOldServer();
+        sources.state.level = level;
+        recordLaterTrims(sources, undefined);
+        assert.deepEqual([findCommittedStart(sources), sources.state.level], [expected, 18]);
+      }
     },
   },
   {
