@@ -17,6 +17,11 @@ type Definition<Key extends string> = Key extends unknown
   ? Extract<Routes, Record<Key, unknown>>[Key]
   : never;
 
+/** The routes that accept an idempotency key. */
+export type WriteKey = {
+  [Key in RouteKey]: Definition<Key> extends { isWrite: true } ? Key : never;
+}[RouteKey];
+
 /** The JSON body of a route's successful response. */
 export type ResponseBody<Key extends RouteKey> = Json<JsonResponse<Definition<Key>>>;
 

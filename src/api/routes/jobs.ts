@@ -31,7 +31,6 @@ import {
   text,
   time,
 } from '../schemas/fields.ts';
-import { writeHeaders } from '../schemas/headers.ts';
 import type { RouteDefinition, RouteGroup } from './definition.ts';
 import { jobInputs } from './inputs.ts';
 
@@ -239,11 +238,11 @@ export const jobsGroup = {
         'It works in pages, skips jobs that enter the state meanwhile, and stops if the client disconnects.',
       permission: 'queues:manage',
       body: jsonBody(bulkSchema, '{"action":"retry","queue":"mail","state":"dead"}'),
+      isWrite: true,
       retryHint:
-        'The request is safe to retry: jobs already processed have left the selected state.',
+        'Without an Idempotency-Key, a retry also changes the jobs that have entered the state since.',
       inputs: { action: 'What to do with each job.', dryRun: 'Only count the jobs.' },
       responses: () => ({ 200: z.object({ action: text, count: integer, dry_run: flag }) }),
-      responseHeaders: writeHeaders,
     },
     'GET /v1/jobs/events': {
       id: 'watchJobs',

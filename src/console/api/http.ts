@@ -55,9 +55,9 @@ const responseTimeoutMs = 10_000;
 type RequestOptions = {
   readonly accept?: string;
   readonly lastEventId?: string | undefined;
-  readonly idempotencyKey?: string;
+  readonly idempotencyKey?: string | undefined;
   /** Replaces the default timeout. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 };
 
 /** Sends a request with the caller's token. */
@@ -117,7 +117,8 @@ export const get = async <Body>(
 export const getWithText = async <Body>(request: RouteRequest, members: Members): Promise<Body> =>
   parseKeepingText(await readText(await send(request)), members);
 
-export const call = <Key extends RouteKey>(
+/** Reads a route. An action changes the cluster through its `Writer`. */
+export const call = <Key extends RouteKey & `GET ${string}`>(
   key: Key,
   inputs: RouteCall<Key>,
   options?: RequestOptions,

@@ -2,49 +2,81 @@ import {
   type ResponseBody,
   type RouteCall,
   type RouteKey,
+  type RouteRequest,
   routeRequest,
+  type WriteKey,
 } from '../../api/calls/route-request.ts';
 import { ApiError, readText, send, toApiError } from './http.ts';
 
-/** Calls a route that accepts an idempotency key. */
-export type Write = <Key extends RouteKey>(
+/** The routes that take no idempotency key, and whose repetition ends in the same state. */
+const repeatableRoutes = [
+  'POST /v1/leader/transfer',
+  'POST /v1/dev/faults/servers/{server}/kill',
+  'POST /v1/dev/faults/servers/{server}/pause',
+  'POST /v1/dev/faults/servers/{server}/resume',
+  'POST /v1/dev/faults/servers/{server}/restart',
+  'PUT /v1/dev/faults/cuts/{from}/{to}',
+  'DELETE /v1/dev/faults/cuts/{from}/{to}',
+] as const satisfies readonly Exclude<RouteKey, WriteKey>[];
+
+/** Calls a route that is safe to repeat. `signal` replaces the default timeout. */
+export type Write = <Key extends WriteKey | (typeof repeatableRoutes)[number]>(
   key: Key,
   inputs: RouteCall<Key>,
+  signal?: AbortSignal,
 ) => Promise<ResponseBody<Key>>;
+
+type KeyedWrite = { readonly content: string; readonly idempotencyKey: string };
 
 /** `crypto.randomUUID` exists only on HTTPS and on loopback. */
 const createKey = (): string => `console-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`;
 
+/** A cluster that is unavailable now says nothing about the writes that were sent before. */
+const isSettled = ({ isOutcomeUnknown, isTransient }: ApiError, isFirstWrite: boolean): boolean =>
+  !isOutcomeUnknown && (isFirstWrite || !isTransient);
+
 /**
- * Sends the writes of one action. While the outcome of a write is unknown, the same request gets the
- * same idempotency key, so the cluster applies it once however often the user repeats it.
+ * Sends the writes of one action. Until an attempt has ended with a known outcome, the same requests
+ * get the same idempotency keys, so the cluster applies them once however often the user repeats them.
  */
 export class Writer {
   /** Whether the cluster answered the latest write with the result of an earlier attempt. */
   wasReplayed = false;
-  #unsettled: { readonly content: string; readonly idempotencyKey: string } | undefined;
+  /** The writes of the interrupted attempt, in order. The last one is unsettled. */
+  #interrupted: readonly KeyedWrite[] = [];
 
-  readonly write: Write = async (key, inputs) => {
-    const request = routeRequest(key, inputs);
-    const content = JSON.stringify([request.method, request.path, request.body]);
-    const earlier = this.#unsettled?.content === content ? this.#unsettled : undefined;
-    const { idempotencyKey = createKey() } = earlier ?? {};
-    try {
-      const response = await send(request, { idempotencyKey });
-      const body = JSON.parse(await readText(response));
-      this.wasReplayed = response.headers.has('Idempotent-Replayed');
-      this.#unsettled = undefined;
-      return body;
-    } catch (failure) {
-      const error = toApiError(failure);
-      // A cluster that is unavailable now says nothing about an earlier attempt.
-      if (!error.isOutcomeUnknown && !(error.isTransient && earlier !== undefined)) {
-        this.#unsettled = undefined;
-        throw error;
+  /** Runs one attempt of the action. */
+  attempt<Result>(run: (write: Write) => Promise<Result>): Promise<Result> {
+    const earlier = this.#interrupted;
+    const sent: KeyedWrite[] = [];
+    return run(async (key, inputs, signal) => {
+      const request = routeRequest(key, inputs);
+      if (repeatableRoutes.some(route => route === key)) return await this.#send(request, signal);
+      const content = JSON.stringify([request.method, request.path, request.body]);
+      const repeated = earlier[sent.length]?.content === content ? earlier[sent.length] : undefined;
+      const write = repeated ?? { content, idempotencyKey: createKey() };
+      sent.push(write);
+      this.#interrupted = [];
+      try {
+        return await this.#send(request, signal, write.idempotencyKey);
+      } catch (failure) {
+        const error = toApiError(failure);
+        if (isSettled(error, repeated === undefined && sent.length === 1)) throw error;
+        this.#interrupted = repeated === undefined ? sent : earlier;
+        const hint = 'It is safe to repeat it unchanged: it takes effect only once.';
+        throw new ApiError('unsettled', error.message, hint, { outcome: 'unknown' });
       }
-      this.#unsettled = { content, idempotencyKey };
-      const hint = 'It is safe to repeat it unchanged: it takes effect only once.';
-      throw new ApiError('unsettled', error.message, hint, { outcome: 'unknown' });
-    }
-  };
+    });
+  }
+
+  async #send<Body>(
+    request: RouteRequest<Body>,
+    signal: AbortSignal | undefined,
+    idempotencyKey?: string,
+  ): Promise<Body> {
+    const response = await send(request, { idempotencyKey, signal });
+    const body = JSON.parse(await readText(response));
+    this.wasReplayed = response.headers.has('Idempotent-Replayed');
+    return body;
+  }
 }

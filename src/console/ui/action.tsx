@@ -84,7 +84,7 @@ async function perform<Result>(
 ): Promise<Failure | undefined> {
   const signedOut = session.value.signal;
   try {
-    const result = await run({ field, write: writer.write });
+    const result = await writer.attempt(write => run({ field, write }));
     if (done === undefined || signedOut.aborted) return undefined;
     const text = typeof done === 'string' ? done : done(result);
     showToast('good', writer.wasReplayed ? `${text} The earlier attempt had succeeded.` : text);

@@ -12,9 +12,6 @@ import {
 } from '../../api/jobs/job-problems.ts';
 import { jobsGroup } from '../../api/routes/jobs.ts';
 import type { AdminAction } from '../../machines/jobs/operations/admin-operations.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
-import { applyToAllJobs, countAllJobs } from '../../requests/jobs/bulk-actions.ts';
-import type { Execute } from '../../requests/jobs/calls.ts';
 import { rejectForeignJob } from '../../requests/jobs/owners.ts';
 import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -23,6 +20,7 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 import { addJobs } from './add-jobs.ts';
+import { bulkRoute } from './bulk-route.ts';
 import { createLeaseQuery } from './lease-query.ts';
 
 function waitUntilFinished(
@@ -82,21 +80,7 @@ export const jobRoutes: readonly Route[] = [
     ctx.body = { jobs: answer.jobs.map(toJobSummary), cursor };
   }),
 
-  route(jobsGroup, 'POST /v1/jobs/bulk', async (ctx, context, { body, deadlineMs }) => {
-    const { dryRun, ...action } = body;
-    const signal = disconnectSignal(ctx, 0);
-    const execute: Execute = async operation =>
-      (
-        await runOperation<Operation['op']>(ctx, context, operation, {
-          deadlineMs,
-          idempotency: undefined,
-        })
-      ).answer;
-    const count = dryRun
-      ? await countAllJobs(createLeaseQuery(context, deadlineMs), action, signal)
-      : await applyToAllJobs(execute, action, signal);
-    ctx.body = { action: action.action, count, dry_run: dryRun };
-  }),
+  bulkRoute,
 
   route(
     jobsGroup,

@@ -6,14 +6,17 @@ import type { cleanSchema } from '../../api/jobs/removal.ts';
 import type { AdminAction, JobSelector } from '../../machines/jobs/operations/admin-operations.ts';
 import type { BulkCursor } from '../../machines/jobs/operations/bounded-operations.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
-import type { QueryResult } from '../../machines/runtime/registry.ts';
+import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
 import { type Execute, orOlder, type Query } from './calls.ts';
 
 type BulkAction = Omit<JobSelector, 'from'> & { readonly action: AdminAction };
 
+/** Runs the operation of the page that starts at `from`. */
+export type ExecutePage = (operation: Operation, from: BulkCursor) => ReturnType<Execute>;
+
 /** Applies an action to all matching jobs, in pages, and returns their number. */
 export async function applyToAllJobs(
-  execute: Execute,
+  execute: ExecutePage,
   action: BulkAction,
   signal?: AbortSignal,
 ): Promise<number> {
@@ -21,8 +24,8 @@ export async function applyToAllJobs(
   let from: BulkCursor = { line: 0, place: 0, startToken: 0 };
   while (!signal?.aborted) {
     const { line, place } = from;
-    const answer = await orOlder(execute({ op: 'jobs.steerEarlier', ...action, from }), () =>
-      execute({ op: 'jobs.steerMany', ...action, from: { line, place } }),
+    const answer = await orOlder(execute({ op: 'jobs.steerEarlier', ...action, from }, from), () =>
+      execute({ op: 'jobs.steerMany', ...action, from: { line, place } }, from),
     ).catch((error: Error) => {
       throw total === 0 ? error : partialBulkError(total, error);
     });

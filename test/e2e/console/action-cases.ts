@@ -196,6 +196,27 @@ export function addActionTests({ consoleTest, api }: ConsoleSuite): void {
     t.like(await api('GET /v1/jobs/letter'), { unread_messages: 2 });
   });
 
+  for (const [label, submit, url, report] of [
+    ['Cancel all', 'Cancel all', /bulk$/, 'Cancelled 1,500 jobs'],
+    ['Clean ready jobs', 'Remove', /clean$/, 'Removed 1,500 jobs'],
+  ] as const)
+    consoleTest(`a repeated "${label}" spares a job that was added since`, async (tab, t) => {
+      tab.expectFailedRequests(/ERR_FAILED/);
+      const job = { queue: submit.replace(' ', '-'), payload: 1 };
+      await api('POST /v1/jobs', Array(1500).fill(job));
+      await tab.visit(`/queues?queue=${job.queue}&state=ready`);
+      await tab.loseNextResponse(url);
+      // The console requests each page of a clean, and loses the response of the second.
+      if (submit === 'Remove') (await tab.holdNextRequest(url))();
+      await tab.button(label).click();
+      await tab.submit(submit);
+      await tab.see('may have taken effect', tab.dialog);
+      await api('POST /v1/jobs', job);
+      await tab.submit(submit);
+      await tab.see(`${report}. The earlier attempt had succeeded`);
+      t.like(await api(`GET /v1/queues/${job.queue}`), { jobs: { ready: 1 } });
+    });
+
   consoleTest('a lock lists more than one page of waiters', async tab => {
     const acquire = (index: number) => ({
       op: 'acquire',

@@ -145,6 +145,19 @@ consoleTest('leadership can be transferred with the keyboard alone', async (tab,
   await tab.see('Accepts and commits', card(tab, first));
 });
 
+consoleTest('a transfer that is repeated after a lost response reports success', async (tab, t) => {
+  tab.expectFailedRequests(/(ERR_FAILED|409).*leader\/transfer/);
+  const { first } = await getRoles(tab);
+  await tab.loseNextResponse(/leader\/transfer/);
+  await tab.button(`Make leader ${first}`).click();
+  await tab.submit('Make leader');
+  await tab.see('may have taken effect', tab.dialog);
+  await tab.submit('Make leader');
+  await tab.dialog.waitFor({ state: 'detached' });
+  await tab.see(`${first} is the leader.`);
+  t.is(await getLeader(), first);
+});
+
 consoleTest(
   'a dialog that opens before the last one has reported its closing stays open',
   async (tab, t) => {

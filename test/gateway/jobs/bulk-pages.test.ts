@@ -9,6 +9,8 @@ import { InMemoryGateway } from '../in-memory-gateway.ts';
 
 /* Tests the cursors of the requests that cover more than one page of jobs. */
 
+const cancelAll = { action: 'cancel', queue: 'q', state: 'ready' };
+
 type Page = { readonly ids: readonly string[]; readonly cursor: string | null };
 
 test('the pages of a clean leave the jobs that arrive between them', async t => {
@@ -59,4 +61,38 @@ test('bulk actions cover all pages while the feature level is held', async t => 
   });
   t.is(page.ids.length, 1000);
   t.regex(page.cursor ?? '', /^0\.\d+$/);
+});
+
+test('a bulk action that is repeated with its Idempotency-Key leaves the jobs added since', async t => {
+  for (const count of [2, 2500]) {
+    const app = new InMemoryGateway();
+    const add = () => app.post('/v1/jobs', Array(count).fill({ queue: 'q', payload: 1 }));
+    const send = () => app.post('/v1/jobs/bulk', cancelAll, { 'idempotency-key': 'k' });
+    await add();
+    t.like(await send(), { body: { count } });
+    await add();
+    const { body, headers } = await send();
+    t.like(body, { count });
+    t.true(headers.has('idempotent-replayed'));
+    t.like(await app.get('/v1/queues/q'), { body: { jobs: { ready: count } } });
+  }
+});
+
+test('a bulk action that has stopped halfway continues with the jobs of its first attempt', async t => {
+  const app = new InMemoryGateway();
+  const add = () => app.post('/v1/jobs', Array(2500).fill({ queue: 'q', payload: 1 }));
+  const send = () => app.post('/v1/jobs/bulk', cancelAll, { 'idempotency-key': 'k' });
+  await add();
+  const { transact } = app.client;
+  let pageCount = 0;
+  app.client.transact = (...args) =>
+    ++pageCount === 2
+      ? Promise.reject(new ClusterError('noLeader', 'there is no leader'))
+      : transact(...args);
+  t.like(await send(), { body: { code: 'outcomeUnknown' } });
+  await add();
+  const { body, headers } = await send();
+  t.like(body, { count: 2500 });
+  t.false(headers.has('idempotent-replayed'));
+  t.like(await app.get('/v1/queues/q'), { body: { jobs: { ready: 2500 } } });
 });

@@ -1,20 +1,22 @@
 import { useEffect, useState } from 'preact/hooks';
-import { call } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { get } from '../../api/http.ts';
+import type { Write } from '../../api/writer.ts';
 import type { Faults, Link } from '../../model/cluster-types.ts';
 import { includesLink, isCompact, listLinks } from '../../model/topology.ts';
 import { useAccess } from '../../state/session.ts';
-import { Action } from '../../ui/action.tsx';
+import { Action, type ActionContext } from '../../ui/action.tsx';
 import { Icon, type IconName } from '../../ui/icon.tsx';
 
 type ProcessAction = 'kill' | 'pause' | 'resume' | 'restart';
 
 const needs = ['cluster:admin'] as const;
 
-const control = (server: string, action: ProcessAction): Promise<unknown> =>
-  call(`POST /v1/dev/faults/servers/{server}/${action}`, { params: { server } });
+const control = (write: Write, server: string, action: ProcessAction): Promise<unknown> =>
+  write(`POST /v1/dev/faults/servers/{server}/${action}`, { params: { server } });
 
-const setCut = ([from, to]: Link, isCut: boolean): Promise<unknown> =>
-  call(`${isCut ? 'PUT' : 'DELETE'} /v1/dev/faults/cuts/{from}/{to}`, { params: { from, to } });
+const setCut = (write: Write, [from, to]: Link, isCut: boolean): Promise<unknown> =>
+  write(`${isCut ? 'PUT' : 'DELETE'} /v1/dev/faults/cuts/{from}/{to}`, { params: { from, to } });
 
 type Props = { readonly faults: Faults };
 
@@ -34,7 +36,7 @@ export function ProcessControls({ server, faults }: Props & { readonly server: s
       needs={needs}
       subject={server}
       obstacle={reason}
-      run={() => control(server, label.toLowerCase() as ProcessAction)}
+      run={({ write }) => control(write, server, label.toLowerCase() as ProcessAction)}
     />
   );
   return (
@@ -59,7 +61,7 @@ export function LinkControl({ link, faults }: Props & { readonly link: Link }) {
       label={isCut ? 'Heal' : 'Cut'}
       subject={`the link between ${link.toSorted().join(' and ')}`}
       needs={needs}
-      run={() => setCut(link, !isCut)}
+      run={({ write }) => setCut(write, link, !isCut)}
     />
   );
 }
@@ -68,10 +70,10 @@ export function FaultBar({ faults }: Props) {
   const downServers = faults.servers.filter(
     ({ state }) => state === 'paused' || state === 'stopped',
   );
-  const healAll = async (): Promise<void> => {
-    for (const link of faults.cuts) await setCut(link, false);
+  const healAll = async ({ write }: ActionContext): Promise<void> => {
+    for (const link of faults.cuts) await setCut(write, link, false);
     for (const { id, state } of downServers)
-      await control(id, state === 'paused' ? 'resume' : 'restart');
+      await control(write, id, state === 'paused' ? 'resume' : 'restart');
   };
   const ids = faults.servers.map(({ id }) => id);
   // A large cluster has too many links for a button each. The tree's arrows have their own.
@@ -87,7 +89,7 @@ export function FaultBar({ faults }: Props) {
             class={isCut ? 'pressed bad' : ''}
             label={`${isCut ? 'Heal' : 'Cut'} ${link.join('–')}`}
             needs={needs}
-            run={() => setCut(link, !isCut)}
+            run={({ write }) => setCut(write, link, !isCut)}
           />
         );
       })}
@@ -114,11 +116,13 @@ function TrafficButton() {
     const write = async (): Promise<void> => {
       while (!isCancelled) {
         // Writes are expected to fail during a fault, which the throughput chart shows.
-        await call('PUT /v1/kv/{key}', {
-          params: { key: trafficKey },
-          query: { ttl: trafficTtlSeconds },
-          text: JSON.stringify({ at: new Date() }),
-        }).catch(() => undefined);
+        await get(
+          routeRequest('PUT /v1/kv/{key}', {
+            params: { key: trafficKey },
+            query: { ttl: trafficTtlSeconds },
+            text: JSON.stringify({ at: new Date() }),
+          }),
+        ).catch(() => undefined);
         await new Promise(resolve => setTimeout(resolve, trafficPauseMs));
       }
     };

@@ -1,4 +1,3 @@
-import { call } from '../../api/http.ts';
 import { pluralize } from '../../model/format.ts';
 import type { JobState, JobSummary } from '../../model/job-types.ts';
 import { Action, type ActionContext } from '../../ui/action.tsx';
@@ -74,10 +73,9 @@ export function BulkActions(props: {
   const [action, label, outcome] = isUnfinished(state)
     ? (['cancel', 'Cancel all', 'Cancelled'] as const)
     : (['retry', 'Retry all', 'Requeued'] as const);
-  // The route takes no idempotency key. A repetition finds only the jobs that are in the state then.
-  const run = () => {
+  const run = ({ write }: ActionContext) => {
     const signal = AbortSignal.timeout(bulkTimeoutMs);
-    return call('POST /v1/jobs/bulk', { body: { action, queue, state } }, { signal });
+    return write('POST /v1/jobs/bulk', { body: { action, queue, state } }, signal);
   };
   const body = (
     <p>

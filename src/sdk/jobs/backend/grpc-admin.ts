@@ -55,7 +55,7 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
   },
   clean: async (queue, request) =>
     cleanJobPage(execute<Operation['op']>, queue, validateInput(cleanSchema, request)),
-  applyToAll: request => applyToAllJobs(execute<Operation['op']>, request),
+  applyToAll: request => applyToAllJobs(operation => execute<Operation['op']>(operation), request),
   async releaseDeduplication(queue, id) {
     return (await execute({ op: 'jobs.releaseDeduplication', queue, id })).wasHeld;
   },

@@ -23,7 +23,7 @@ export const createHttpAdmin = (calls: HttpCalls): AdminBackend => ({
   clean: (queue, body) =>
     calls.write('POST /v1/queues/{queue}/clean', { params: { queue }, body, expects: 'ids' }),
   async applyToAll(body) {
-    // The route takes no idempotency key. Repeating it could requeue a job that has run again.
+    // The previous release refuses a key here. Without one, a retry could requeue a job again.
     const options = { isRepeatable: false };
     return (await calls.write('POST /v1/jobs/bulk', { body, expects: 'dry_run' }, options)).count;
   },
