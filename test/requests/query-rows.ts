@@ -127,6 +127,7 @@ export const queryRows: QueryRows = {
   'journal.usage': load('streams', {}),
   'journal.missed': load('streams', {}, constant),
   'journal.streams': load('streams', { prefix: '', start: '', ...page }),
+  'journal.consumerLosses': load('streams', {}, constant),
   'journal.consumerProgress': load('streams', {}, constant),
   'journal.awaitConsumers': load(
     'streams',

@@ -26,6 +26,8 @@ export const acknowledgement = named(
   z.object({ msg: text, event: z.literal('ack'), ...batchFields, leader }),
 );
 
+const seqRange = z.object({ first: integer, last: integer });
+
 export const entryPage = z.object({
   entries: z
     .array(entry)
@@ -85,6 +87,7 @@ export const consumerList = z.object({
       stuck: flag.describe('Whether it has had work for a minute without moving.'),
       holder: text.optional().describe('The active process, if there is one.'),
       overtaken: flag.describe('Whether an entry that it has not processed was removed.'),
+      lost: seqRange.optional().describe('If it is overtaken: the range that has those entries.'),
     }),
   ),
 });

@@ -36,7 +36,8 @@ function toRow(consumer: ConsumerStatus): string[] {
   ];
 }
 
-function describeState({ holder, overtaken, stuck }: ConsumerStatus): string {
+function describeState({ holder, overtaken, lost, stuck }: ConsumerStatus): string {
+  if (lost !== undefined) return `overtaken, lost entries from ${lost.first} to ${lost.last}`;
   if (overtaken) return 'overtaken';
   if (holder === undefined) return 'stopped';
   return `${stuck ? 'stuck' : 'active'} on ${decodeHolder({ holder, token: 0 }).holder}`;

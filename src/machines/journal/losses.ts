@@ -31,6 +31,8 @@ export type JournalReader = StreamFilter & {
 };
 
 export type Loss = {
+  /** The reader lacks no entry before this one. */
+  readonly firstSeq: number;
   /** The lowest `from` at which the reader can continue. Undefined if its stream has ended. */
   readonly oldest: number | undefined;
   /** The message of the error `forgotten`. */
@@ -68,7 +70,7 @@ export function findLoss(
 function findLostEntries(
   journal: JournalState,
   reader: JournalReader,
-): [cause: string, oldest: number] | undefined {
+): [cause: string, oldest: number, firstSeq: number] | undefined {
   if (journal.lostRanges.length === 0) return undefined;
   const listThrough = (lastSeq: number) =>
     listLostFor(journal, reader, { firstSeq: reader.from, lastSeq });
@@ -80,7 +82,7 @@ function findLostEntries(
   const cause = `entries ${first.firstSeq} to ${first.lastSeq} were declared lost, and it may need them`;
   const needsAll = reader.continuesStream || reader.beganAfter !== undefined;
   const remedy = needsAll ? 'use a snapshot that includes them, or a backup' : acceptGap;
-  return [`${cause}; ${remedy}`, last.lastSeq + 1];
+  return [`${cause}; ${remedy}`, last.lastSeq + 1, first.firstSeq];
 }
 
 /** Advises no later position, which would also skip the remaining entries before it. */
@@ -233,10 +235,20 @@ function describeEnd(
   return after > record.last ? `it ends at entry ${record.last}; ${startAgain}` : undefined;
 }
 
-function toLoss({ stream, prefix, from }: JournalReader, cause: string, oldest?: number): Loss {
+function toLoss(
+  { stream, prefix, from }: JournalReader,
+  cause: string,
+  oldest?: number,
+  firstSeq = Math.max(1, from),
+): Loss {
   const others = prefix === undefined ? 'the journal' : `the prefix "${prefix}"`;
   const subject = stream === undefined ? others : `the stream "${stream}"`;
-  return { oldest, cause, detail: `cannot continue ${subject} after entry ${from - 1}: ${cause}` };
+  return {
+    firstSeq,
+    oldest,
+    cause,
+    detail: `cannot continue ${subject} after entry ${from - 1}: ${cause}`,
+  };
 }
 
 /** Returns a stream of a filter that has lost its first entries, which may have been in a range. */

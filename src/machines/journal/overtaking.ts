@@ -5,11 +5,21 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { getStart } from './consumer-starts.ts';
-import { findLoss } from './losses.ts';
+import { findLoss, type Loss } from './losses.ts';
 import { type Consumer, type JournalState, journalSlot } from './state.ts';
 
 /** Whether a consumer may lack an entry. `firstKept` is the oldest entry that the server retains. */
-export function isOvertaken(journal: JournalState, consumer: Consumer, firstKept: number): boolean {
+export const isOvertaken = (
+  journal: JournalState,
+  consumer: Consumer,
+  firstKept: number,
+): boolean => findConsumerLoss(journal, consumer, firstKept) !== undefined;
+
+function findConsumerLoss(
+  journal: JournalState,
+  consumer: Consumer,
+  firstKept: number,
+): Loss | undefined {
   const { name, stream, prefix } = consumer;
   const from = skipQuietRange(journal, consumer);
   const { asOf } = getStart(journal, consumer);
@@ -17,12 +27,15 @@ export function isOvertaken(journal: JournalState, consumer: Consumer, firstKept
   const ignoresRules = !journal.consumerStarts.has(name) && asOf !== undefined && from >= firstKept;
   const state = ignoresRules ? { ...journal, groupFloors: [] } : journal;
   const reader = { stream, prefix, from, asOf, needsStarts: true };
-  return findLoss(state, reader, firstKept) !== undefined;
+  return findLoss(state, reader, firstKept);
 }
 
 /** Like `isOvertaken`, on a server that has dropped all that the state allows it to. */
 export const isOvertakenIn = (journal: JournalState, consumer: Consumer): boolean =>
-  isOvertaken(journal, consumer, Math.max(journal.firstSeq, journal.expiredBefore));
+  findConsumerLossIn(journal, consumer) !== undefined;
+
+export const findConsumerLossIn = (journal: JournalState, consumer: Consumer): Loss | undefined =>
+  findConsumerLoss(journal, consumer, Math.max(journal.firstSeq, journal.expiredBefore));
 
 /** Returns the consumer's position, or the end of the range in which the leader has found no entry for it. */
 export function skipQuietRange(

@@ -174,17 +174,24 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.see('live');
   });
 
-  consoleTest('a consumer that has lost an entry is shown as overtaken', async tab => {
-    const { first } = await api<{ first: number }>('POST /put_all?stream=brief/1', [{}]);
-    const open = `{"op":"open_consumer","name":"late","prefix":"brief/","next":${first}}`;
-    await api('POST /v1/txn', `{"then":[${open}]}`);
-    await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
-    await tab.follow('Journal', 'Consumers');
-    await tab
-      .row('Consumers', new RegExp(`overtaken.*Lost entries at or after ${first}`))
-      .waitFor();
-    await tab.review('overtaken');
-  });
+  consoleTest(
+    'a consumer that has lost an entry is shown with its process and the range',
+    async tab => {
+      const { first } = await api<{ first: number }>('POST /put_all?stream=brief/1', [{}, {}, {}]);
+      const open = `{"op":"open_consumer","name":"late","prefix":"brief/","next":${first}}`;
+      await api('POST /v1/txn', `{"then":[${open}]}`);
+      await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
+      await api('POST /v1/locks/consumers:late/acquire', { holder: 'worker', ttl: 600 });
+      await tab.follow('Journal', 'Consumers');
+      await tab
+        .row(
+          'Consumers',
+          new RegExp(`overtakenworker.*Lost entries from ${first} to ${first + 2}\\.`),
+        )
+        .waitFor();
+      await tab.review('overtaken');
+    },
+  );
 
   consoleTest('streams and consumers are listed, and a stream is browsed by time', async tab => {
     await api(`POST /put_all?stream=${encodeURIComponent(`orders/${markup}`)}`, [{ step: 'new' }]);

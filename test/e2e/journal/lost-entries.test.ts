@@ -57,7 +57,9 @@ test.serial('a range that no member has is declared lost, and all other entries 
   t.regex(await run(cluster, 'journal declare-lost 101 201 --yes'), /^1 .*read entries 201 to 201/);
   t.regex(await run(cluster, 'journal declare-lost 101 200'), /^1 .*pass --yes/);
   t.regex(await run(cluster, 'member remove n2'), /^0 /);
+  await cluster.send('POST', '/v1/txn', '{"then":[{"op":"open_consumer","name":"late","next":7}]}');
   t.regex(await run(cluster, 'journal declare-lost 101 200 --yes'), /^0 declared entries 101 to/);
+  t.regex(await run(cluster, 'consumer list'), /late .*overtaken, lost entries from 101 to 200/);
 
   const read = (query: string) => cluster.send('GET', `/v1/entries?${query}`);
   for (const stream of ['orders/0', 'orders/2'])

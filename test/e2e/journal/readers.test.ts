@@ -121,7 +121,10 @@ test.serial('log, put and export carry streams, and an overtaken consumer is rep
   await until('the condition', async () =>
     (await target.view()).conditions.some(({ code }) => code === 'consumerOvertaken'),
   );
-  t.regex((await cli.run('consumer', 'list')).text, /^late .* 2 +2 +overtaken /m);
+  t.regex(
+    (await cli.run('consumer', 'list')).text,
+    /^late .* 2 +2 +overtaken, lost entries from 2 to 6 /m,
+  );
   t.like(await cli.run('consumer', 'move', 'late', 'oldest'), { code: 0 });
   t.regex((await target.send('GET', '/metrics')).body, /consumer_lag_entries{consumer="late"} 2$/m);
   await t.throwsAsync(

@@ -242,9 +242,14 @@ export const permissionTable = {
     row('journal.awaitConsumers', writers, ['locks:write:consumers:c'], {
       consumers: [{ name: 'c' }],
     }),
-    row('journal.consumerProgress journal.missed', monitors, ['locks:read:consumers:c'], {
-      name: 'c',
-    }),
+    row(
+      'journal.consumerProgress journal.consumerLosses journal.missed',
+      monitors,
+      ['locks:read:consumers:c'],
+      {
+        name: 'c',
+      },
+    ),
     row('journal.batch', readers),
     row('journal.usage', `${admins} monitor server`),
     row('journal.planTrim', admins, ['cluster:admin']),

@@ -8,6 +8,7 @@ import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { startRead } from '../../../src/host/journal/journal-queries.ts';
 import { planTrim } from '../../../src/host/retention/trim-plan.ts';
+import { executeQuery } from '../../../src/machines/runtime/query.ts';
 import {
   requiredFeatureLevel,
   type Transaction,
@@ -16,6 +17,8 @@ import { Client } from '../../../src/sdk/client/client.ts';
 import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
 import { Session } from '../../../src/sdk/session/session.ts';
 import type { JournalFixture } from '../../host/journal/journal-fixture.ts';
+
+const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
 
 /** Connects the SDK to the state machines and the journal reads of one server, without a network. */
 export function connectToFixture(server: JournalFixture): Client {
@@ -28,6 +31,8 @@ export function connectToFixture(server: JournalFixture): Client {
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
     'journal.read': fields => startRead(server.sources, server.pages, fields)(),
     'journal.planTrim': fields => planTrim(server.sources, dates, fields),
+    'journal.consumerLosses': fields =>
+      executeQuery(server.state.states, 'journal.consumerLosses', fields, view),
     'journal.consumerProgress': fields => monitor.startList(fields)(),
   };
   const query: QuerySender['query'] = async (name, fields) => {

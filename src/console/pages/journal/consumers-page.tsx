@@ -22,11 +22,13 @@ function describeState({ holder, overtaken, stuck, error }: Consumer): string {
   return error === undefined ? 'running' : 'failing';
 }
 
-function showProblem({ overtaken, next, error }: Consumer) {
+function showProblem({ overtaken, lost, next, error }: Consumer) {
   if (!overtaken) return <Name text={error ?? none} />;
+  // A server of the previous release does not report the range.
+  const range = lost ? `from ${lost.first} to ${lost.last}` : `at or after ${next || 'its start'}`;
   return (
     <>
-      Lost entries at or after {next || 'its start'}. {error !== undefined && <Name text={error} />}
+      Lost entries {range}. {error !== undefined && <Name text={error} />}
     </>
   );
 }
