@@ -1,4 +1,5 @@
-import { ClusterError } from './errors/cluster-error.ts';
+import type { ClusterError } from './errors/cluster-error.ts';
+import { createLossError } from './errors/journal-loss.ts';
 import type { StreamFilter } from './journal-filter.ts';
 
 /* The positions of the journal's readers. "Losses" in docs/internals/journal.md explains them. */
@@ -62,18 +63,14 @@ export function findAfterConflict(
     : undefined;
 }
 
-/** The remedy of `forgotten` that loses no remaining entry. The CLI replaces it and what follows. */
-export const acceptGap = 'pass "allowTruncated" to read all that remains';
-
 /** The error of a reader without a position whose page is truncated. */
 export function createTruncatedError(
   { stream }: StreamFilter,
   { truncatedStream: name = stream }: { readonly truncatedStream?: string | undefined },
 ): ClusterError {
   const subject = name === undefined ? 'a selected stream' : `the stream "${name}"`;
-  const snapshot = stream === undefined ? '' : 'pass "after" to continue from a snapshot, or ';
-  return new ClusterError(
-    'forgotten',
-    `${subject} has lost its first entries to a trim or to retention, or others to damage, and this read may need them; ${snapshot}${acceptGap}`,
-  );
+  return createLossError({
+    problem: `${subject} has lost its first entries to a trim or to retention, or others to damage, and this read may need them`,
+    options: stream === undefined ? ['allowTruncated'] : ['after', 'allowTruncated'],
+  });
 }

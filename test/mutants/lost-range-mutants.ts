@@ -7,7 +7,7 @@ export const lostRangeMutants: readonly Mutant[] = [
   lostMutant(
     'a reader passes a lost range',
     'machines/journal/losses.ts',
-    'return lost && toLoss(reader, ...lost);',
+    'return lost && toLoss(reader, lost);',
     'return undefined;',
   ),
   lostMutant(

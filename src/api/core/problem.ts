@@ -139,9 +139,11 @@ export type Problem = {
 export const toResumeFields = ({
   oldest,
   lastShared,
-}: Pick<ClusterError, 'oldest' | 'lastShared'>): object => ({
+  advice,
+}: Pick<ClusterError, 'oldest' | 'lastShared' | 'advice'>): object => ({
   ...(oldest === undefined ? {} : { oldest_revision: oldest }),
   ...(lastShared === undefined ? {} : { last_shared: lastShared }),
+  ...(advice === undefined ? {} : { advice }),
 });
 
 /** The HTTP status and title of every error code. */

@@ -30,10 +30,18 @@ export const json = <Schema extends z.ZodType>(description: string, schema: Sche
   content: { 'application/json': schema },
 });
 
+export const advice = z
+  .object({
+    problem: text.describe('`detail` without its remedies.'),
+    options: z.array(text).describe('The parameters, each of which lets the reader continue.'),
+  })
+  .optional()
+  .describe('Sent with `forgotten`, if a read of the journal can accept the loss.');
+
 export const endEvent = named(
   'EndEvent',
   z
-    .object({ code: text, detail: text, oldest_revision: integer.optional() })
+    .object({ code: text, detail: text, oldest_revision: integer.optional(), advice })
     .describe('The last event of a stream that cannot continue.'),
 );
 

@@ -1,8 +1,10 @@
 import { pipeline } from 'node:stream/promises';
 import { logTimeSchema } from '../../api/services/log-period.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { formatAdvice, type LossRemedies } from '../../common/errors/journal-loss.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { StreamFilter } from '../../common/journal-filter.ts';
-import { acceptGap, createTruncatedError, endsWithStream } from '../../common/journal-position.ts';
+import { createTruncatedError, endsWithStream } from '../../common/journal-position.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { getSeq } from '../../sdk/client/journal/journal-entries.ts';
 import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
@@ -34,24 +36,21 @@ type LogOptions = ClientOptions &
 
 const pageLimit = 5000;
 
+const flagRemedies: LossRemedies = {
+  after: 'pass --after to continue from a snapshot',
+  allowTruncated: 'pass --allow-truncated to print all that remains',
+};
+
 /** `gossip-raft log`: prints one entry per line, as fast as stdout takes them. */
 export const printLog = (options: LogOptions): Promise<void> =>
   withJournal(options, async api => {
     await pipeline(formatEntries(api, options), process.stdout, { end: false }).catch(error => {
       // The reader may close the pipe early, as in `log | head`.
       if (error?.code === 'EPIPE') return;
-      if (error?.code === 'forgotten') error.message = toFlagAdvice(error.message);
-      throw error;
+      if (!(error instanceof ClusterError) || error.advice === undefined) throw error;
+      throw new StartupError(formatAdvice(error.advice, flagRemedies), { cause: error });
     });
   });
-
-/** The server's advice names the options of the API. */
-function toFlagAdvice(message: string): string {
-  const offset = message.lastIndexOf(acceptGap);
-  if (offset < 0) return message;
-  const start = message.slice(0, offset).replace('; pass "after"', '; pass --after');
-  return `${start}pass --allow-truncated to print all that remains`;
-}
 
 async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<string> {
   const format = (entry: string): string =>

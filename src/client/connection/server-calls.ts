@@ -1,5 +1,6 @@
 import type { ServiceError } from '@grpc/grpc-js';
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
+import { createLossError } from '../../common/errors/journal-loss.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { system, wait } from '../../common/platform/system.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -277,8 +278,11 @@ const refusalCodes: Readonly<Partial<Record<Refused['reason'], ClusterErrorCode>
   REFUSAL_WRONG_CLUSTER: 'refused',
 };
 
-export const refusalError = ({ reason, detail, oldest }: Refused): ClusterError =>
-  new ClusterError(refusalCodes[reason] ?? 'notUnderstood', detail, {
-    // The value comes from the network, so ignore it unless it is a valid integer.
-    oldest: Number.isSafeInteger(oldest) ? oldest : undefined,
-  });
+export function refusalError({ reason, detail, options = [], ...refused }: Refused): ClusterError {
+  // The value comes from the network, so ignore it unless it is a valid integer.
+  const oldest = Number.isSafeInteger(refused.oldest) ? refused.oldest : undefined;
+  const code = refusalCodes[reason] ?? 'notUnderstood';
+  return code === 'forgotten'
+    ? createLossError({ problem: detail, options }, oldest)
+    : new ClusterError(code, detail, { oldest });
+}

@@ -38,11 +38,11 @@ function findLoss(
 ): QueryResult<'journal.read'>['loss'] {
   if ('loss' in answer && answer.loss !== undefined) {
     const detail = `cannot continue the stream "${stream}" after entry ${from - 1}: ${answer.loss}`;
-    return { oldest: undefined, detail };
+    return { oldest: undefined, detail, options: [] };
   }
   const { firstKept: oldest, entries } = answer;
   if (continuesStream || allowTruncated || isDescending) return undefined;
   if (from >= oldest || entries[0]?.seq === from) return undefined;
   const detail = `retention has dropped journal entry ${from}; the oldest entry is ${oldest}`;
-  return { oldest, detail };
+  return { oldest, detail, options: ['allowTruncated'] };
 }

@@ -166,6 +166,14 @@ export const clusterErrors = {
 export type ClusterErrorCode = keyof typeof clusterErrors;
 export type Outcome = 'rejected' | 'unknown';
 
+/** The parts of an error's message, for a program that has its own names for the options. */
+export type Advice = {
+  /** The message without the remedies. */
+  readonly problem: string;
+  /** The options of the request, each of which is a remedy. */
+  readonly options: readonly string[];
+};
+
 /** A failed cluster request. Branch on `code`, and check `outcome` before retrying a write. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
@@ -176,6 +184,8 @@ export class ClusterError extends Error {
   readonly oldest: number | undefined;
   /** For the code `restored`: the last journal entry that is still the same, if it is known. */
   readonly lastShared: number | undefined;
+  /** For the code `forgotten` of the journal: set if an option lets the reader continue. */
+  readonly advice: Advice | undefined;
 
   constructor(
     code: ClusterErrorCode,
@@ -184,7 +194,9 @@ export class ClusterError extends Error {
       batchId,
       oldest,
       lastShared,
+      advice,
     }: {
+      readonly advice?: Advice | undefined;
       readonly batchId?: string;
       readonly lastShared?: number | undefined;
       readonly oldest?: number | undefined;
@@ -195,6 +207,7 @@ export class ClusterError extends Error {
     this.batchId = batchId;
     this.oldest = oldest;
     this.lastShared = lastShared;
+    this.advice = advice;
   }
 
   get outcome(): Outcome {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type ProblemCode, problemTypes } from '../../api/core/problem.ts';
-import { integer, named, text } from '../../api/schemas/fields.ts';
+import { advice, integer, named, text } from '../../api/schemas/fields.ts';
 import { type ResponseHeader, referToHeaders } from '../../api/schemas/headers.ts';
 import type { Route } from '../http/route.ts';
 
@@ -24,6 +24,7 @@ export const problemSchema = named(
       last_shared: integer.optional().describe('Sent with `restored`, if it is known.'),
       last: integer.optional().describe('Sent with `streamConflict`.'),
       oldest_revision: integer.optional().describe('Sent with `forgotten`.'),
+      advice,
       reason: text
         .optional()
         .describe(

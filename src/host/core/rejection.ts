@@ -18,6 +18,8 @@ export type ReadRejection = {
   readonly leader?: NodeId;
   /** For the reason `forgotten` (history compacted): the oldest revision still available. */
   readonly oldest?: number;
+  /** For that reason in the journal: the options with which the reader can continue. */
+  readonly options?: readonly string[];
 };
 
 /** Converts the query error of a state machine to a rejection. */

@@ -127,8 +127,8 @@ export class JournalWatch {
     const isReported = isShared && journal.removalCount > 0 && reader.from >= keptFrom;
     const loss = isReported ? undefined : findLoss(journal, reader, firstKept);
     if (loss !== undefined) {
-      const { detail, oldest } = loss;
-      this.#watcher.end({ reason: 'forgotten', detail, ...(oldest && { oldest }) });
+      const { detail, oldest, options } = loss;
+      this.#watcher.end({ reason: 'forgotten', detail, options, ...(oldest && { oldest }) });
       return undefined;
     }
     const removalCount = countRemovals(journal);

@@ -1,6 +1,7 @@
 import { MinimumSearch } from '../../common/collections/btree-minimum.ts';
+import type { LossOption } from '../../common/errors/journal-loss.ts';
 import type { BatchSelection, StreamFilter } from '../../common/journal-filter.ts';
-import { acceptGap, type RemovedScope } from '../../common/journal-position.ts';
+import type { RemovedScope } from '../../common/journal-position.ts';
 import type { DeletionMark } from './deletion-marks.ts';
 import { type Floor, findFloor, fromFloorKey, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
@@ -35,11 +36,15 @@ export type Loss = {
   readonly firstSeq: number;
   /** The lowest `from` at which the reader can continue. Undefined if its stream has ended. */
   readonly oldest: number | undefined;
-  /** The message of the error `forgotten`. */
+  /** The message of the error `forgotten`, without the advice to pass one of `options`. */
   readonly detail: string;
+  readonly options: readonly LossOption[];
   /** The part of `detail` that does not name the reader. */
   readonly cause: string;
 };
+
+/** Entries that a reader may lack, and the options that accept their loss. */
+type Gap = Pick<Loss, 'cause' | 'options' | 'oldest'> & { readonly firstSeq?: number };
 
 /**
  * Returns undefined only if every entry that the reader has yet to get is still there. `firstKept`
@@ -53,7 +58,7 @@ export function findLoss(
 ): Loss | undefined {
   const { stream, from, continuesStream } = reader;
   const end = stream === undefined ? undefined : describeEnd(journal, stream, reader);
-  if (end !== undefined) return toLoss(reader, end);
+  if (end !== undefined) return toLoss(reader, { cause: end, options: [], oldest: undefined });
   // The start of a stream is that of its present entries, whatever had its name before.
   const start = continuesStream ? findStreamOrigin(journal, stream ?? '') + 1 : from;
   const rest = { ...reader, from: skipUnused(journal, Math.max(from, start)) };
@@ -62,15 +67,17 @@ export function findLoss(
     if (scope.last > latest.last) latest = scope;
   const { last } = latest;
   const lost = findLostEntries(journal, rest);
-  if (last === 0 || isQuiet(journal, reader, last)) return lost && toLoss(reader, ...lost);
-  return toLoss(reader, describeRemoval(reader, latest), Math.max(last + 1, lost?.[1] ?? 0));
+  if (last === 0 || isQuiet(journal, reader, last)) return lost && toLoss(reader, lost);
+  const canPassAsOf = stream === undefined && reader.asOf === undefined;
+  return toLoss(reader, {
+    cause: describeRemoval(reader, latest),
+    options: canPassAsOf ? ['allowTruncated', 'asOf'] : ['allowTruncated'],
+    oldest: Math.max(last + 1, lost?.oldest ?? 0),
+  });
 }
 
 /** No `asOf` accepts a lost range, because a page that ends before it is not checked against it. */
-function findLostEntries(
-  journal: JournalState,
-  reader: JournalReader,
-): [cause: string, oldest: number, firstSeq: number] | undefined {
+function findLostEntries(journal: JournalState, reader: JournalReader): Gap | undefined {
   if (journal.lostRanges.length === 0) return undefined;
   const listThrough = (lastSeq: number) =>
     listLostFor(journal, reader, { firstSeq: reader.from, lastSeq });
@@ -80,9 +87,7 @@ function findLostEntries(
   if (first === undefined || last === undefined || isQuiet(journal, reader, last.lastSeq))
     return undefined;
   const cause = `entries ${first.firstSeq} to ${first.lastSeq} were declared lost, and it may need them`;
-  const needsAll = reader.continuesStream || reader.beganAfter !== undefined;
-  const remedy = needsAll ? 'use a snapshot that includes them, or a backup' : acceptGap;
-  return [`${cause}; ${remedy}`, last.lastSeq + 1, first.firstSeq];
+  return { cause, options: ['allowTruncated'], oldest: last.lastSeq + 1, firstSeq: first.firstSeq };
 }
 
 /** Advises no later position, which would also skip the remaining entries before it. */
@@ -90,12 +95,7 @@ function describeRemoval(reader: JournalReader, { key, last }: RemovedScope): st
   const { stream: shortened } = fromFloorKey(key);
   const owner = shortened === undefined ? 'some of its streams' : `the stream "${shortened}"`;
   const entries = reader.stream === undefined ? `entries of ${owner}` : 'its entries';
-  const cause = `a deletion, a trim or retention has removed ${entries} before ${last + 1}`;
-  if (reader.continuesStream || reader.beganAfter !== undefined)
-    return `${cause}; use a snapshot that includes them, or a backup`;
-  const canPassAsOf = reader.stream === undefined && reader.asOf === undefined;
-  const paging = `, or the previous page's "asOf" to accept only the streams deleted before that page`;
-  return `${cause}; ${acceptGap}${canPassAsOf ? paging : ''}`;
+  return `a deletion, a trim or retention has removed ${entries} before ${last + 1}`;
 }
 
 /** Returns the number after which the present stream of a name began, or the next one will. */
@@ -235,20 +235,18 @@ function describeEnd(
   return after > record.last ? `it ends at entry ${record.last}; ${startAgain}` : undefined;
 }
 
-function toLoss(
-  { stream, prefix, from }: JournalReader,
-  cause: string,
-  oldest?: number,
-  firstSeq = Math.max(1, from),
-): Loss {
+function toLoss(reader: JournalReader, gap: Gap): Loss {
+  const { stream, prefix, from, continuesStream, beganAfter } = reader;
+  const { oldest, firstSeq = Math.max(1, from) } = gap;
+  // The reader of a whole stream cannot accept a gap.
+  const needsAll = gap.options.length > 0 && (continuesStream || beganAfter !== undefined);
+  const cause = needsAll
+    ? `${gap.cause}; use a snapshot that includes them, or a backup`
+    : gap.cause;
   const others = prefix === undefined ? 'the journal' : `the prefix "${prefix}"`;
   const subject = stream === undefined ? others : `the stream "${stream}"`;
-  return {
-    firstSeq,
-    oldest,
-    cause,
-    detail: `cannot continue ${subject} after entry ${from - 1}: ${cause}`,
-  };
+  const detail = `cannot continue ${subject} after entry ${from - 1}: ${cause}`;
+  return { firstSeq, oldest, cause, detail, options: needsAll ? [] : gap.options };
 }
 
 /** Returns a stream of a filter that has lost its first entries, which may have been in a range. */

@@ -6,6 +6,7 @@ import {
   requestProblems,
 } from '../../api/core/problem.ts';
 import {
+  type Advice,
   ClusterError,
   type ClusterErrorCode,
   clusterErrors,
@@ -23,9 +24,10 @@ export function toError(status: number, text: string, request: SentRequest): Err
     reason,
     last,
     last_shared: lastShared,
+    advice,
   } = parseProblem(text) ?? {};
   if (Object.hasOwn(clusterErrors, code))
-    return new ClusterError(code as ClusterErrorCode, detail, { oldest, lastShared });
+    return new ClusterError(code as ClusterErrorCode, detail, { oldest, lastShared, advice });
   // The gateway did not pass the request on, and a retry may succeed.
   if (code === 'tooManyConnections' || code === 'requestTimeout')
     return new ClusterError('overloaded', detail);
@@ -59,6 +61,7 @@ type ProblemBody = Partial<Problem> & {
   readonly reason?: string;
   readonly last?: number;
   readonly last_shared?: number;
+  readonly advice?: Advice;
 };
 
 function parseProblem(text: string): ProblemBody | undefined {

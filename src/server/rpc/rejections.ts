@@ -41,9 +41,11 @@ export const hostRejectionToRefusal = ({
   detail,
   leader,
   oldest,
+  options,
 }: ReadRejection): Refused => ({
   ...createRefusal(readRefusalReasons[reason], detail, leader),
   ...(oldest === undefined ? {} : { oldest }),
+  ...(options === undefined ? {} : { options: [...options] }),
 });
 
 export const notLeaderRefusal = (leader: NodeId | undefined): Refused =>

@@ -62,7 +62,16 @@ export function writeAccessStatus({ reason, detail = '' }: Refused): StatusObjec
 export function readAccessStatus(error: unknown): Refused__Output | undefined {
   const { metadata, details = '' } = (error ?? {}) as Partial<StatusObject>;
   const reason = metadata?.get(refusalMetadataKey)[0] as Refused__Output['reason'] | undefined;
-  return reason && { reason, detail: details, retryAfterMs: 0, transactions: [], violations: [] };
+  return (
+    reason && {
+      reason,
+      detail: details,
+      retryAfterMs: 0,
+      transactions: [],
+      violations: [],
+      options: [],
+    }
+  );
 }
 
 export const writeToken = (token: ForwardedToken): { token?: string } =>

@@ -60,6 +60,12 @@ test.serial('a tail that resumes after a trim fails in every interface', async t
   const print = (...flags: string[]) =>
     runCli(['log', '--url', cluster.url, '--stream', stream, '--limit', '1', ...flags]);
   t.regex((await print('--from', '2')).stderr, /before 4; pass --allow-truncated[^"]*$/);
+  for (const each of logs) {
+    const advice = { options: ['allowTruncated'] };
+    const tail = each.tail({ stream, from: 2 })[Symbol.asyncIterator]();
+    for (const read of [() => each.read({ stream, from: 2 }), () => tail.next()])
+      t.like(await t.throwsAsync(read, { message: /before 4; pass "allowTruncated"/ }), { advice });
+  }
   t.regex((await print('--after', '1', '--follow')).stderr, /removed its entries before 4/);
   t.like(await print(), { code: 1, stdout: '' });
   for (const flags of [
