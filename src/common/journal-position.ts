@@ -1,8 +1,11 @@
 import type { ClusterError } from './errors/cluster-error.ts';
-import { createLossError } from './errors/journal-loss.ts';
+import { createLossError, describeLostRange } from './errors/journal-loss.ts';
 import type { StreamFilter } from './journal-filter.ts';
 
 /* The positions of the journal's readers. "Losses" in docs/internals/journal.md explains them. */
+
+/** The sequence numbers from `first` to `last`, inclusive. */
+export type EntryRange = { readonly first: number; readonly last: number };
 
 /** Tells the server which removals of entries concern a tail. */
 export type TailReader = {
@@ -66,11 +69,18 @@ export function findAfterConflict(
 /** The error of a reader without a position whose page is truncated. */
 export function createTruncatedError(
   { stream }: StreamFilter,
-  { truncatedStream: name = stream }: { readonly truncatedStream?: string | undefined },
+  {
+    truncatedStream: name = stream,
+    lost,
+  }: { readonly truncatedStream?: string | undefined; readonly lost?: EntryRange | undefined },
 ): ClusterError {
   const subject = name === undefined ? 'a selected stream' : `the stream "${name}"`;
+  const cause =
+    lost === undefined
+      ? `${subject} has lost its first entries to a trim or to retention`
+      : describeLostRange(lost.first, lost.last);
   return createLossError({
-    problem: `${subject} has lost its first entries to a trim or to retention, or others to damage, and this read may need them`,
+    problem: `${cause}, and this read may need them`,
     options: stream === undefined ? ['allowTruncated'] : ['after', 'allowTruncated'],
   });
 }

@@ -12,8 +12,8 @@ const rows: readonly (readonly [name: string, file: string, from: string, to: st
   [
     'a rebuild ignores that it is overtaken',
     pages,
-    'const { next, overtaken } = await this.readStatus(signal);\n    if (overtaken)',
-    'const { next } = await this.readStatus(signal);\n    if (false)',
+    'const { next, overtaken } = status;\n    if (overtaken)',
+    'const { next } = status;\n    if (false)',
   ],
   ['a consumer reads past its loss', pages, 'asOf: this.#asOf', 'allowTruncated: true'],
   [

@@ -43,6 +43,7 @@ export const entryPage = z.object({
       'True if the read may lack removed or lost entries, or shows a stream without its first ones.',
     ),
   truncated_stream: text.optional().describe('One such stream, unless the read has `stream`.'),
+  lost: seqRange.optional().describe('The range that makes it truncated, if it was declared lost.'),
   history: text
     .optional()
     .describe('Pass it beside a later `from`. Absent while a server is starting.'),

@@ -143,12 +143,12 @@ async function* readAfter(
 
 /** Like a scan, output that begins with the oldest entry must have each stream from its start. */
 function checkStart(
-  { truncated, truncated_stream: truncatedStream }: TextPage,
+  { truncated, truncated_stream: truncatedStream, lost }: TextPage,
   options: LogOptions,
 ): void {
   const { from, tail, reverse, allowTruncated } = options;
   if (truncated && (from ?? tail) === undefined && !reverse && !allowTruncated)
-    throw createTruncatedError(options, { truncatedStream });
+    throw createTruncatedError(options, { truncatedStream, lost });
 }
 
 async function findStart(

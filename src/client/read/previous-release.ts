@@ -27,7 +27,7 @@ export async function readFromPreviousRelease(
     throw new ClusterError('unreadable', `${view.server} is missing journal entry ${missingSeq}`);
   const json = writeItems(entries.filter(entry => !isHole(entry)));
   const loss = findLoss(query, answer);
-  const unknown = { asOf: 0, beganAfter: undefined, truncatedStream: undefined };
+  const unknown = { asOf: 0, beganAfter: undefined, truncatedStream: undefined, lost: undefined };
   return { view, answer: { ...answer, ...unknown, json, loss } };
 }
 

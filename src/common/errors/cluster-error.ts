@@ -92,7 +92,7 @@ export const clusterErrors = {
   forgotten: {
     status: 410,
     outcome: 'rejected',
-    title: 'Revision compacted',
+    title: 'Data no longer available',
     hint: 'For keys, read the current ones, then watch from the revision in that response. For the journal, accept the gap, or continue from a newer snapshot.',
   },
   restored: {
@@ -180,7 +180,7 @@ export class ClusterError extends Error {
   readonly code: ClusterErrorCode;
   /** ID of the batch with an unknown outcome, for `GET /v1/batches/{batch}`. */
   readonly batchId: string | undefined;
-  /** For the code `forgotten`: the oldest revision that has not been compacted. */
+  /** For the code `forgotten`: the oldest revision, or journal entry, at which a reader can continue. */
   readonly oldest: number | undefined;
   /** For the code `restored`: the last journal entry that is still the same, if it is known. */
   readonly lastShared: number | undefined;

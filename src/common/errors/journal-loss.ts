@@ -13,6 +13,9 @@ const apiRemedies: Required<LossRemedies> = {
   asOf: `pass the previous page's "asOf" to accept only the streams deleted before that page`,
 };
 
+export const describeLostRange = (first: number, last: number): string =>
+  `entries ${first} to ${last} were declared lost`;
+
 /** Returns the problem, followed by the remedies of its options. It skips those of a newer release. */
 export function formatAdvice({ problem, options }: Advice, remedies: LossRemedies): string {
   const texts = lossOptions.flatMap(option => (options.includes(option) && remedies[option]) || []);

@@ -22,13 +22,19 @@ type Request = Omit<BatchSelection, keyof SeqRange> & {
   readonly throughSeq: number;
 };
 
-/** Returns undefined unless a page is truncated. `stream` is one that may lack entries, if any is known. */
+/** `stream` is one that may lack entries, if any is known. The range is one that was declared lost. */
+type Truncation = { readonly stream: string | undefined } & (
+  | SeqRange
+  | { readonly firstSeq?: never }
+);
+
+/** Returns undefined unless a page is truncated. */
 export async function findTruncation(
   sources: JournalSources,
   plan: Plan,
   request: Request,
   page: PageOutline,
-): Promise<{ readonly stream: string | undefined } | undefined> {
+): Promise<Truncation | undefined> {
   const stream = await findTruncatedStream(sources, plan, request, page);
   if (stream !== undefined) return { stream };
   if (plan.journal.lostRanges.length === 0) return undefined;

@@ -1,5 +1,5 @@
 import { MinimumSearch } from '../../common/collections/btree-minimum.ts';
-import type { LossOption } from '../../common/errors/journal-loss.ts';
+import { describeLostRange, type LossOption } from '../../common/errors/journal-loss.ts';
 import type { BatchSelection, StreamFilter } from '../../common/journal-filter.ts';
 import type { RemovedScope } from '../../common/journal-position.ts';
 import type { DeletionMark } from './deletion-marks.ts';
@@ -68,9 +68,9 @@ export function findLoss(
   const { last } = latest;
   const lost = findLostEntries(journal, rest);
   if (last === 0 || isQuiet(journal, reader, last)) return lost && toLoss(reader, lost);
-  const canPassAsOf = stream === undefined && reader.asOf === undefined;
+  const canPassAsOf = stream === undefined && reader.asOf === undefined && lost === undefined;
   return toLoss(reader, {
-    cause: describeRemoval(reader, latest),
+    cause: describeRemoval(reader, latest) + (lost === undefined ? '' : `; also, ${lost.cause}`),
     options: canPassAsOf ? ['allowTruncated', 'asOf'] : ['allowTruncated'],
     oldest: Math.max(last + 1, lost?.oldest ?? 0),
   });
@@ -86,7 +86,7 @@ function findLostEntries(journal: JournalState, reader: JournalReader): Gap | un
   const [first, last] = [parts[0], parts.at(-1)];
   if (first === undefined || last === undefined || isQuiet(journal, reader, last.lastSeq))
     return undefined;
-  const cause = `entries ${first.firstSeq} to ${first.lastSeq} were declared lost, and it may need them`;
+  const cause = `${describeLostRange(first.firstSeq, first.lastSeq)}, and it may need them`;
   return { cause, options: ['allowTruncated'], oldest: last.lastSeq + 1, firstSeq: first.firstSeq };
 }
 

@@ -12,8 +12,11 @@ import {
 import { awaitOrders, createOrders, readOrders } from '../../fixtures/orders-and-logs.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
+import { openClient } from '../../sdk/client/conformance.ts';
 
 /* Entries that only one member has, or none. */
+
+const lostRange = /entries 101 to 200 were declared lost/;
 
 /** Starts a cluster with three archive files, each with the 100 orders of one stream. */
 async function start(t: ExecutionContext, count: number): Promise<TestCluster> {
@@ -64,8 +67,24 @@ test.serial('a range that no member has is declared lost, and all other entries 
   const read = (query: string) => cluster.send('GET', `/v1/entries?${query}`);
   for (const stream of ['orders/0', 'orders/2'])
     t.like(await read(`stream=${stream}&after=0`), { status: 200 });
-  for (const query of ['stream=orders/1&after=0', 'from=1&limit=1000'])
-    t.like(await read(query), { status: 410 });
+  for (const query of ['stream=orders/1&after=0', 'from=1&limit=1000']) {
+    const problem = JSON.parse((await read(query)).body);
+    t.like(problem, { status: 410, code: 'forgotten', title: 'Data no longer available' });
+    t.regex(problem.detail, lostRange);
+  }
+  for (const flags of ['', ' --prefix orders/', ' --reverse', ' --from 150'])
+    t.regex(
+      await run(cluster, `log${flags}`),
+      /^1 .*to 200 were declared lost.*--allow-truncated/s,
+    );
+  const client = openClient(cluster, 'http');
+  t.teardown(() => client.close());
+  for (const filter of [{}, { stream: 'orders/1' }])
+    await t.throwsAsync(Array.fromAsync(client.log.scan(filter)), { message: lostRange });
+  await t.throwsAsync(
+    client.log.consume('late', () => t.fail()),
+    { code: 'forgotten', message: /entries from 101 to 200/ },
+  );
   t.like(await cluster.send('POST', '/put_all?stream=orders/1&after=0', '[{}]'), { status: 409 });
 });
 

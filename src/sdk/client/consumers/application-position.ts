@@ -143,7 +143,7 @@ export class ApplicationPosition implements PositionStore {
       const advice =
         code === 'restored'
           ? `${describeRestore(lastShared)}; ${remedy}`
-          : `a deletion, a trim or retention has removed later entries; ${remedy}, or pass allowTruncated: true to continue without them`;
+          : `a deletion, a trim, damage or retention has removed later entries${oldest ? ` up to ${oldest - 1}` : ''}; ${remedy}, or pass allowTruncated: true to continue without them`;
       throw new ClusterError(code, `${subject}: ${advice}`, { lastShared, oldest });
     });
     if (next <= last + 1) return;

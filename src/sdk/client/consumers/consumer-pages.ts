@@ -47,8 +47,8 @@ export class ConsumerPages {
       return await this.#fetch({ ...request, asOf: this.#asOf }, commitIndex);
     } catch (error) {
       if (!(error instanceof ClusterError && error.code === 'forgotten')) throw error;
-      const { next, overtaken } = await this.readStatus(signal);
-      if (overtaken) throw createOvertakenError(this.#name, next, error.oldest);
+      const status = await this.readStatus(signal);
+      if (status.overtaken) throw createOvertakenError(status, error.oldest);
       return await this.#readChecked({ ...request, allowTruncated: true }, signal);
     }
   }
@@ -59,8 +59,9 @@ export class ConsumerPages {
    */
   async #readChecked(request: PageRequest, signal: AbortSignal): Promise<EntryPageBody> {
     const page = await this.#fetch(request);
-    const { next, overtaken } = await this.readStatus(signal);
-    if (overtaken) throw createOvertakenError(this.#name, next);
+    const status = await this.readStatus(signal);
+    const { next, overtaken } = status;
+    if (overtaken) throw createOvertakenError(status);
     if (next > (request.from ?? 0))
       throw new Error(`the consumer was moved to ${next} during a read`);
     if (!signal.aborted) this.#asOf = page.as_of;
@@ -77,8 +78,9 @@ export class ConsumerPages {
   }
 }
 
-function createOvertakenError(name: string, next: number, oldest?: number): ClusterError {
-  const entries = next === 0 ? 'the first entries of its streams' : `entries from ${next} on`;
+function createOvertakenError({ name, next, lost }: ConsumerStatus, oldest?: number): ClusterError {
+  const later = next === 0 ? 'the first entries of its streams' : `entries from ${next} on`;
+  const entries = lost === undefined ? later : `entries from ${lost.first} to ${lost.last}`;
   const cause = `a deletion, a trim, damage or retention has removed ${entries} before the consumer "${name}" processed them`;
   const remedy = 'to continue without them, pass allowTruncated: true';
   return new ClusterError('forgotten', `${cause}; ${remedy}`, { oldest });
