@@ -158,13 +158,18 @@ function addRepairCommand(program: Command): void {
   journal
     .command('repair')
     .description('fill the entries that no server can read from a backup')
-    .requiredOption(
-      '--from <backup>',
-      'backup file, - for standard input, FOLDER/ or s3://BUCKET/PREFIX/',
-    )
+    .option('--from <backup>', 'backup file, - for standard input, FOLDER/ or s3://BUCKET/PREFIX/')
     .option('--dry-run', 'show what the backup can fill, without changing anything')
     .addOption(configOption())
-    .action(async options => (await import('./repair-journal.ts')).repairJournal(options));
+    .allowExcessArguments()
+    .action(async (options, { args }: Command) => {
+      // Unlike `restore`, this command takes no argument.
+      if (options.from === undefined || args.length > 0)
+        throw new StartupError(
+          'name the backup with --from: gossip-raft journal repair --from BACKUP',
+        );
+      await (await import('./repair-journal.ts')).repairJournal(options);
+    });
 }
 
 function addDirectoryCommands(program: Command): void {

@@ -53,10 +53,12 @@ async function loseMiddleFile(cluster: TestCluster, ids: readonly string[]): Pro
 test.serial('a range that no member has is declared lost, and all other entries stay', async t => {
   const cluster = await start(t, 3);
   await loseMiddleFile(cluster, cluster.ids);
-  t.regex(
-    await run(cluster, 'doctor'),
-    /no member has journal entries 101 to 200.*declare-lost\s+101\s+200/s,
-  );
+  const report = await run(cluster, 'doctor');
+  t.regex(report, /no member has journal entries 101 to 200.*declare-lost\s+101\s+200/s);
+  t.is(report.match(/n\d has corrupt files/g)?.length, 3);
+  t.is(report.match(/Check the disk/g)?.length, 1);
+  for (const words of ['', ' cluster.backup', ' cluster.backup --from other.backup'])
+    t.regex(await run(cluster, `journal repair${words}`), /^1 .*journal repair --from BACKUP\n$/);
   t.regex(await run(cluster, 'journal declare-lost 101 201 --yes'), /^1 .*read entries 201 to 201/);
   t.regex(await run(cluster, 'journal declare-lost 101 200'), /^1 .*pass --yes/);
   t.regex(await run(cluster, 'member remove n2'), /^0 /);

@@ -1,3 +1,4 @@
+import { integrityConditions } from '../../../common/conditions/integrity.ts';
 import { formatQuotaSetters } from '../../../common/conditions/quota-report.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
 import { formatRanges, intersectRanges, type SeqRanges } from '../../../common/seq-range.ts';
@@ -63,7 +64,7 @@ function checkFiles({ id, damagedFiles }: MemberView): Finding[] {
   const [firstFile] = damagedFiles;
   if (firstFile === undefined) return [];
   const others = damagedFiles.length > 1 ? ` and ${damagedFiles.length - 1} more` : '';
-  const remedy = `Check the disk. Archives and metadata are repaired from peers; for a log file, restart ${id}.`;
+  const { remedy } = integrityConditions.corruptFiles;
   return [error('corruptFiles', [id], `${id} has corrupt files: ${firstFile}${others}`, remedy)];
 }
 
