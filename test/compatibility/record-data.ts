@@ -21,6 +21,7 @@ import { writeLevel14 } from './level-14-scenario.ts';
 import { writeLevel15 } from './level-15-scenario.ts';
 import { writeLevel16 } from './level-16-scenario.ts';
 import { writeLevel17 } from './level-17-scenario.ts';
+import { writeLevel19 } from './level-19-scenario.ts';
 import { createPattern } from './patterns.ts';
 import {
   checkRecordedLog,
@@ -72,7 +73,7 @@ export async function recordData(release: ReleaseFiles): Promise<void> {
  */
 function volatilePaths({ request, status }: Exchange): RegExp {
   if (request === 'GET /v1/cluster') return /^\.body/;
-  if (status >= 400) return /\.(title|detail|hint|msg)$/;
+  if (status >= 400) return /\.(title|detail|hint|msg|problem)$/;
   if (request.startsWith('POST /v3/')) return /(raft_term|cluster_id|member_id|body\.(TTL|token))$/;
   if (request === 'GET /v1/retention') return /(size_bytes|largest\.\d+\.prefix)$/;
   if (request.startsWith('GET /v1/consumers')) return /\.(stuck|age_ms)$/;
@@ -196,6 +197,7 @@ async function writeScenarios(cluster: TestCluster, name: Round) {
   await writeLevel15(cluster, name);
   await writeLevel16(cluster, name);
   await writeLevel17(cluster, name);
+  await writeLevel19(cluster, name);
   const revision = importRevisions[name] + 2;
   await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
   await writeTimedOperations(http, name);

@@ -5,12 +5,14 @@ import { isHole } from '../../src/formats/journal-batch.ts';
 import { getJournalState, readLogEntries } from '../../src/host/journal/journal-reader.ts';
 import { timeToleranceMs } from '../../src/host/retention/journal-limits.ts';
 import { decodeCommand } from '../../src/machines/runtime/command.ts';
+import { listArchive } from '../fixtures/archive-files.ts';
 import type { SteppedClock } from '../fixtures/clock-step.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import type { Round } from './level-13-scenario.ts';
 import { centuryMs, writeTrimmedStreams } from './level-16-scenario.ts';
 import { writeAgedStreams } from './level-17-scenario.ts';
+import { writeDoomedStreams } from './level-19-scenario.ts';
 import { RecordingClient } from './scenario.ts';
 import { dataDirectory } from './stored-data.ts';
 
@@ -42,6 +44,7 @@ export async function writeOldEntries(http: RecordingClient): Promise<void> {
   }
   await writeTrimmedStreams(http);
   await writeAgedStreams(http);
+  await writeDoomedStreams(http);
   await openQuietConsumer(http, 'snapshot', 1);
   await http.send('POST /v1/snapshots', {});
 }
@@ -91,7 +94,10 @@ export async function redateEntry(cluster: TestCluster, clock: SteppedClock): Pr
   await until('a redated entry', isRedated, 120_000);
 }
 
-/** Throws unless the archive has a hole, and the log after the snapshot every name of levels 16 and 17. */
+/**
+ * Throws unless the archive has a compressed file and a hole, and the log after the snapshot every
+ * name of levels 16 to 19.
+ */
 export async function checkRecordedLog(cluster: TestCluster): Promise<void> {
   const { sources, snapshot, position } = await inspect(cluster);
   const { archive } = sources;
@@ -101,12 +107,24 @@ export async function checkRecordedLog(cluster: TestCluster): Promise<void> {
   const operations = [
     ...'trimStreams setRule expire redate markQuiet endGroup failConsumer'.split(' '),
     ...'appendTraced setSizedRule trimGroup'.split(' '),
+    ...'deleteStream spareConsumers declareLost'.split(' '),
   ];
-  const names = [...operations.map(name => `journal.${name}`), 'keys.number'];
+  const names = [
+    ...operations.map(name => `journal.${name}`),
+    'keys.number',
+    'jobs.guard',
+    'jobs.steerEarlier',
+    'jobs.cleanEarlier',
+    'auth.recordBackupKind',
+  ];
   const missing = names.filter(name => !commands.includes(`"${name}"`));
   assert.ok(
     missing.length === 0,
     `the log after the snapshot lacks ${missing.join(', ')}. A slow server takes extra snapshots, so record on an idle machine.`,
+  );
+  assert.ok(
+    listArchive(dataDirectory(cluster)).some(({ sizeBytes, plainBytes }) => sizeBytes < plainBytes),
+    'no archive file is compressed',
   );
   for await (const batch of archive.read(archive.firstSeq ?? 1)) if (isHole(batch)) return;
   assert.fail('no archive file has a hole');

@@ -11,6 +11,7 @@ import { probeLevel15 } from './level-15-scenario.ts';
 import { probeLevel16 } from './level-16-scenario.ts';
 import { probeLevel17, waitForGroupSizes } from './level-17-scenario.ts';
 import { probeLevel18 } from './level-18-scenario.ts';
+import { probeLevel19 } from './level-19-scenario.ts';
 import { programPath, type ReleaseFiles } from './release-files.ts';
 import { type Exchange, probe } from './scenario.ts';
 
@@ -73,6 +74,7 @@ export async function probeRelease(
   if (release.featureLevel >= 16) exchanges.push(...(await probeLevel16(cluster)));
   if (release.featureLevel >= 17) exchanges.push(...(await probeLevel17(cluster)));
   if (release.featureLevel >= 18) exchanges.push(...(await probeLevel18(cluster)));
+  if (release.featureLevel >= 19) exchanges.push(...(await probeLevel19(cluster)));
   return exchanges;
 }
 
