@@ -37,6 +37,8 @@ const additionalGrants: Readonly<Record<string, readonly string[]>> = {
   'POST /v1/kv/*key/incr': ['keys:read'],
   'PUT /v1/schedules/:id': ['queues:submit'],
 };
+/** Other trims need `cluster:admin`, which the table shows. */
+const leastBodies: Readonly<Record<string, object>> = { 'POST /v1/entries/trim': { stream: 'a' } };
 
 for (const [allowed, pattern, content] of routeTable) {
   const request = fillParameters(pattern);
@@ -79,7 +81,7 @@ for (const [allowed, pattern, content] of routeTable) {
     async t => {
       const extraGrants = additionalGrants[pattern] ?? [];
       const { token } = await gateway.addUserWithGrants(permission, ...extraGrants);
-      const status = await gateway.status(token, request, getBody());
+      const status = await gateway.status(token, request, leastBodies[pattern] ?? getBody());
       t.true(servedStatuses.includes(status), `status ${status}`);
     },
   );
