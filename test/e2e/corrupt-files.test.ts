@@ -102,8 +102,12 @@ test.serial(
     const lastSeq = Math.max(...files.map(file => file.lastSeq));
     const { health, reason } = await until('the health report to name the files', async () => {
       const view = await cluster.view();
+      // A server that gets a part of its damaged block from a peer has a copy with another name.
+      const isNamed = view.members.every(
+        ({ damaged_files: [name = ''] }) =>
+          /^entries-\d+-1-/.test(name) && view.reason.includes(name),
+      );
       // Also wait for a leader, because a brief disk stall can cause an election.
-      const isNamed = files.every(({ name }) => view.reason.includes(name));
       return isNamed && view.leader !== null ? view : undefined;
     });
     t.is(health, 'YELLOW', reason);
