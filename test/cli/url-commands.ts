@@ -83,7 +83,6 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     row('journal declare-lost 1 1 --yes', /^declared entries 1 to 1 lost/),
     row('log', /^$/),
     row('backup new.backup', /new.backup: \d+ keys and \d+ entries/),
-    row('journal repair --from new.backup', /^no journal entry is known to be missing/),
     row('put entries.json --stream a/1 --after 0', /^stored 1 entry: sequence number 2/),
     fails('put entries.json --stream a/1 --after 0', /last entry is 2; nothing was stored/),
     fails('put entries.json --from-log', /line 1 .*expects "seq" and "data"/),
@@ -225,6 +224,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
 /** The commands that need the servers' gRPC ports, and the reason that they give. */
 export const grpcRows: readonly Row[] = [
   fails('restore --from-text logs.txt', /no HTTP route/),
+  fails('journal repair --from new.backup', /no HTTP route/),
   fails('import etcd $ADDRESS', /no HTTP route/),
   fails('import bullmq redis://$ADDRESS', /no HTTP route/),
   fails('security status', /no HTTP route/),
