@@ -268,3 +268,17 @@ for (const [name, mutate] of Object.entries(mutators)) {
 test('the linearizability checker returns undecided when it reaches its step limit', t => {
   t.is(checkKeys(generateHistory(1, 300), 10).type, 'undecided');
 });
+
+test('the linearizability checker decides quickly among many writes without a response', t => {
+  const add = { type: 'add', by: 1, saw: undefined } as const;
+  for (const createAction of [() => add, (index: number) => write(`${index}`)]) {
+    const pending = Array.from({ length: 40 }, (_, at) =>
+      operation(at, undefined, createAction(at)),
+    );
+    const check = (...values: string[]) => {
+      const reads = values.map((value, at) => operation(50 + 2 * at, 51 + 2 * at, read(value)));
+      return checkKeys([...pending, ...reads], 100_000).type;
+    };
+    t.deepEqual([check('3', '20'), check('3', '20', '3')], ['linearizable', 'violated']);
+  }
+});
