@@ -10,7 +10,11 @@ import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import type { DispatcherConnection } from '../../host/jobs/claim-connection.ts';
 import { type EntryPage, type PageRequest, readPage } from '../../host/journal/journal-page.ts';
-import { getJournal, UnreadableJournalError } from '../../host/journal/journal-reader.ts';
+import {
+  findCommittedStart,
+  getJournal,
+  UnreadableJournalError,
+} from '../../host/journal/journal-reader.ts';
 import { proposeWrites } from '../../host/write-path.ts';
 import { QueryRefused } from '../../machines/contract/machine.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
@@ -259,13 +263,17 @@ export class ServerEndpoint {
       if (!isServing()) return;
       this.#env.flushPromises();
       const range = { ...request, throughSeq: getJournal(applyLoop.state).lastSeq };
-      const { appliedIndex } = applyLoop.state;
+      const [{ appliedIndex }, archivedSeq] = [applyLoop.state, process.archive.lastSeq];
       readPage(process.sources, range)
         .then(page => respond(page, appliedIndex))
         .catch((error: Error) => {
           // After a start, the files can have holes of trims that the state has yet to apply again.
           const isAhead = (process.archive.holesState?.index ?? 0) > appliedIndex;
-          if (isAhead && error instanceof UnreadableJournalError) return;
+          // A download can replace the log during the read, without the entries trimmed since.
+          const isOvertaken = (seq: number): boolean =>
+            seq > archivedSeq && seq < findCommittedStart(process.sources);
+          if (error instanceof UnreadableJournalError && (isAhead || isOvertaken(error.seq)))
+            return;
           if (isServing()) this.#env.fail(`${this.#server.id}: ${error.message}`);
         });
     });
