@@ -288,7 +288,7 @@ groups:
           severity: critical
         annotations:
           summary: A server cannot repair its diverged state and serves no reads{{ with $labels.server }} ({{ . }}){{ end }}
-          description: Start all voters and check their disk space and logs. If the state keeps diverging, check that custom state machines are deterministic and equal on all servers, or replace the server's hardware.
+          description: Start all voters and check their disk space and logs. If the state keeps diverging, check the server's memory, or replace its hardware.
       - alert: GossipRaftClockSkew
         expr: max by (job, server) (gossip_raft_condition{code="clockSkew"}) == 1
         for: 5m

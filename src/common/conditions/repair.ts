@@ -16,7 +16,6 @@ export const repairConditions = {
     summary: 'A server cannot repair its diverged state and serves no reads',
     remedy:
       'Start all voters and check their disk space and logs. If the state keeps diverging, check ' +
-      'that custom state machines are deterministic and equal on all servers, or replace the ' +
-      "server's hardware.",
+      "the server's memory, or replace its hardware.",
   },
 } as const satisfies ConditionDefinitions;
