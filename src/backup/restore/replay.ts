@@ -10,6 +10,7 @@ import type { BackupItem } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { hashScheme, hashState } from '../../host/integrity/hash-state.ts';
 import { createBatchLookup, getJournalState } from '../../host/journal/journal-reader.ts';
+import { commitStart } from '../../host/journal/start-levels.ts';
 import { removeTrimmed } from '../../host/journal/trimmed-entries.ts';
 import { type AuthState, getAuthState } from '../../machines/auth/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
@@ -18,7 +19,6 @@ import type { BatchTable } from '../../machines/journal/batch-table.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
 import { keysSlot } from '../../machines/kv/state.ts';
-import { raiseLevel } from '../../machines/runtime/apply/raise-level.ts';
 import {
   captureBackup,
   countKeysInRecord,
@@ -166,8 +166,7 @@ export class Replay {
     const firstSeq = stored.span.first;
     const unread = classifyUnread(journal, (await stored.listUnread()).map(toSeqRange));
     // Below this level, the new cluster would take a gap at the start for an expiry.
-    if (unread.gaps[0]?.firstSeq === firstSeq)
-      raiseLevel(state, { type: 'raiseLevel', level: featureLevels.committedJournalStart });
+    if (unread.gaps[0]?.firstSeq === firstSeq) commitStart(state);
     const header = {
       ...(await readObject(store, base)),
       position: { term: this.#term, index: state.appliedIndex } as Position,

@@ -14,7 +14,7 @@ import {
 } from '../../machines/runtime/replicated-state.ts';
 import { firstRetainedSeq, getJournalState, type JournalSources } from './journal-reader.ts';
 import type { JournalChunk } from './scan-journal.ts';
-import { hasCommittedStart } from './start-levels.ts';
+import { commitStart, hasCommittedStart } from './start-levels.ts';
 import { StreamEnds } from './stream-ends.ts';
 
 /* A server's files can reflect trims that its log lacks. `recover` must not continue without them. */
@@ -61,7 +61,7 @@ export function findLaterStart(sources: Sources): number | undefined {
 export function recordOldStart(state: ReplicatedState, before: number): void {
   const { firstSeq, expiredBefore } = getJournalState(state);
   if (hasCommittedStart(state) || before <= Math.max(firstSeq, expiredBefore)) return;
-  raiseLevel(state, { type: 'raiseLevel', level: featureLevels.committedJournalStart });
+  commitStart(state);
   apply(state, [{ op: 'journal.expire', before }]);
 }
 

@@ -2,6 +2,7 @@ import { assert } from '../../common/assert.ts';
 import type { ClusterReference } from '../../consensus/state/cluster-identity.ts';
 import type { MemberChange, NodeId } from '../../consensus/state/types.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
+import type { JournalSources } from '../../host/journal/journal-reader.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { DiskStatus } from '../../storage/fs/disk-space.ts';
@@ -81,3 +82,10 @@ export function getServerContext(server: object): ServerContext {
   assert(context !== undefined, 'the server must come from runServer');
   return context;
 }
+
+export const toSources = ({ applyLoop, log, archive, timers }: ServerContext): JournalSources => ({
+  state: applyLoop.state,
+  log,
+  archive,
+  timers,
+});

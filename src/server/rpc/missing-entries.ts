@@ -1,21 +1,14 @@
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { listMissingEntries } from '../../host/journal/journal-inventory.ts';
-import { getJournal, type JournalSources } from '../../host/journal/journal-reader.ts';
+import { getJournal } from '../../host/journal/journal-reader.ts';
 import type { ListMissingEntriesReply } from '../../transport/generated/gossipraft/ListMissingEntriesReply.ts';
 import type { ListMissingEntriesRequest__Output as ListRequest } from '../../transport/generated/gossipraft/ListMissingEntriesRequest.ts';
-import type { ServerContext } from '../core/server-context.ts';
+import { type ServerContext, toSources } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
 import { hostRejectionToRefusal } from './rejections.ts';
 
 const listedRangesMax = 100_000;
-
-export const toSources = ({ applyLoop, log, archive, timers }: ServerContext): JournalSources => ({
-  state: applyLoop.state,
-  log,
-  archive,
-  timers,
-});
 
 /** Handles ListMissingEntries on any member. */
 export const createMissingEntriesHandler =
