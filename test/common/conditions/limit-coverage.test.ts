@@ -84,6 +84,9 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Backup downloads per gateway',
   ],
   'is reached only by an admin, whose membership change is refused': ['Members'],
+  'is reached only by an admin, whose declaration is refused': [
+    'Ranges that are [declared lost](../operations/troubleshooting.md#journal-entries-are-missing)',
+  ],
   'refuses only a new name, with an error that names the limit': ['Consumers'],
   'takes years to reach at ten million entries a second': ['Sequence number'],
   'gives the answer that any held lock can give': ['Waiters per lock'],

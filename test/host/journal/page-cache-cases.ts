@@ -120,12 +120,12 @@ async function comparePages(seed: number): Promise<number> {
       await Promise.all([change(random, server, largeShare), ...overlapping]);
     }
     const request = createRequest(random, server);
-    const { json, truncatedStream, ...bounds } = await readCached(server, request);
+    const { json, truncatedStream, lost, ...bounds } = await readCached(server, request);
     const { entries, ...expected } = await read(server, request);
     const text = writeItems(entries.filter(entry => !isHole(entry))).toString();
     const label = `seed ${seed}, step ${step}: ${JSON.stringify(request)}`;
     assert.deepEqual(bounds, expected, label);
-    assert.ok(truncatedStream === undefined || expected.isTruncated, label);
+    assert.ok((truncatedStream ?? lost) === undefined || expected.isTruncated, label);
     assert.ok(Buffer.from(json).toString() === text, label);
     assert.ok(server.pages.sizeBytes <= maxBytes, label);
   }
