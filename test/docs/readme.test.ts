@@ -102,7 +102,7 @@ test.serial(
     const client = createClient({ endpoints: [cluster.url] });
     t.teardown(() => client.close());
     await client.log.trim({ stream: 'accounts/1', before: 2 });
-    await t.throwsAsync(rebuild, { message: /has removed entries from 1 to 1 / });
+    await t.throwsAsync(rebuild, { message: /has removed the first entries of its streams/ });
   },
 );
 

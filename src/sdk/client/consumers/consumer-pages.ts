@@ -80,7 +80,9 @@ export class ConsumerPages {
 
 function createOvertakenError({ name, next, lost }: ConsumerStatus, oldest?: number): ClusterError {
   const later = next === 0 ? 'the first entries of its streams' : `entries from ${next} on`;
-  const entries = lost === undefined ? later : `entries from ${lost.first} to ${lost.last}`;
+  // A range from the journal's start would overstate what a new consumer lacks.
+  const isExact = lost !== undefined && (next > 0 || lost.first > 1);
+  const entries = isExact ? `entries from ${lost.first} to ${lost.last}` : later;
   const cause = `a deletion, a trim, damage or retention has removed ${entries} before the consumer "${name}" processed them`;
   const remedy = 'to continue without them, pass allowTruncated: true';
   return new ClusterError('forgotten', `${cause}; ${remedy}`, { oldest });
