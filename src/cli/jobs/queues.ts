@@ -7,8 +7,14 @@ import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { formatRow, parseJsonArgument, printResult } from '../support/print.ts';
 import { getCluster, pageLimit, withJobs } from './with-jobs.ts';
 
-/** The fields of a queue that are not settings. Only a gateway reports the last two. */
-const activityFields = ['jobs', 'oldest_ready_at', 'per_second', 'waiting_workers'];
+/** The fields of a queue that are not settings. Only a gateway reports the last three. */
+const activityFields = [
+  'jobs',
+  'oldest_ready_at',
+  'per_second',
+  'waiting_workers',
+  'group_holders',
+];
 
 /** `gossip-raft queue list`: prints each queue with its job counts by state. */
 export const listQueues = (options: ClientOptions): Promise<void> =>
