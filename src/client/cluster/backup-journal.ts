@@ -50,7 +50,7 @@ export class JournalCollector {
         const failure = yield* this.#readCall(call, rest, lacking);
         if (rest.firstSeq > startSeq) errors = new Map(lacking);
         errors.set(call.serverId, failure?.message ?? 'the stream ended early');
-        // The server has met a later trim, so a new backup may need none of these entries.
+        // The server may have met a later trim, and a new backup then needs none of these entries.
         if (failure?.code === status.ABORTED) isLacking = false;
       }
     } finally {

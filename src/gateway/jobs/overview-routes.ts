@@ -8,7 +8,8 @@ import type { ReadOptions, ReadView } from '../../client/read/query.ts';
 import { secondsPerMinute } from '../../common/units.ts';
 import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import { orOlder, type Query } from '../../requests/jobs/calls.ts';
+import type { Query } from '../../requests/jobs/calls.ts';
+import { orOlder } from '../../requests/or-older.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 

@@ -7,7 +7,8 @@ import type { AdminAction, JobSelector } from '../../machines/jobs/operations/ad
 import type { BulkCursor } from '../../machines/jobs/operations/bounded-operations.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
-import { type Execute, orOlder, type Query } from './calls.ts';
+import { orOlder } from '../or-older.ts';
+import type { Execute, Query } from './calls.ts';
 
 type BulkAction = Omit<JobSelector, 'from'> & { readonly action: AdminAction };
 

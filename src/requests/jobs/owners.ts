@@ -4,7 +4,8 @@ import {
   scheduleNotFound,
   scheduleTakenText,
 } from '../../api/jobs/job-problems.ts';
-import { orOlder, type Query } from './calls.ts';
+import { orOlder } from '../or-older.ts';
+import type { Query } from './calls.ts';
 
 /*
  * Checks that a write concerns the caller's queue. They read no content, so `queues:manage` suffices.
