@@ -65,6 +65,30 @@ export const lossMutants: readonly Mutant[] = [
     'last',
   ),
   lossMutant(
+    'since passes the removed entries before a clock step',
+    'host/journal/lost-starts.ts',
+    'step?.first ?? Infinity',
+    'Infinity',
+  ),
+  lossMutant(
+    'until passes the removed entries after a clock step',
+    'host/journal/lost-starts.ts',
+    'step?.last ?? 0',
+    '0',
+  ),
+  lossMutant(
+    'a merged clock step forgets its latest time',
+    'machines/journal/clock-steps.ts',
+    'fromMs: Math.max(',
+    'fromMs: Math.min(',
+  ),
+  lossMutant(
+    'a merged clock step forgets its earliest time',
+    'machines/journal/clock-steps.ts',
+    'toMs: Math.min(',
+    'toMs: Math.max(',
+  ),
+  lossMutant(
     'a tail with after outlives its stream',
     'machines/journal/losses.ts',
     'if (deletion !== undefined)',

@@ -1,8 +1,9 @@
 import type { BatchSelection, JournalFilter } from '../../common/journal-filter.ts';
+import { listStepsAcross } from '../../machines/journal/clock-steps.ts';
 import { findShortenedStream, hasLostStart } from '../../machines/journal/losses.ts';
 import { listLostFor } from '../../machines/journal/lost-ranges.ts';
 import type { JournalState } from '../../machines/journal/state.ts';
-import { ifUnreadable, type JournalSources } from './journal-reader.ts';
+import { getJournalState, ifUnreadable, type JournalSources } from './journal-reader.ts';
 import { findEntry } from './journal-selection.ts';
 
 /* Decides whether a page is truncated. "Lost starts" in docs/internals/journal.md has the argument. */
@@ -101,15 +102,18 @@ async function findPeriod(
 ): Promise<SeqRange> {
   const find = (selection: Partial<BatchSelection>) =>
     findEntry(sources, { firstSeq: 1, lastSeq: endSeq, ...selection });
+  const { clockSteps } = getJournalState(sources.state);
   let [firstSeq, lastSeq] = [1, endSeq];
-  // Each first search finds the outermost entry of the period, in case a clock was set back.
+  // If a clock was set back, only an entry beyond all such steps bounds the period.
   if (sinceMs !== undefined) {
-    const first = (await find({ sinceMs })) ?? endSeq + 1;
+    const step = listStepsAcross(clockSteps, sinceMs).at(0);
+    const first = Math.min((await find({ sinceMs })) ?? endSeq + 1, step?.first ?? Infinity);
     firstSeq =
       ((await find({ untilMs: sinceMs, lastSeq: first - 1, isDescending: true })) ?? 0) + 1;
   }
   if (untilMs !== undefined) {
-    const last = (await find({ untilMs, isDescending: true })) ?? 0;
+    const step = listStepsAcross(clockSteps, untilMs).at(-1);
+    const last = Math.max((await find({ untilMs, isDescending: true })) ?? 0, step?.last ?? 0);
     lastSeq = ((await find({ sinceMs: untilMs, firstSeq: last + 1 })) ?? endSeq + 1) - 1;
   }
   return { firstSeq, lastSeq };

@@ -12,6 +12,7 @@ import { needs } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
 import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
+import { addClockStep } from './clock-steps.ts';
 import { findDivergence } from './histories.ts';
 import { historyCodec, type JournalState, journalSlot } from './state.ts';
 import { streamNameCodec } from './streams.ts';
@@ -191,6 +192,10 @@ function* appendBatch(
   state.validFrom = draft.level < featureLevels.validBatches ? 0 : state.validFrom || first;
   state.lastSeq = last;
   state.checksum = checksum;
+  const [fromMs, toMs] = [state.lastAppendMs, draft.at.wallMs];
+  if (toMs < fromMs)
+    state.clockSteps = addClockStep(state.clockSteps, { first, last: first, fromMs, toMs });
+  if (draft.level >= featureLevels.entryClockSteps) state.lastAppendMs = toMs;
   draft.onCommit(() => {
     const { term, index, item, wallMs, payload } = draft.at;
     const source = draft.level < featureLevels.wordChecksum ? undefined : payload;

@@ -4,6 +4,7 @@ import type { SeqRange } from '../../common/seq-range.ts';
 import type { Slot } from '../contract/draft.ts';
 import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
+import type { ClockStep } from './clock-steps.ts';
 import type { GroupFloor } from './groups.ts';
 import type { HistoryStart, SkippedRange } from './histories.ts';
 import { PositionTable } from './position-table.ts';
@@ -53,6 +54,10 @@ export type JournalState = StreamTable &
     readonly skipped: readonly SkippedRange[];
     /** The entries that an operator has declared lost, in ascending order. */
     readonly lostRanges: readonly SeqRange[];
+    /** The time of the last entry. 0 until the first append at feature level 19. */
+    readonly lastAppendMs: number;
+    /** In ascending order. */
+    readonly clockSteps: readonly ClockStep[];
   };
 
 /**
@@ -72,6 +77,8 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     histories: [],
     skipped: [],
     lostRanges: [],
+    lastAppendMs: 0,
+    clockSteps: [],
     streams: StreamMap.empty,
     streamGaps: StreamMap.empty,
     forgottenBefore: 1,

@@ -10,11 +10,11 @@ import { getState } from '../../machines/contract/draft.ts';
 import { jobsSlot } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
-import type { ModelJournalEntry } from '../models/journal-data.ts';
+import type { JournalData, ModelJournalEntry } from '../models/journal-data.ts';
 import { getJournalData, isTrimmed, selectModelEntries } from '../models/journal-model.ts';
 import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys/data.ts';
 import { getLeases } from '../models/keys/leases-model.ts';
-import { judgeTruncation, passesAny } from '../models/lost-starts.ts';
+import { isDatable, judgeTruncation, passesAny } from '../models/lost-starts.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import {
   ModelLog,
@@ -330,9 +330,8 @@ export class StateChecker {
 
   /** Checks a page that was read at an applied index. It may leave out trimmed entries only. */
   checkJournalPage(request: Omit<PageRequest, 'throughSeq'>, page: EntryPage, index: number): void {
-    const { firstSeq, lastSeq, trims, streams } = getJournalData(
-      this.#modelLog.at(index) ?? this.latest,
-    );
+    const data = getJournalData(this.#modelLog.at(index) ?? this.latest);
+    const { firstSeq, lastSeq, trims } = data;
     const firstKept = Math.max(page.firstKept, firstSeq);
     // A page starts at its reader's position if the trim has taken no entry of its filter.
     const { stream, prefix, from } = request;
@@ -375,6 +374,16 @@ export class StateChecker {
       page.next !== undefined || matches.length <= request.limit,
       `${read} ended early`,
     );
+    const isRight = this.#isTruncationRight(data, request, { ...page, entries, firstKept });
+    assertInvariant(isRight, `${read} misreports a truncated stream`);
+  }
+
+  #isTruncationRight(
+    { lastSeq, lastUntimedSeq, trims, streams }: JournalData,
+    request: Omit<PageRequest, 'throughSeq'>,
+    page: EntryPage,
+  ): boolean {
+    const { firstKept } = page;
     const starts = new Map<string | undefined, number>(
       streams.map(({ name, first }) => [name, first]),
     );
@@ -385,14 +394,15 @@ export class StateChecker {
       .slice(0, lastSeq)
       .filter(entry => entry.seq >= (starts.get(entry.stream) ?? Infinity))
       .filter(entry => entry.seq < firstKept || isTrimmed(cuts, entry));
-    const { must, may } = judgeTruncation(this.#journal, lost, request, { ...page, entries });
+    const isKnown = (entry: ModelJournalEntry): boolean =>
+      isDatable(this.#journal, lastUntimedSeq, entry, request);
+    const { must, may } = judgeTruncation(lost, request, page, isKnown);
     const passed = selectModelEntries(this.#journal.slice(firstKept - 1, lastSeq), request).filter(
-      entry => isTrimmed(declared, entry) && !isTrimmed(cuts, entry),
+      entry => isTrimmed(declared, entry) && !isTrimmed(cuts, entry) && isKnown(entry),
     );
-    const isRight = page.isTruncated
+    return page.isTruncated
       ? may || declared.length > 0
-      : !must && !passesAny(this.#journal, passed, request, page);
-    assertInvariant(isRight, `${read} misreports a truncated stream`);
+      : !must && !passesAny(passed, request, page);
   }
 
   /** Returns the history offset of the first change after `revision`. */

@@ -42,6 +42,8 @@ export type JournalData = {
   /** Servers may drop the entries before this one. */
   readonly expiredBefore: number;
   readonly lastSeq: number;
+  /** The last entry that was appended before the journal recorded the steps of clocks. */
+  readonly lastUntimedSeq: number;
   /**
    * Journal batches by ID. All versions of the state share this map, so readers must ignore batches
    * beyond `lastSeq`.

@@ -10,19 +10,19 @@ type Page = {
 
 /**
  * Returns whether a page must be marked as truncated, and whether it may be. `lost` has the removed
- * entries of the streams that remain, and `all` every entry that was ever appended.
+ * entries of the streams that remain.
  */
 export function judgeTruncation(
-  all: readonly ModelJournalEntry[],
   lost: readonly ModelJournalEntry[],
   read: Read,
   page: Page,
+  isKnown: (entry: ModelJournalEntry) => boolean = () => true,
 ): { readonly must: boolean; readonly may: boolean } {
   const { stream, prefix } = read;
   const own = selectModelEntries(lost, { stream, prefix, from: 1 });
-  const isMissing = selectModelEntries(own, read)
-    .filter(({ seq }) => !read.isDescending || seq > (page.next ?? 0))
-    .some(entry => isInOrder(all, entry, read));
+  const isMissing = selectModelEntries(own, read).some(
+    entry => (!read.isDescending || entry.seq > (page.next ?? 0)) && isKnown(entry),
+  );
   const isShown =
     (read.sinceMs ?? read.untilMs) === undefined &&
     own.some(gone => [read, ...page.entries].some(shown => shown.stream === gone.stream));
@@ -31,19 +31,24 @@ export function judgeTruncation(
 
 /** Returns whether a page reaches past one of the selected entries that were declared lost. */
 export const passesAny = (
-  all: readonly ModelJournalEntry[],
   lost: readonly ModelJournalEntry[],
   read: Read,
   { next }: Pick<Page, 'next'>,
 ): boolean =>
-  lost
-    .filter(({ seq }) => next === undefined || (read.isDescending ? seq > next : seq < next))
-    .some(entry => isInOrder(all, entry, read));
+  lost.some(({ seq }) => next === undefined || (read.isDescending ? seq > next : seq < next));
 
-/** An entry can hide behind one that a clock has dated out of order. */
-const isInOrder = (
+/**
+ * Returns whether the server can know that a removed entry lay in a read's period. The previous
+ * release did not record when a clock went back after one of its entries.
+ */
+export const isDatable = (
   all: readonly ModelJournalEntry[],
+  lastUntimedSeq: number,
   { seq }: ModelJournalEntry,
   { sinceMs = -Infinity, untilMs = Infinity }: Read,
 ): boolean =>
-  all.every(other => (other.seq > seq ? other.wallMs >= sinceMs : other.wallMs < untilMs));
+  all.every(
+    other =>
+      Math.min(seq, other.seq) > lastUntimedSeq ||
+      (other.seq > seq ? other.wallMs >= sinceMs : other.wallMs < untilMs),
+  );

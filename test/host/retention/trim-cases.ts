@@ -119,7 +119,7 @@ class TrimScenario {
         .slice(0, request.limit)
         .map(({ seq, text }) => [seq, text]),
     );
-    const { must, may } = judgeTruncation([], this.#lost, request, page);
+    const { must, may } = judgeTruncation(this.#lost, request, page);
     assert.ok(page.isTruncated ? may : !must);
     if (isFiltered(request) || request.isDescending) return;
     // Clients make this check.

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { matchesFilter } from '../../../src/common/journal-filter.ts';
+import { clockStepsMax } from '../../../src/machines/journal/clock-steps.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Client } from '../../../src/sdk/client/client.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -127,7 +128,7 @@ async function checkSelection(log: Log, gone: readonly number[], selection: Sele
   assert.ok(isTruncated ? mayFail : wanted.every(isKept), `${label} is misreported backwards`);
 }
 
-export const selectionCases: readonly Case[] = removals.map(([title, operations, gone]) => ({
+const orderedCases: readonly Case[] = removals.map(([title, operations, gone]) => ({
   title: `every selection is whole or reports its loss after a trim of ${title}`,
   async run() {
     const server = await JournalFixture.create();
@@ -143,3 +144,52 @@ export const selectionCases: readonly Case[] = removals.map(([title, operations,
     for (const selection of selections) await checkSelection(log, gone, selection);
   },
 }));
+
+/** Appends an entry at each time, and trims the stream `a`. A negative time is that of stream `b`. */
+async function trimDated(seconds: readonly number[], before: number): Promise<Log> {
+  const server = await JournalFixture.create();
+  server.raiseLevel();
+  for (const second of seconds) {
+    server.wallMs = toMs(Math.abs(second));
+    assert.equal(server.run(put(second < 0 ? 'b' : 'a')), undefined);
+  }
+  const trim = { op: 'journal.trimStreams', name: 'a', isPrefix: false, before } as const;
+  assert.equal(server.run(trim), undefined);
+  await server.save();
+  await server.restart();
+  return connectToFixture(server).log;
+}
+
+const scanPeriod = (log: Log, period: Selection) =>
+  scan(log, toOptions({ stream: 'a', ...period }));
+
+const clockCases: readonly Case[] = [
+  {
+    title: 'since reports a removed entry that precedes a clock step',
+    async run() {
+      const log = await trimDated([50, 20, 21, 60], 2);
+      assert.equal(await scanPeriod(log, { sinceMs: toMs(50) }), 'forgotten');
+      assert.deepEqual(await scanPeriod(log, { sinceMs: toMs(51) }), [4]);
+    },
+  },
+  {
+    title: 'until reports a removed entry that follows a clock step',
+    async run() {
+      const log = await trimDated([-50, 20, 60], 3);
+      assert.equal(await scanPeriod(log, { untilMs: toMs(21) }), 'forgotten');
+      assert.deepEqual(await scanPeriod(log, { untilMs: toMs(20) }), []);
+    },
+  },
+  {
+    title: 'merged clock steps hide no removed entry',
+    async run() {
+      const later = Array.from({ length: clockStepsMax }, () => [-41, -40]);
+      const early = await trimDated([50, -30, ...later.flat(), 60], 2);
+      assert.equal(await scanPeriod(early, { sinceMs: toMs(50) }), 'forgotten');
+      const late = await trimDated([-50, -45, 20, ...later.flat(), 60], 4);
+      assert.equal(await scanPeriod(late, { untilMs: toMs(21) }), 'forgotten');
+    },
+  },
+];
+
+export const selectionCases: readonly Case[] = [...orderedCases, ...clockCases];
