@@ -10,6 +10,7 @@ export function addImportCommands(program: Command): void {
     .argument('<endpoint>', 'HOST:PORT or URL of one etcd member')
     .option('--prefix <prefix>', 'copy only the keys with this prefix, and their leases')
     .option('--replace', "first delete the cluster's keys under the prefix")
+    .option('--allow-renumbering', 'give the keys new revisions if they cannot keep their own')
     .option('--etcd-ca <file>', "CA certificates that signed etcd's certificate")
     .option('--etcd-cert <file>', 'client certificate for etcd')
     .option('--etcd-key <file>', 'private key of the client certificate')

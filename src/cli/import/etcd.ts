@@ -12,15 +12,12 @@ import { readTlsFiles } from './tls-files.ts';
 type Options = ClientOptions & {
   readonly prefix?: string;
   readonly replace?: boolean;
+  readonly allowRenumbering?: boolean;
   readonly etcdCa?: string;
   readonly etcdCert?: string;
   readonly etcdKey?: string;
   readonly etcdUser?: string;
 };
-
-const renumberWarning =
-  'warning: the keys get new revisions and versions, so queues may change their order, and ' +
-  'clients must forget the revisions that they know.';
 
 const adviceByChanges = {
   nothing: nothingChanged,
@@ -41,8 +38,8 @@ export async function importEtcd(endpoint: string, options: Options): Promise<vo
       const job = new EtcdImport(source, client, {
         prefix,
         replaces: options.replace === true,
+        allowsRenumbering: options.allowRenumbering === true,
         onProgress,
-        onRenumber: reason => printNotice(`${renumberWarning} Reason: ${reason}.`),
       });
       return { run: () => job.run(), getAdvice: () => adviceByChanges[job.changes] };
     });

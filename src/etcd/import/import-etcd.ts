@@ -22,9 +22,9 @@ export type ImportOptions = {
   readonly prefix: ByteString;
   /** Deletes the cluster's keys under the prefix first. */
   readonly replaces: boolean;
+  /** Gives the keys new revisions if they cannot keep theirs. Otherwise that stops the import. */
+  readonly allowsRenumbering: boolean;
   readonly onProgress: (phase: 'check' | 'copy' | 'verify', done: number, total: number) => void;
-  /** Called before the first write, with the reason, if the keys will get new revisions. */
-  readonly onRenumber: (reason: string) => void;
 };
 
 export type ImportResult = {
@@ -63,7 +63,7 @@ export class EtcdImport {
   }
 
   async run(): Promise<ImportResult> {
-    const { replaces } = this.#options;
+    const { replaces, allowsRenumbering } = this.#options;
     const { clusterId, ...snapshot } = await this.#source.open(this.#bounds);
     this.#snapshot = snapshot;
     if (clusterId === toEtcdId((await this.#client.fetchClusterId()) ?? '', ''))
@@ -77,7 +77,13 @@ export class EtcdImport {
     }
     const leaseIds = await this.#checkKeys();
     const obstacle = await this.#findObstacle();
-    if (obstacle !== undefined) this.#options.onRenumber(obstacle);
+    if (obstacle !== undefined && !allowsRenumbering) {
+      throw new StartupError(
+        `the keys cannot keep their revisions and versions: ${obstacle}. With new ones, queues may ` +
+          'change their order, and a watch that resumes from a revision of etcd misses events. To ' +
+          'accept that, pass --allow-renumbering',
+      );
+    }
     this.#keepsRevisions = obstacle === undefined;
     const leases = new ImportedLeases(this.#client);
     try {

@@ -147,7 +147,7 @@ importTest(
 );
 
 importTest(
-  'without a grant on all keys, import etcd renumbers the keys, but keeps the order of locks',
+  'without a grant on all keys, import etcd renumbers the keys only on request, and keeps the order of locks',
   async t => {
     const lockKeys = ['app/lock/4d', `app/lock/${BigInt(leaseId).toString(16)}`] as const;
     await put(lockKeys[0], '', '77');
@@ -159,9 +159,11 @@ importTest(
     await run('user', 'add', 'app', 'app', '--token-file', admin);
     await run('token', 'create', 'app', '--out', tokenFile, '--token-file', admin);
     const flags = ['--prefix', 'app/', '--token-file', tokenFile];
-    const { code, text } = await run('import', 'etcd', endpoint, ...flags);
+    const refusal = await run('import', 'etcd', endpoint, ...flags);
+    t.is(refusal.code, 1);
+    t.regex(refusal.text, /lacks keys:write on all keys.*--allow-renumbering.*Nothing was changed/);
+    const { code, text } = await run('import', 'etcd', endpoint, ...flags, '--allow-renumbering');
     t.is(code, 0, text);
-    t.regex(text, /the keys get new revisions.*lacks keys:write on all keys/);
     t.regex(text, /verified 5 keys .* without their revisions/);
     const client = connect({
       config: join(secured.folder, 'client.json'),
