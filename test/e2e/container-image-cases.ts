@@ -195,6 +195,29 @@ services:
     },
   },
   {
+    title: 'a container cannot reach another instance by its address',
+    run: async (t, podman) => {
+      const driver = createDriver(t, podman);
+      const run = createRunner(podman, driver);
+      const target = await driver.start('target', { services: [podman.web] });
+      await waitUntilHealthy(target);
+      const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
+      const id = await podman.run('ps', '--quiet');
+      const address = await podman.run('inspect', '--format', format, id);
+      t.true((await fetch(`http://${address}/sh`, { method: 'HEAD' })).ok);
+      const script = `busybox nc -w 2 ${address} 80 < /dev/null 2> /dev/null; echo $?`;
+      t.is(await run('alone', script), '1\n');
+      const services = [
+        { ...podman.web, name: 'idle' },
+        { name: 'web', image: podman.image, command: ['sh', '-c', script] },
+      ];
+      t.is(await run('grouped', script, {}, { services }), 'web | 1\n');
+      target.stop();
+      await target.ended;
+      t.true(await podman.waitUntilEmpty());
+    },
+  },
+  {
     title: 'lines of a container are reassembled and labelled, whatever the size of its writes',
     run: async (t, podman) => {
       const { start, readLog } = createDriver(t, podman);

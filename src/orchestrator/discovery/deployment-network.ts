@@ -1,7 +1,10 @@
 import type { NetworkMember, Topology } from '../../machines/services/networks.ts';
 import { getEngineMessage } from '../drivers/container/container-engine.ts';
 import { buildDeploymentLabels, toLabelFilter } from '../drivers/container/container-labels.ts';
-import { getSharedNetworkName } from '../drivers/container/network-provider.ts';
+import {
+  getIsolationOptions,
+  getSharedNetworkName,
+} from '../drivers/container/network-provider.ts';
 import { ignoreNotFound, RelayContainer, type RelayContext } from './relay-container.ts';
 import { buildDiscoveryLabels, discoveryLabels, selectMembers } from './shared-networks.ts';
 
@@ -91,8 +94,7 @@ export class DeploymentNetwork {
         continue;
       }
       const Labels = buildDiscoveryLabels(owner, deployment);
-      // Docker always isolates bridge networks from each other.
-      const Options = engine.isPodman ? { isolate: 'true' } : {};
+      const Options = getIsolationOptions(engine.isPodman);
       const settings = { Driver: 'bridge', Internal: network.isInternal, CheckDuplicate: true };
       await engine.api.createNetwork({ Name, Labels, Options, ...settings }).catch(cause => {
         const reason = getEngineMessage(cause);

@@ -73,11 +73,14 @@ export class EngineDriver implements Driver {
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
-    const { owner, allow } = this.#options;
+    const { owner, allow, discovery } = this.#options;
     const engine = this.#engine;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
     assertAllowed({ driver: 'docker', spec: unit }, allow);
-    const resources = new UnitResources(owner, spec, unit, this.#options.discovery);
+    const resources = new UnitResources(owner, spec, unit, {
+      discovery,
+      isPodman: engine.isPodman,
+    });
     const context = {
       engine,
       owner,
@@ -112,7 +115,7 @@ export class EngineDriver implements Driver {
         };
         startedContainers.push(await this.#monitor(spec, monitoredService));
       }
-      if (unit.sharesNetworks === true) await this.#options.discovery?.announce();
+      if (unit.sharesNetworks === true) await discovery?.announce();
       return this.#createUnit(spec, startedContainers);
     } catch (error) {
       await removeAll(engine, buildRunLabels(owner, spec));

@@ -25,3 +25,7 @@ export function getSharedNetworkName(
   const scope = { ...owner, folder: JSON.stringify([owner.folder, deployment, name, isInternal]) };
   return buildResourceName(scope, deployment, name);
 }
+
+/** Docker always isolates bridge networks from each other, and Podman only those that ask for it. */
+export const getIsolationOptions = (isPodman: boolean): Record<string, string> =>
+  isPodman ? { isolate: 'true' } : {};

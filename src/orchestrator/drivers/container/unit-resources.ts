@@ -8,7 +8,11 @@ import {
   buildResourceName,
   type ResourceOwner,
 } from './container-labels.ts';
-import { getSharedNetworkName, type NetworkProvider } from './network-provider.ts';
+import {
+  getIsolationOptions,
+  getSharedNetworkName,
+  type NetworkProvider,
+} from './network-provider.ts';
 
 export type Network = {
   readonly engineName: string;
@@ -16,6 +20,11 @@ export type Network = {
   readonly isExternal: boolean;
   /** The DNS names of one service on this network. */
   readonly aliases: string[];
+};
+
+type EngineSupport = {
+  readonly discovery?: NetworkProvider | undefined;
+  readonly isPodman?: boolean;
 };
 
 const defaultNetworkName = 'default';
@@ -27,14 +36,16 @@ export class UnitResources {
   readonly #unit: UnitSpec;
   /** Set if the instance joins deployment-wide networks. */
   readonly #discovery: NetworkProvider | undefined;
+  readonly #isPodman: boolean;
 
   constructor(
     owner: ResourceOwner,
     spec: InstanceSpec,
     unit: UnitSpec,
-    discovery?: NetworkProvider,
+    { discovery, isPodman = false }: EngineSupport = {},
   ) {
     this.#discovery = unit.sharesNetworks === true ? discovery : undefined;
+    this.#isPodman = isPodman;
     this.#owner = owner;
     this.#spec = spec;
     this.#unit = unit;
@@ -53,9 +64,10 @@ export class UnitResources {
   async #createNetworks(api: ContainerEngine['api']): Promise<void> {
     const Labels = buildInstanceLabels(this.#owner, this.#spec);
     const networks = this.#unit.services.flatMap(service => this.listNetworks(service));
+    const Options = getIsolationOptions(this.#isPodman);
     for (const Name of this.networks) {
       const Internal = networks.some(network => network.engineName === Name && network.isInternal);
-      await api.createNetwork({ Name, Labels, Internal });
+      await api.createNetwork({ Name, Labels, Internal, Options });
     }
   }
 
@@ -131,8 +143,8 @@ export class UnitResources {
   }
 
   /**
-   * Selects the Compose networks that a service joins. The only service of an instance needs no
-   * network of its own: it has no peers there, and an engine supports only a few dozen networks.
+   * Selects the Compose networks that a service joins. Docker supports only a few dozen networks, so
+   * the only service of an instance uses the default one. That of Podman reaches all others.
    */
   #selectNetworks({ networks, namespaces }: ServiceSpec): readonly string[] {
     if (namespaces?.network !== undefined) return [];
@@ -144,7 +156,8 @@ export class UnitResources {
     } = this.#unit;
     if (sharesNetworks) return networks;
     const specialNetworks = [...internalNetworks, ...Object.keys(externalNetworks)];
-    if (services.length === 1 && !networks.some(name => specialNetworks.includes(name))) return [];
+    const isAlone = services.length === 1 && !networks.some(name => specialNetworks.includes(name));
+    if (isAlone && !this.#isPodman) return [];
     return networks.length === 0 ? [defaultNetworkName] : networks;
   }
 
