@@ -206,7 +206,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
   cluster: [
     row('status', /health +GREEN/),
     row('doctor', /problems? found/),
-    fails('leader transfer n0', /n0 is already the leader/),
+    row('leader transfer n0', /^n0 is the leader\n$/),
     fails('leader transfer n9', /n9/),
     read('member list', /^n0 {2}leader /),
     fails('member add n1', /lists no server "n1"/),

@@ -91,11 +91,8 @@ test.serial(
     }
     const leader = await cluster.leader();
     const selfTransfer = await cluster.send('POST', '/v1/leader/transfer', `{"to":"${leader}"}`);
-    t.is(selfTransfer.status, 409);
-    t.like(JSON.parse(selfTransfer.body), {
-      code: 'cannotTransfer',
-      detail: `${leader} is already the leader`,
-    });
+    t.is(selfTransfer.status, 200);
+    t.like(JSON.parse(selfTransfer.body), { leader });
   },
 );
 

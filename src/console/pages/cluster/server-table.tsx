@@ -1,8 +1,7 @@
-import { call, toApiError } from '../../api/http.ts';
 import type { Cluster, Member } from '../../model/cluster-types.ts';
 import { formatBytes, formatCount, none } from '../../model/format.ts';
 import { getLag } from '../../model/topology.ts';
-import { Action, type ActionContext } from '../../ui/action.tsx';
+import { Action } from '../../ui/action.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { Name } from '../../ui/text.tsx';
 import { Badge, Count } from '../../ui/values.tsx';
@@ -48,14 +47,6 @@ export function ServerTable({ cluster }: { readonly cluster: Cluster }) {
   return <Table label="Servers" columns={columns} rows={cluster.members} getKey={({ id }) => id} />;
 }
 
-/** Succeeds if the server leads already, as after an attempt whose response was lost. */
-async function makeLeader({ write }: ActionContext, id: string): Promise<void> {
-  await write('POST /v1/leader/transfer', { body: { to: id } }).catch(async (error: unknown) => {
-    const isRefused = toApiError(error).code === 'cannotTransfer';
-    if (!isRefused || (await call('GET /v1/cluster', {})).leader !== id) throw error;
-  });
-}
-
 const TransferAction = ({ member: { id, standing, following } }: { readonly member: Member }) => (
   <Action
     label="Make leader"
@@ -68,7 +59,7 @@ const TransferAction = ({ member: { id, standing, following } }: { readonly memb
       title: `Transfer leadership to ${id}?`,
       body: 'Writes wait briefly during the transfer.',
     }}
-    run={context => makeLeader(context, id)}
+    run={({ write }) => write('POST /v1/leader/transfer', { body: { to: id } })}
     done={`${id} is the leader.`}
   />
 );
