@@ -86,7 +86,7 @@ const stepSummary = named(
   'StepSummary',
   z.object({
     ...stepFields,
-    error: text.nullable().describe('Its first 256 bytes.'),
+    error: text.nullable().describe('Its first 256 bytes, and an ellipsis if it is longer.'),
     started_at: time.optional().describe('Absent if a release before 0.7.0 stored the step.'),
     result_preview: text
       .optional()
@@ -142,7 +142,7 @@ export const jobSummary = named(
       .object({
         // The SDK has released this field as a string.
         end: attemptEnd as z.ZodType<string>,
-        error: text.nullable().describe('Its first 256 bytes.'),
+        error: text.nullable().describe('Its first 256 bytes, and an ellipsis if it is longer.'),
       })
       .optional()
       .describe('The last attempt of a `failed` or `dead` job.'),

@@ -33,7 +33,7 @@ testBackends('a failed attempt keeps its stack and causes', async (t, fixture) =
   t.regex(stack, /^TypeError: fetch failed.*….*chargeCard/s);
   t.regex(causes.join(), /^AggregateError: no address.*,Error: connect ECONNREFUSED/s);
   const [dead] = (await queue.list({ state: 'dead' })).jobs;
-  t.deepEqual(dead?.last_failure, { end: 'failed', error: `fetch failed ${'é'.repeat(121)}` });
+  t.deepEqual(dead?.last_failure, { end: 'failed', error: `fetch failed ${'é'.repeat(121)}…` });
 });
 
 testBackends('complete commits the result with keys and next jobs', async (t, fixture) => {

@@ -11,10 +11,10 @@ import type { QueryResult } from '../../../machines/runtime/registry.ts';
 import type { JobNotes } from '../../../transport/generated/gossipraft/JobNotes.ts';
 import type { ServerContext } from '../../core/server-context.ts';
 import type { ResultHandlers } from '../reads/result-handlers.ts';
+import { toExcerpt } from './excerpt.ts';
 import { createWaitSelector, summarizeSteps } from './step-summary.ts';
 
 /** A listing shows this much of an error message. */
-const listedErrorMaxBytes = 256;
 
 /**
  * Adds notes to the results of the job queries. Their encodings are fixed, so the reply carries the
@@ -96,9 +96,7 @@ function selectLastFailure(job: JobRecord, states: States): JobNotes | undefined
   const attempt = state === 'dead' || state === 'failed' ? run.attempts.at(-1) : undefined;
   if (attempt === undefined) return undefined;
   const { end, error } = attempt;
-  // A cut inside a character leaves bytes that the streaming decoder holds back.
-  const start = error && toBuffer(error).subarray(0, listedErrorMaxBytes);
-  const message = start && new TextDecoder().decode(start, { stream: true });
+  const message = error && toExcerpt(toBuffer(error));
   const holdsGroup = isGroupHolder(getState(states, jobsSlot), job);
   return { lastFailure: { end, ...(message && { error: message }) }, holdsGroup };
 }

@@ -1,9 +1,4 @@
-import {
-  type ByteString,
-  decodeUtf8,
-  toBuffer,
-  truncateUtf8,
-} from '../../../common/codec/byte-string.ts';
+import { decodeUtf8, toBuffer } from '../../../common/codec/byte-string.ts';
 import { errorMaxBytes, isTerminal, type JobRecord } from '../../../machines/jobs/job.ts';
 import { isActionAllowed } from '../../../machines/jobs/operations/admin-operations.ts';
 import type { Step } from '../../../machines/jobs/steps/step.ts';
@@ -16,14 +11,13 @@ import {
   toRange,
 } from '../../../machines/jobs/steps/step-store.ts';
 import type { JobNotes } from '../../../transport/generated/gossipraft/JobNotes.ts';
+import { toExcerpt } from './excerpt.ts';
 
 const listedStepsMax = 100;
 const listedWaitsMax = 3;
 const namedStepsMax = 10;
 /** A listing describes the waits of no further job once it has scanned this many steps. */
 const scannedStepsMax = 100_000;
-const previewMaxBytes = 256;
-const shownErrorMaxBytes = 256;
 /** JSON can take six bytes for one byte of a message. */
 const parsedErrorMaxBytes = 8 * errorMaxBytes;
 
@@ -70,7 +64,8 @@ function toSummary(store: StepStore, step: Step) {
   const { kind, name, state, attempt, changedAtMs, waitsUntilMs, value } = step;
   const { startedAtMs } = getNote(store, step.job, step.startOrder);
   const error = readErrorMessage(step);
-  const result = state === 'done' && value !== undefined && { resultPreview: toPreview(value) };
+  const result = state === 'done' &&
+    value !== undefined && { resultPreview: toExcerpt(toBuffer(value)) };
   return {
     kind,
     name,
@@ -84,17 +79,10 @@ function toSummary(store: StepStore, step: Step) {
   };
 }
 
-function toPreview(json: ByteString): string {
-  if (json.length <= previewMaxBytes) return decodeUtf8(json);
-  const start = toBuffer(json.slice(0, previewMaxBytes) as ByteString);
-  // The streaming decoder holds back a character that was cut.
-  return `${new TextDecoder().decode(start, { stream: true })}…`;
-}
-
 /** A gRPC client can store any JSON as an error. */
 function readErrorMessage({ state, value }: Step): string | undefined {
   if (state === 'done' || value === undefined || value.length > parsedErrorMaxBytes)
     return undefined;
   const { message } = Object(JSON.parse(decodeUtf8(value)));
-  return typeof message === 'string' ? truncateUtf8(message, shownErrorMaxBytes) : undefined;
+  return typeof message === 'string' ? toExcerpt(Buffer.from(message)) : undefined;
 }
