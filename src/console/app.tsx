@@ -28,7 +28,7 @@ import { linkTo, useLocation } from './state/location.ts';
 import { identity, signInReason, token, useAccess } from './state/session.ts';
 import { useStore } from './state/store.ts';
 import { DialogHost } from './ui/dialog.tsx';
-import { Empty, ErrorNotice, Loaded } from './ui/states.tsx';
+import { Empty, ErrorNotice, Loading } from './ui/states.tsx';
 import { Toasts } from './ui/toasts.tsx';
 
 /*
@@ -85,7 +85,7 @@ function SignedIn() {
   if ((data ?? error) !== undefined) return <Console />;
   return (
     <main>
-      <Loaded resource={{}}>{() => null}</Loaded>
+      <Loading />
     </main>
   );
 }

@@ -11,7 +11,7 @@ export const consumerConditions = {
     summary: 'Retention or a forced trim has removed entries that a consumer had not processed',
     remedy:
       'Make up for the entries, for example from a backup. Then run the consumer with ' +
-      '`allowTruncated` until it has passed the gap, or remove it.',
+      'allowTruncated until it has passed the gap, or remove it.',
     isAdvisory: true,
     alert: 'GossipRaftConsumerOvertaken',
   },

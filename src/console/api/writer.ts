@@ -6,6 +6,7 @@ import {
   routeRequest,
   type WriteKey,
 } from '../../api/calls/route-request.ts';
+import { session } from '../state/session.ts';
 import { ApiError, readText, send, toApiError } from './http.ts';
 
 /** The routes that take no idempotency key, and whose repetition ends in the same state. */
@@ -36,37 +37,64 @@ const isSettled = ({ isOutcomeUnknown, isTransient }: ApiError, isFirstWrite: bo
   !isOutcomeUnknown && (isFirstWrite || !isTransient);
 
 /**
+ * The writes of each attempt that has an unknown outcome, by the content of the first. The last one
+ * is unsettled. They outlast the page, because a user may look for the result before repeating it.
+ */
+const interrupted = new Map<string, readonly KeyedWrite[]>();
+/** The writer of the latest attempt. */
+let lastWriter: Writer | undefined;
+session.subscribe(() => interrupted.clear());
+
+/** Returns a function that gives each write of one attempt its idempotency key. */
+function createKeyedSender() {
+  const sent: KeyedWrite[] = [];
+  const signedOut = session.value.signal;
+  let earlier: readonly KeyedWrite[] | undefined;
+  return async <Body>(content: string, sendWith: (key: string) => Promise<Body>): Promise<Body> => {
+    const firstContent = sent[0]?.content ?? content;
+    earlier ??= interrupted.get(firstContent) ?? [];
+    const repeated = earlier[sent.length]?.content === content ? earlier[sent.length] : undefined;
+    const write = repeated ?? { content, idempotencyKey: createKey() };
+    sent.push(write);
+    interrupted.delete(firstContent);
+    try {
+      return await sendWith(write.idempotencyKey);
+    } catch (failure) {
+      const error = toApiError(failure);
+      if (signedOut.aborted || isSettled(error, repeated === undefined && sent.length === 1))
+        throw error;
+      interrupted.set(firstContent, repeated === undefined ? sent : earlier);
+      const hint =
+        'Until you reload, it is safe to repeat it unchanged: it takes effect only once.';
+      throw new ApiError('unsettled', error.message, hint, { outcome: 'unknown' });
+    }
+  };
+}
+
+/**
  * Sends the writes of one action. Until an attempt has ended with a known outcome, the same requests
  * get the same idempotency keys, so the cluster applies them once however often the user repeats them.
  */
 export class Writer {
   /** Whether the cluster answered the latest write with the result of an earlier attempt. */
   wasReplayed = false;
-  /** The writes of the interrupted attempt, in order. The last one is unsettled. */
-  #interrupted: readonly KeyedWrite[] = [];
 
   /** Runs one attempt of the action. */
-  attempt<Result>(run: (write: Write) => Promise<Result>): Promise<Result> {
-    const earlier = this.#interrupted;
-    const sent: KeyedWrite[] = [];
-    return run(async (key, inputs, signal) => {
+  async attempt<Result>(run: (write: Write) => Promise<Result>): Promise<Result> {
+    const isDirectRepeat = lastWriter === this;
+    lastWriter = this;
+    this.wasReplayed = false;
+    const sendKeyed = createKeyedSender();
+    const result = await run((key, inputs, signal) => {
       const request = routeRequest(key, inputs);
-      if (repeatableRoutes.some(route => route === key)) return await this.#send(request, signal);
+      if (repeatableRoutes.some(route => route === key)) return this.#send(request, signal);
       const content = JSON.stringify([request.method, request.path, request.body]);
-      const repeated = earlier[sent.length]?.content === content ? earlier[sent.length] : undefined;
-      const write = repeated ?? { content, idempotencyKey: createKey() };
-      sent.push(write);
-      this.#interrupted = [];
-      try {
-        return await this.#send(request, signal, write.idempotencyKey);
-      } catch (failure) {
-        const error = toApiError(failure);
-        if (isSettled(error, repeated === undefined && sent.length === 1)) throw error;
-        this.#interrupted = repeated === undefined ? sent : earlier;
-        const hint = 'It is safe to repeat it unchanged: it takes effect only once.';
-        throw new ApiError('unsettled', error.message, hint, { outcome: 'unknown' });
-      }
+      return sendKeyed(content, idempotencyKey => this.#send(request, signal, idempotencyKey));
     });
+    if (!this.wasReplayed || isDirectRepeat) return result;
+    // The user has done something else since, and may want the change a second time.
+    const detail = 'an earlier attempt had already done this, so nothing was changed now';
+    throw new ApiError('replayed', detail, 'Repeat it to do it again.');
   }
 
   async #send<Body>(

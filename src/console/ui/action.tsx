@@ -7,7 +7,7 @@ import type { Permission } from '../model/grants.ts';
 import { session, useAccess } from '../state/session.ts';
 import { type Failure, isRepeatedClick, openDialog } from './dialog.tsx';
 import { Icon, type IconName } from './icon.tsx';
-import { showToast } from './toasts.tsx';
+import { dismissFailures, showToast } from './toasts.tsx';
 
 export type ActionContext = {
   /** Returns the value of one of the dialog's fields. */
@@ -46,9 +46,12 @@ export function Action<Result>(props: ActionProps<Result>) {
   // It outlives the dialog, which the user may close and open again before repeating the action.
   const writer = useMemo(() => new Writer(), [name]);
   const obstacle = useAccess().can(...needs) ? props.obstacle : `Needs the grant ${needs[0]}`;
-  const submit = (field: ActionContext['field']) => perform(props, writer, field);
+  const submit = (field: ActionContext['field']) => {
+    dismissFailures(name);
+    return perform(props, writer, field);
+  };
   const reportFailure = ({ message, hint }: Failure): void =>
-    showToast('bad', `${name}: ${message}. ${hint}`);
+    showToast('bad', `${name}: ${message}. ${hint}`, name);
   const click = async (event: MouseEvent): Promise<void> => {
     if (isBusy || isRepeatedClick(event)) return;
     if (dialog !== undefined) {

@@ -5,7 +5,7 @@ import { type FeedEvent, type FeedOptions, useFeed } from '../api/use-feed.ts';
 import { isNotFound } from '../api/use-resource.ts';
 import { Icon } from './icon.tsx';
 import { Panel, Scroller } from './layout.tsx';
-import { ErrorNotice } from './states.tsx';
+import { ErrorNotice, Loading } from './states.tsx';
 import { StateBadge } from './values.tsx';
 
 /** A longer line of a feed or a log is cut until the user opens it. */
@@ -27,6 +27,8 @@ export function FeedPanel(props: FeedPanelProps) {
   const { events, status, error, missing } = useFeed(request, isPaused, props);
   // The page has one banner for a lost connection, and a stream that has no source yet is empty.
   const isErrorShown = error !== undefined && error.code !== 'disconnected' && !isNotFound(error);
+  const isOpening = request !== undefined && status === 'connecting' && error === undefined;
+  const placeholder = isOpening ? <Loading /> : empty;
   const controls = (
     <>
       {request !== undefined && <StateBadge state={status} />}
@@ -41,7 +43,11 @@ export function FeedPanel(props: FeedPanelProps) {
     <Panel title={title} note={note} actions={controls}>
       {isErrorShown && <ErrorNotice error={error} />}
       {missing !== undefined && <p class="notice warn">Incomplete: no response from {missing}.</p>}
-      {events.length === 0 ? empty : <Lines label={title} events={events} render={renderEvent} />}
+      {events.length === 0 ? (
+        placeholder
+      ) : (
+        <Lines label={title} events={events} render={renderEvent} />
+      )}
     </Panel>
   );
 }

@@ -3,6 +3,7 @@ import type { ApiError } from '../api/http.ts';
 import { isNotFound, type Resource } from '../api/use-resource.ts';
 import { capitalize } from '../model/format.ts';
 import type { Permission } from '../model/grants.ts';
+import { useAccess } from '../state/session.ts';
 import { Visible } from './visible.tsx';
 
 export const Empty = (props: { readonly title: string; readonly children?: ComponentChildren }) => (
@@ -14,11 +15,25 @@ export const Empty = (props: { readonly title: string; readonly children?: Compo
   </div>
 );
 
-export const Forbidden = ({ permission }: { readonly permission: Permission }) => (
-  <div class="panel">
-    <Empty title="Your token does not allow this page">
-      It needs the grant <code>{permission}</code>.
-    </Empty>
+export function Forbidden({ permission }: { readonly permission: Permission }) {
+  const prefixes = useAccess().prefixes(permission).filter(Boolean);
+  return (
+    <div class="panel">
+      <Empty title="Your token does not allow this page">
+        It needs the grant <code>{permission}</code>.
+        {prefixes.length > 0 && (
+          <Visible text={` Yours covers only names that start with ${prefixes.join(' or ')}`} />
+        )}
+      </Empty>
+    </div>
+  );
+}
+
+export const Loading = () => (
+  <div class="loading" role="status" aria-label="Loading">
+    <span />
+    <span />
+    <span />
   </div>
 );
 
@@ -38,16 +53,7 @@ export function Loaded<Data>(props: {
 }) {
   const { data, error } = props.resource;
   if (error !== undefined && isNotFound(error)) return <Empty title={capitalize(error.message)} />;
-  if (data === undefined) {
-    if (error !== undefined) return <ErrorNotice error={error} />;
-    return (
-      <div class="loading" role="status" aria-label="Loading">
-        <span />
-        <span />
-        <span />
-      </div>
-    );
-  }
+  if (data === undefined) return error === undefined ? <Loading /> : <ErrorNotice error={error} />;
   return (
     <>
       {/* The page has one banner for a lost connection. */}

@@ -3,7 +3,12 @@ import { Store, useStore } from '../state/store.ts';
 import { Icon } from './icon.tsx';
 import { Visible } from './visible.tsx';
 
-type Toast = { readonly id: number; readonly tone: 'good' | 'bad'; readonly text: string };
+type Toast = {
+  readonly id: number;
+  readonly tone: 'good' | 'bad';
+  readonly text: string;
+  readonly action: string | undefined;
+};
 
 const toastsMax = 3;
 const successVisibleMs = 4000;
@@ -13,14 +18,18 @@ session.subscribe(() => toasts.set([]));
 
 const dismiss = (id: number): void => toasts.set(toasts.value.filter(toast => toast.id !== id));
 
+/** Removes the failures of an action that the user repeats. */
+export const dismissFailures = (action: string): void =>
+  toasts.set(toasts.value.filter(toast => toast.action !== action));
+
 /** Reports the outcome of an action. A failure stays until it is dismissed. */
-export function showToast(tone: Toast['tone'], text: string): void {
+export function showToast(tone: Toast['tone'], text: string, action?: string): void {
   toastCount += 1;
   const id = toastCount;
   // A success makes room first, so that it does not push out a failure.
   const [oldest] = [...toasts.value.filter(toast => toast.tone === 'good'), ...toasts.value];
   if (oldest !== undefined && toasts.value.length >= toastsMax) dismiss(oldest.id);
-  toasts.set([...toasts.value, { id, tone, text }]);
+  toasts.set([...toasts.value, { id, tone, text, action }]);
   if (tone === 'good') setTimeout(() => dismiss(id), successVisibleMs);
 }
 

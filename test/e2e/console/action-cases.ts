@@ -29,6 +29,43 @@ export function addActionTests({ consoleTest, api }: ConsoleSuite): void {
     );
   });
 
+  consoleTest('a repetition after a visit to another page changes nothing', async (tab, t) => {
+    tab.expectFailedRequests(/ERR_FAILED/);
+    await api('PATCH /v1/queues/detour', { paused: true });
+    await tab.visit('/queues?queue=detour');
+    await tab.loseNextResponse(/v1\/jobs$/);
+    await tab.button('Add job').click();
+    await tab.submit('Add', { 'Payload as JSON': '1' });
+    await tab.see('may have taken effect', tab.dialog);
+    await tab.button('Close', tab.dialog).click();
+    await tab.row('Jobs', /./).getByRole('link').click();
+    await tab.panel('Details').waitFor();
+    await tab.page.goBack();
+    await tab.button('Add job').click();
+    await tab.submit('Add', { 'Payload as JSON': '1' });
+    await tab.see('An earlier attempt had already done this', tab.dialog);
+    t.like(await api('GET /v1/queues/detour'), { jobs: { ready: 1 } });
+  });
+
+  consoleTest('a creation that was undone does not pass for a new one', async (tab, t) => {
+    tab.expectFailedRequests(/ERR_FAILED/);
+    const fields = { Key: 'undone', Value: 'v' };
+    await tab.visit('/data?prefix=undone');
+    await tab.loseNextResponse(/v1\/txn/);
+    await tab.button('New key').click();
+    await tab.submit('Create', fields);
+    await tab.see('may have taken effect', tab.dialog);
+    await tab.button('Close', tab.dialog).click();
+    await tab.follow('undone');
+    await tab.confirm('Delete');
+    await tab.button('New key').click();
+    await tab.submit('Create', fields);
+    await tab.see('nothing was changed now', tab.dialog);
+    await tab.submit('Create');
+    await tab.see('The key was created');
+    t.like(await api('GET /v1/kv?prefix=undone'), { keys: [{ value: 'v' }] });
+  });
+
   consoleTest(
     'a save survives a lost response and a conflict, and reports a late failure',
     async (tab, t) => {
@@ -148,8 +185,12 @@ export function addActionTests({ consoleTest, api }: ConsoleSuite): void {
       await tab.row('Jobs', 'needle').waitFor();
       t.is(await tab.row('Jobs', /./).count(), 1);
       t.is(await tab.button('Cancel all').count(), 0);
-      await tab.lookUp('Job ID', 'needle');
+      await tab.lookUp('Job ID', ' needle ');
       await tab.see('ada', tab.panel('Details'));
+      for (const id of ['events', '..']) {
+        await tab.visit(`/queues?job=${id}`);
+        await tab.see(`There is no job "${id}"`);
+      }
     },
   );
 
@@ -180,6 +221,45 @@ export function addActionTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.review('all-steps');
     await tab.confirm('Retry step step-4', 'Retry step');
     t.like(await api(`GET /v1/jobs/${id}`), { state: 'ready' });
+  });
+
+  consoleTest('steps of every kind are found by name, and a cut error is marked', async tab => {
+    const id = 'kinds-1';
+    await api('POST /v1/jobs', { id, queue: 'kinds', payload: 1 });
+    const { token } = (await claim('kinds')) ?? {};
+    const [step, error] = [{ id, token, name: 'trial-end' }, { message: 'x'.repeat(900) }];
+    const steps = [
+      { ...step, action: 'start', maxAttempts: 1 },
+      { ...step, action: 'fail', attempt: 1, error },
+      { id, token, name: 'other', action: 'start', maxAttempts: 1 },
+      ...Array.from({ length: 60 }, (_, at) => ({
+        id,
+        token,
+        name: `trial-${at}`,
+        action: 'sleep',
+        delayMs: 600_000,
+      })),
+    ];
+    await api('POST /v1/steps', { steps });
+    await tab.visit(`/queues?job=${id}`);
+    await tab.row('Steps', /x…/).waitFor();
+    await tab.button('All steps').click();
+    await tab.lookUp('Step name', 'trial');
+    await tab.row('Steps', /^trial-0sleep/).waitFor();
+    await tab.button('Next', tab.panel('Steps')).click();
+    await tab.row('Steps', /^trial-9sleep/).waitFor();
+    await tab.row('Steps', /^trial-endstep/).waitFor();
+    await tab.row('Steps', /^other/).waitFor({ state: 'detached' });
+  });
+
+  consoleTest('a feed that has not opened yet does not look empty', async (tab, t) => {
+    await api('POST /put_all', [{ waiting: true }]);
+    const release = await tab.holdNextRequest(/v1\/entries\/tail/);
+    await tab.visit('/journal');
+    await tab.see('connecting', tab.panel('Latest entries'));
+    t.is(await tab.page.getByText('No entries yet').count(), 0);
+    release();
+    await tab.see('"waiting":true');
   });
 
   consoleTest('a message is sent once if its response is lost', async (tab, t) => {

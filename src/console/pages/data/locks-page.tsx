@@ -3,6 +3,7 @@ import {
   type RouteRequest,
   routeRequest,
 } from '../../../api/calls/route-request.ts';
+import { ApiError, toApiError } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatDuration, pluralize } from '../../model/format.ts';
 import { linkTo, navigate, useLocation } from '../../state/location.ts';
@@ -94,6 +95,17 @@ export function LocksPage() {
   );
 }
 
+/** The API's advice is meant for the holder. */
+function explainStaleToken(error: unknown): never {
+  if (toApiError(error).code !== 'staleToken') throw error;
+  const hint = 'Close this dialog to see its current holder.';
+  throw new ApiError(
+    'conflict',
+    'this holder no longer has the lock, so nothing was released',
+    hint,
+  );
+}
+
 function LockPanel({ name }: { readonly name: string }) {
   const params = { name };
   const request = routeRequest('GET /v1/locks/{name}', { params, query: { limit: waitersMax } });
@@ -114,7 +126,9 @@ function LockPanel({ name }: { readonly name: string }) {
         ),
       }}
       run={({ write }) =>
-        write('POST /v1/locks/{name}/release', { params, body: { token: data.token } })
+        write('POST /v1/locks/{name}/release', { params, body: { token: data.token } }).catch(
+          explainStaleToken,
+        )
       }
       done="The lock was released."
     />

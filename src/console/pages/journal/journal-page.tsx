@@ -65,9 +65,10 @@ function renderEntry({ data }: FeedEvent) {
   );
 }
 
+type TailStart = { readonly from: number; readonly isEmpty: boolean; readonly truncated: boolean };
+
 function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) {
-  const [start, setStart] = useState<number>();
-  const [isTruncated, setTruncated] = useState(false);
+  const [start, setStart] = useState<TailStart>();
   const query = {
     stream,
     prefix,
@@ -81,18 +82,21 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
   );
   if (latest.data !== undefined) {
     const { entries, last, truncated = false } = latest.data;
-    setStart(entries.at(-1)?.seq ?? last + 1);
-    setTruncated(truncated);
+    setStart({ from: entries.at(-1)?.seq ?? last + 1, isEmpty: entries.length === 0, truncated });
   }
   return (
     <FeedPanel
       title="Latest entries"
-      note={isTruncated ? describeTruncation(stream) : 'Entries appear as they commit.'}
+      note={
+        start?.truncated
+          ? describeTruncation(stream)
+          : 'Entries appear as they commit, and stay here if they are removed later.'
+      }
       request={
         start === undefined
           ? undefined
           : routeRequest('GET /v1/entries/tail', {
-              query: { from: start, stream, prefix, allowTruncated: true },
+              query: { from: start.from, stream, prefix, allowTruncated: true },
             })
       }
       renderEvent={renderEntry}
@@ -102,12 +106,12 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
         </a>
       }
       empty={
-        start === undefined ? (
-          <Loaded resource={latest}>{() => null}</Loaded>
-        ) : (
+        start?.isEmpty ? (
           <Empty title="No entries yet">
             Append some with <code>POST /put_all</code> or <code>client.log.append</code>.
           </Empty>
+        ) : (
+          <Loaded resource={latest}>{() => null}</Loaded>
         )
       }
     />

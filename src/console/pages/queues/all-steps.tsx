@@ -16,24 +16,40 @@ type StepPage = { readonly steps: readonly StoredStep[]; readonly next: string |
 /** A page holds whole results, which can be large. */
 const refreshIntervalMs = 10_000;
 
-/** Pages through all steps of a job in the order of their keys, which are `KIND/NAME/INDEX`. */
+/** In the order of the steps' keys, which are `KIND/NAME/INDEX`. */
+const kinds: readonly StoredStep['kind'][] = ['receive', 'sleep', 'step'];
+
+const requestSteps = (id: string, start: string | undefined) =>
+  routeRequest('GET /v1/jobs/{id}/steps', { params: { id }, query: { start, limit: pageSize } });
+
+const readSteps = (id: string, start: string | undefined): Promise<StepPage> =>
+  getWithText(requestSteps(id, start), { depth: 3, names: ['result', 'error'] });
+
+/** Reads a page of the steps of all kinds whose names start with `name`. */
+async function findSteps(id: string, name: string, start = ''): Promise<StepPage> {
+  const steps: StoredStep[] = [];
+  for (const prefix of kinds.map(kind => `${kind}/${name}`)) {
+    const isContinued = start.startsWith(prefix);
+    if (start > prefix && !isContinued) continue;
+    const page = await readSteps(id, isContinued ? start : prefix);
+    steps.push(...page.steps.filter(({ key }) => key.startsWith(prefix)));
+    if (page.next?.startsWith(prefix)) return { steps, next: page.next };
+  }
+  return { steps, next: null };
+}
+
+/** Pages through all steps of a job, by kind and name. */
 export function AllSteps({ job }: { readonly job: Job }) {
   const [name, setName] = useViewState('step name', '');
   const pages = usePages<string>('steps', job.id, name);
-  const start = pages.start ?? (name === '' ? undefined : `step/${name}`);
-  const page = useResource(
-    routeRequest('GET /v1/jobs/{id}/steps', {
-      params: { id: job.id },
-      query: { start, limit: pageSize },
-    }),
-    {
-      intervalMs: refreshIntervalMs,
-      version: job.changed_at,
-      load: request => getWithText<StepPage>(request, { depth: 3, names: ['result', 'error'] }),
-    },
-  );
+  const page = useResource(requestSteps(job.id, pages.start ?? name), {
+    intervalMs: refreshIntervalMs,
+    version: job.changed_at,
+    load: () =>
+      name === '' ? readSteps(job.id, pages.start) : findSteps(job.id, name, pages.start),
+  });
   const columns: Column<StoredStep>[] = [
-    { title: 'Step', cell: step => <Name text={step.name} /> },
+    { title: 'Step', kind: 'text', cell: step => <Name text={step.name} /> },
     { title: 'Kind', cell: ({ kind }) => kind },
     { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
     { title: 'Changed', cell: step => <Time at={step.changed_at} /> },
@@ -49,7 +65,7 @@ export function AllSteps({ job }: { readonly job: Job }) {
       <div class="toolbar">
         <Lookup
           label="Step name"
-          button="Go to"
+          button="Filter"
           value={name}
           onSubmit={text => setName(text ?? '')}
         />
@@ -61,7 +77,7 @@ export function AllSteps({ job }: { readonly job: Job }) {
             columns={columns}
             rows={steps}
             getKey={({ key }) => key}
-            empty={<Empty title="No steps from this name on" />}
+            empty={<Empty title={name === '' ? 'No steps' : 'No steps with this name'} />}
           />
         )}
       </Loaded>

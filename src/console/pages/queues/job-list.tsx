@@ -106,7 +106,11 @@ export function JobList({
             columns={columnsByState[filter.state ?? ''] ?? columns}
             rows={jobs}
             getKey={({ id }) => id}
-            empty={<Empty title={cursor === null ? emptyTitle : 'No jobs on this page'} />}
+            empty={
+              <Empty
+                title={cursor === null && pages.number === 1 ? emptyTitle : 'No jobs on this page'}
+              />
+            }
           />
         )}
       </Loaded>

@@ -1,5 +1,5 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
-import { getWithText } from '../../api/http.ts';
+import { ApiError, getWithText } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatClock, formatDuration, none, pluralize } from '../../model/format.ts';
 import type { Job, JobState } from '../../model/job-types.ts';
@@ -38,10 +38,15 @@ const timerLabels: Readonly<Partial<Record<JobState, string>>> = {
   claimed: 'Lease ends in',
 };
 
+/** No job has these IDs, whose URLs lead to other routes. */
+const otherPaths = ['events', '.', '..'];
+
 export function JobPage({ id }: { readonly id: string }) {
   const resource = useResource(routeRequest('GET /v1/jobs/{id}', { params: { id } }), {
     load: request =>
-      getWithText<Job>(request, { depth: 1, names: ['payload', 'progress', 'result'] }),
+      otherPaths.includes(id)
+        ? Promise.reject(new ApiError('jobNotFound', `there is no job "${id}"`))
+        : getWithText<Job>(request, { depth: 1, names: ['payload', 'progress', 'result'] }),
   });
   const job = resource.data;
   const queueCrumbs =

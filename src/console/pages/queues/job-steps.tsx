@@ -16,7 +16,7 @@ function formatStepDuration({ state, started_at: start, changed_at: end }: Step)
 }
 
 const columns: Column<Step & { readonly position: number; readonly job: Job }>[] = [
-  { title: 'Step', cell: ({ name }) => <Name text={name} /> },
+  { title: 'Step', kind: 'text', cell: ({ name }) => <Name text={name} /> },
   { title: 'Kind', cell: ({ kind }) => kind },
   { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
   { title: 'Attempts', kind: 'number', cell: ({ attempt }) => attempt || none },

@@ -7,7 +7,11 @@ export const QueueLink = ({ queue }: { readonly queue: string }) => (
 );
 
 export const JobLookup = () => (
-  <Lookup label="Job ID" button="Open" onSubmit={id => id && navigate('/queues', { job: id })} />
+  <Lookup
+    label="Job ID"
+    button="Open"
+    onSubmit={id => id?.trim() && navigate('/queues', { job: id.trim() })}
+  />
 );
 
 export const JobLink = ({ id }: { readonly id: string }) => (
