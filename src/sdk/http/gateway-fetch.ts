@@ -84,9 +84,12 @@ export function createGatewayFetch({ token, ...trust }: Access): GatewayFetch {
   };
 }
 
-/** A proxy may redirect to a maintenance page that is gone by now. That 404 is not the route's. */
+/**
+ * A proxy may redirect to a maintenance page that is gone by now. The gateway then misses the page
+ * or the request's query, and that error is not the route's.
+ */
 function rejectMissingPage(response: IncomingMessage, url: URL, routePath: string): void {
-  if (response.statusCode !== 404) return;
+  if (response.statusCode !== 404 && response.statusCode !== 400) return;
   if (posix.basename(url.pathname) === posix.basename(routePath)) return;
   response.destroy();
   const message = `a proxy redirects to the missing page ${url.origin}${url.pathname}`;

@@ -177,6 +177,21 @@ export const clientSafetyCases: readonly Case[] = [
     },
   },
   {
+    title: 'a redirect to a page that is gone by now counts as an outage',
+    async run() {
+      for (const status of [400, 404]) {
+        const gateway: MockGateway = ({ url }, response) =>
+          response.writeHead(url === '/login' ? status : 302, { location: '/login' }).end();
+        await withMockGateways([gateway], async ({ endpoints }) => {
+          const request = { headers: {}, signal: new AbortController().signal };
+          await assert.rejects(createGatewayFetch({})(`${endpoints[0]}/v1/kv?limit=1`, request), {
+            code: 'serverUnreachable',
+          });
+        });
+      }
+    },
+  },
+  {
     title: 'a request follows a redirect, but takes its token only to the same origin',
     async run() {
       let target = '';
