@@ -23,11 +23,10 @@ test('a partitioned leader serves no stale lease read while followers have short
     const file = JSON.parse(readFileSync(path, 'utf8'));
     await cluster.kill(id);
     writeFileSync(path, JSON.stringify({ ...file, timing: shorterTiming }));
+    // With this timing, the gossip of the killed process still says that it follows.
+    await cluster.put([{ id }]);
     cluster.startServer(id);
-    await until(`${id} follows`, async () => {
-      const { members } = await cluster.view();
-      return members.find(member => member.id === id)?.following === true;
-    });
+    await cluster.entriesPerServer();
   }
   t.is(await cluster.leader(), leader);
   t.is((await cluster.send('PUT', '/v1/kv/a', 'old')).status, 201);
