@@ -16,7 +16,8 @@ export function listUnitTests(folder: string): readonly Case[] {
 function runFile(cwd: string, file: string): void {
   // AVA would otherwise find the project's configuration, which names the unmutated build.
   writeFileSync(join(cwd, 'package.json'), '{"type":"module"}');
-  const args = [resolve('node_modules/.bin/ava'), '--tap', '--timeout=2m', file];
+  // At idle priority, a file can get no CPU time for many minutes.
+  const args = [resolve('node_modules/.bin/ava'), '--tap', '--timeout=30m', file];
   const { status, stdout } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' });
   if (status === 0) return;
   const failure = /^not ok \d+ - (.*)\n.*\n +name: AssertionError\n +assertion: /m.exec(stdout);
