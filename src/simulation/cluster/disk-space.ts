@@ -6,7 +6,8 @@ const reserveFraction = 1 / 20;
 
 /** A disk of limited size. Its log and snapshot take the bytes of their payloads. */
 export class SimulatedDiskSpace {
-  readonly capacityBytes: number;
+  /** An operator may enlarge the disk. Its reserve stays. */
+  capacityBytes: number;
   readonly reserveBytes: number;
   readonly #isFull: boolean;
   readonly reserveFileBytes: number;

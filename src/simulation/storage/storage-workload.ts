@@ -1,7 +1,7 @@
 import { isMember } from '../../consensus/state/quorum.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
-import { SimulatedDiskSpace } from '../cluster/disk-space.ts';
+import { countSnapshotBytes, SimulatedDiskSpace } from '../cluster/disk-space.ts';
 import type { Environment, RunUntil } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
@@ -92,8 +92,24 @@ export class StorageWorkload {
       this.#lateOrderCount = 0;
       const haveResumed = (): boolean => this.#lateOrderCount > 2 && this.#finalTrims?.length === 0;
       if (await runUntil(now() + 20_000, haveResumed)) return;
+      this.#enlargeNeededDisks();
     } while (now() < endMs);
     assertInvariant(false, 'liveness: writes did not resume after a trim that makes the data fit');
+  }
+
+  /**
+   * A replacement must commit before the new server counts, so a voter that cannot hold the journal
+   * blocks both it and the trim. The operator then enlarges that disk, as the manual says.
+   */
+  #enlargeNeededDisks(): void {
+    const leader = this.#servers.find(({ isLeader }) => isLeader);
+    if (leader === undefined || !this.#servers.some(({ isWiped }) => isWiped)) return;
+    const dataBytes = leader.disk.archive.sizeBytes + 2 * countSnapshotBytes(leader.disk);
+    for (const { diskSpace } of this.#servers) {
+      if (diskSpace === undefined) continue;
+      const neededBytes = dataBytes + 2 * diskSpace.reserveBytes;
+      diskSpace.capacityBytes = Math.max(diskSpace.capacityBytes, neededBytes);
+    }
   }
 
   /** Call it once the servers have converged. */
