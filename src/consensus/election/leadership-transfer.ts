@@ -30,12 +30,14 @@ export function onTransferLeadership(
   step: StepContext,
   { id, to, reason = 'requested' }: TransferLeadershipEvent,
 ): void {
+  const { leadership, identity } = replica;
   const transferee = to ?? chooseTransferee(replica, step.now);
   const problem = findTransferProblem(replica, step.now, transferee);
   if (problem !== undefined) respond(step, id, { type: 'refused', reason: 'noTransfer', problem });
-  else if (transferee !== undefined && replica.leadership !== undefined) {
-    const relievedLeader = reason === 'requested' ? replica.identity.id : undefined;
-    startTransfer(replica.leadership, step, { to: transferee, reason, relievedLeader }, id);
+  else if (transferee === identity.id) respond(step, id, { type: 'transferred' });
+  else if (transferee !== undefined && leadership !== undefined) {
+    const relievedLeader = reason === 'requested' ? identity.id : undefined;
+    startTransfer(leadership, step, { to: transferee, reason, relievedLeader }, id);
   }
 }
 
@@ -73,7 +75,7 @@ function findTransferProblem(
   if (leadership.transfer !== undefined)
     return `a transfer to ${leadership.transfer.to} is already in progress`;
   if (transferee === undefined) return 'no other voter can be reached';
-  if (transferee === identity.id) return `${transferee} is already the leader`;
+  if (transferee === identity.id) return undefined;
   if (!getVoters(config).some(({ id }) => id === transferee)) return `${transferee} is not a voter`;
   if (replica.facts.get(transferee)?.fact.isRecovering === true) {
     return `${transferee} has lost part of its log and is still recovering`;

@@ -236,6 +236,16 @@ test('leadership is not transferred to a server that is recovering from log loss
   });
 });
 
+test('a transfer to the leader succeeds at once, unless it is handing over', t => {
+  const server = leaderWithTransferee();
+  const transfer = (id: number, to: string) =>
+    getResponses(stepAt(server, 1012, { type: 'transferLeadership', id, to: nodeId(to) }));
+  t.deepEqual(transfer(7, 'n0'), [{ type: 'transferred' }]);
+  t.is(server.leadership?.transfer, undefined);
+  transfer(8, 'n1');
+  t.like(transfer(9, 'n0'), [{ problem: 'a transfer to n1 is already in progress' }]);
+});
+
 test('during a leadership transfer, the leader releases its lease and refuses writes, then steps down when the target campaigns', t => {
   const server = leaderWithTransferee();
   const effects = stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
