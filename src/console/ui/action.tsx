@@ -47,11 +47,11 @@ export function Action<Result>(props: ActionProps<Result>) {
   const writer = useMemo(() => new Writer(), [name]);
   const obstacle = useAccess().can(...needs) ? props.obstacle : `Needs the grant ${needs[0]}`;
   const submit = (field: ActionContext['field']) => {
-    dismissFailures(name);
+    dismissFailures(writer);
     return perform(props, writer, field);
   };
   const reportFailure = ({ message, hint }: Failure): void =>
-    showToast('bad', `${name}: ${message}. ${hint}`, name);
+    showToast('bad', `${name}: ${message}. ${hint}`, writer);
   const click = async (event: MouseEvent): Promise<void> => {
     if (isBusy || isRepeatedClick(event)) return;
     if (dialog !== undefined) {

@@ -1,3 +1,4 @@
+import type { Writer } from '../api/writer.ts';
 import { session } from '../state/session.ts';
 import { Store, useStore } from '../state/store.ts';
 import { Icon } from './icon.tsx';
@@ -7,7 +8,8 @@ type Toast = {
   readonly id: number;
   readonly tone: 'good' | 'bad';
   readonly text: string;
-  readonly action: string | undefined;
+  /** The writer of the action that failed. */
+  readonly writer: Writer | undefined;
 };
 
 const toastsMax = 3;
@@ -19,17 +21,17 @@ session.subscribe(() => toasts.set([]));
 const dismiss = (id: number): void => toasts.set(toasts.value.filter(toast => toast.id !== id));
 
 /** Removes the failures of an action that the user repeats. */
-export const dismissFailures = (action: string): void =>
-  toasts.set(toasts.value.filter(toast => toast.action !== action));
+export const dismissFailures = (writer: Writer): void =>
+  toasts.set(toasts.value.filter(toast => toast.writer !== writer));
 
 /** Reports the outcome of an action. A failure stays until it is dismissed. */
-export function showToast(tone: Toast['tone'], text: string, action?: string): void {
+export function showToast(tone: Toast['tone'], text: string, writer?: Writer): void {
   toastCount += 1;
   const id = toastCount;
   // A success makes room first, so that it does not push out a failure.
   const [oldest] = [...toasts.value.filter(toast => toast.tone === 'good'), ...toasts.value];
   if (oldest !== undefined && toasts.value.length >= toastsMax) dismiss(oldest.id);
-  toasts.set([...toasts.value, { id, tone, text, action }]);
+  toasts.set([...toasts.value, { id, tone, text, writer }]);
   if (tone === 'good') setTimeout(() => dismiss(id), successVisibleMs);
 }
 

@@ -47,6 +47,21 @@ export function addActionTests({ consoleTest, api }: ConsoleSuite): void {
     t.like(await api('GET /v1/queues/detour'), { jobs: { ready: 1 } });
   });
 
+  consoleTest('the same action on another queue leaves a warning in view', async tab => {
+    tab.expectFailedRequests(/ERR_FAILED/);
+    for (const queue of ['twin-a', 'twin-b']) await api('POST /v1/jobs', { queue, payload: 1 });
+    await tab.visit('/queues?prefix=twin-');
+    await tab.follow('twin-a');
+    await tab.loseNextResponse(/v1\/queues\/twin-a$/);
+    await tab.button('Pause queue').click();
+    await tab.see('may have taken effect');
+    await tab.page.goBack();
+    await tab.follow('twin-b');
+    await tab.button('Pause queue').click();
+    await tab.button('Resume queue').waitFor();
+    await tab.see('may have taken effect');
+  });
+
   consoleTest('a creation that was undone does not pass for a new one', async (tab, t) => {
     tab.expectFailedRequests(/ERR_FAILED/);
     const fields = { Key: 'undone', Value: 'v' };
