@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { requireText, toLineFeeds } from '../../common/platform/decode-text.ts';
@@ -15,6 +14,7 @@ import {
 } from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
+import { orOlder } from '../../requests/or-older.ts';
 import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printNotice, printResult } from '../support/print.ts';
@@ -79,10 +79,7 @@ async function skipLostNumbers(client: ClusterClient): Promise<void> {
     op: 'journal.skipNumbers',
     through: chooseFloor(lastSeq, Date.now()),
   });
-  const isSkipped = await replayTransaction(client, skip).catch(error => {
-    if (error instanceof ClusterError && error.code === 'level') return false;
-    throw error;
-  });
+  const isSkipped = await orOlder(replayTransaction(client, skip), async () => false);
   if (!isSkipped)
     printNotice(
       `warning: the cluster cannot skip journal numbers below feature level ${featureLevels.skippedNumbers}, so new entries use the lost numbers after ${lastSeq} again`,

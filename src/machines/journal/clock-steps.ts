@@ -17,8 +17,9 @@ export type ClockStep = ValueOf<typeof clockStepCodec>;
 export const clockStepsSection = persistedList(clockStepCodec);
 
 export function addClockStep(steps: readonly ClockStep[], step: ClockStep): readonly ClockStep[] {
-  const [oldest, next, ...later] = [...steps, step];
-  if (steps.length < clockStepsMax || next === undefined) return [...steps, step];
+  const all = [...steps, step] as const;
+  const [oldest, next, ...later] = all;
+  if (all.length <= clockStepsMax || next === undefined) return all;
   const merged = {
     first: oldest.first,
     last: next.last,

@@ -1,3 +1,4 @@
+import { reservedNames, routeReservedIds } from '../../common/reserved-names.ts';
 import { parseJobNumber } from '../jobs/job.ts';
 
 /*
@@ -23,10 +24,6 @@ export const headerValuePattern = /^[\t\x20-\x7e\x80-\xff]+$/;
 const printableAsciiPattern = /^[\x20-\x7e]+$/;
 /** The last millisecond of the year 9999. RFC 3339 cannot represent later dates. */
 export const dateMaxMs = 253_402_300_799_999;
-/** Names with a special meaning in URL paths or JavaScript objects. */
-const reservedNames: ReadonlySet<string> = new Set(['.', '..', '__proto__']);
-/** IDs that would collide with a fixed HTTP route. */
-const routeReservedIds: ReadonlySet<string> = new Set(['events']);
 
 export function findStringProblem(text: string, maxBytes: number): string | undefined {
   if (text === '') return 'expected a name';

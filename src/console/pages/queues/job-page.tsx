@@ -1,4 +1,5 @@
 import { routeRequest } from '../../../api/calls/route-request.ts';
+import { reservedNames, routeReservedIds } from '../../../common/reserved-names.ts';
 import { ApiError, getWithText } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatClock, formatDuration, none, pluralize } from '../../model/format.ts';
@@ -38,13 +39,11 @@ const timerLabels: Readonly<Partial<Record<JobState, string>>> = {
   claimed: 'Lease ends in',
 };
 
-/** No job has these IDs, whose URLs lead to other routes. */
-const otherPaths = ['events', '.', '..'];
-
 export function JobPage({ id }: { readonly id: string }) {
   const resource = useResource(routeRequest('GET /v1/jobs/{id}', { params: { id } }), {
     load: request =>
-      otherPaths.includes(id)
+      // No job has such an ID, and its URL may lead to another route.
+      reservedNames.has(id) || routeReservedIds.has(id)
         ? Promise.reject(new ApiError('jobNotFound', `there is no job "${id}"`))
         : getWithText<Job>(request, { depth: 1, names: ['payload', 'progress', 'result'] }),
   });

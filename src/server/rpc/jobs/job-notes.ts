@@ -14,8 +14,6 @@ import type { ResultHandlers } from '../reads/result-handlers.ts';
 import { toExcerpt } from './excerpt.ts';
 import { createWaitSelector, summarizeSteps } from './step-summary.ts';
 
-/** A listing shows this much of an error message. */
-
 /**
  * Adds notes to the results of the job queries. Their encodings are fixed, so the reply carries the
  * notes beside them.
