@@ -99,7 +99,7 @@ export const deletionMutants: readonly Mutant[] = [
     ),
     inFile('host/journal/journal-transfer.ts', 'archive.lastSeq !== lastSeq', 'false'),
   ),
-  storageMutant(
+  retentionMutant(
     'deletion: a purge searches only below the floors of the present groups',
     inFile(
       'host/retention/journal-purger.ts',

@@ -1,4 +1,4 @@
-import { inFile, type Mutant, withFocus } from './mutant.ts';
+import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
 const slownessMutant = (name: string, file: string, from: string, to: string): Mutant =>
   withFocus('slowness')(`slowness: ${name}`, inFile(file, from, to));
@@ -11,11 +11,13 @@ export const slownessMutants: readonly Mutant[] = [
     'if (source === leader) return baseRoundTripMs ?? 0;',
     'if (source === leader) return roundTripMs;',
   ),
-  slownessMutant(
-    'a busy sync source is left although no commit waits',
-    'consensus/replication/sync-source.ts',
-    'leaderFact.commit.index > log.lastIndex',
-    'false',
+  mutant(
+    'slowness: a busy sync source is left although no commit waits',
+    inFile(
+      'consensus/replication/sync-source.ts',
+      'leaderFact.commit.index > log.lastIndex',
+      'false',
+    ),
   ),
   slownessMutant(
     'a sync source keeps sending to a follower that has left',

@@ -3,7 +3,7 @@ import {
   recordBatchLatency,
   startLatencySample,
 } from '../../../src/consensus/replication/pull-timeout.ts';
-import type { Replica } from '../../../src/consensus/state/replica.ts';
+import { linkTimeoutMs, type Replica } from '../../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Term } from '../../../src/consensus/state/types.ts';
 import {
   at,
@@ -29,6 +29,8 @@ const { heartbeatIntervalMs } = timings;
 /** Drives the follower n0 with scripted heartbeat replies. */
 class Follower {
   readonly server: Replica = replica({ terms: [1] });
+  /** The commit position that the leader reports. */
+  leaderCommit = at(0, 0);
   #sequence = 0;
 
   pullsFrom(source: 'n1' | 'n2'): boolean {
@@ -45,7 +47,12 @@ class Follower {
     const common = { term: 1, leader: nodeId('n1'), seen, sequence: this.#sequence } as const;
     const peerFact: Fact =
       from === 'n1'
-        ? fact('n1', { ...common, role: 'leader', last: at(1, lastIndex) })
+        ? fact('n1', {
+            ...common,
+            role: 'leader',
+            last: at(1, lastIndex),
+            commit: this.leaderCommit,
+          })
         : fact('n2', { ...common, source: nodeId('n1'), depth: 1, last: at(1, 1) });
     const probeMs = nowMs - roundTripMs;
     const body = { type: 'heartbeatReply', probeMs, staleMs: undefined, upTo: at(0, 0) };
@@ -195,6 +202,21 @@ export const syncSourceScenarios: readonly Scenario[] = [
       follower.receiveReply('n2', 20 + heartbeatIntervalMs);
       const hasWaited = follower.pullsFrom('n2');
       follower.receiveReply('n1', 21 + heartbeatIntervalMs, 5);
+      return hasWaited && follower.pullsFrom('n1');
+    },
+  },
+  {
+    title: 'a follower waits a link timeout for a lagging sync source if commits do not need it',
+    holds: () => {
+      const follower = followerViaRelay();
+      follower.server.pulling.isDetour = false;
+      follower.leaderCommit = at(1, 5);
+      follower.receiveReply('n1', 20, 5);
+      const endMs = 20 + linkTimeoutMs(timings);
+      follower.receiveReply('n2', endMs);
+      follower.receiveReply('n1', endMs, 5);
+      const hasWaited = follower.pullsFrom('n2');
+      follower.receiveReply('n1', endMs + 1, 5);
       return hasWaited && follower.pullsFrom('n1');
     },
   },

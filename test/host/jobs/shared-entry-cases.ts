@@ -119,6 +119,16 @@ export const sharedEntryCases: readonly Case[] = [
     },
   },
   {
+    title: 'no claim is proposed for a job that a claim inside an entry in flight will take',
+    run: () => {
+      const leader = startWorker('1', '2');
+      leader.settleAndClaim(1);
+      leader.connection.claim(claimRequest('later'));
+      leader.commit();
+      assert.deepEqual([leader.rounds, leader.responses], [[1], ['0: 1', '1: 2']]);
+    },
+  },
+  {
     title: 'no claim joins an entry while the disk reserve is low',
     run: () => {
       const { open, add, commit, world, responses } = createLeader();

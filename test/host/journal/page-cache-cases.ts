@@ -40,17 +40,19 @@ const trimStream = (name: string, before: number, isPrefix = false): Operation =
   before,
 });
 
+const trimDefaultGroup = (server: JournalFixture, before: number): void =>
+  server.runAsLeader({
+    op: 'journal.trimGroup',
+    ...{ group: '', before, ruleVersion: 0, isWholePrefix: false, unread: [] },
+  });
+
 const removals: Readonly<Record<string, (server: JournalFixture, before: number) => unknown>> = {
   'a trim': (server, before) => server.trim(before),
   'a trim of a stream': (server, before) => server.run(trimStream('a/1', before)),
   'a deletion': server => server.run(deleteStream('a/1')),
   'a trim of a prefix': (server, before) => server.run(trimStream('a/', before, true)),
   'an expiry': (server, before) => server.runAsLeader({ op: 'journal.expire', before }),
-  'a step of a limit': (server, before) =>
-    server.runAsLeader({
-      op: 'journal.trimGroup',
-      ...{ group: '', before, ruleVersion: 0, isWholePrefix: false, unread: [] },
-    }),
+  'a step of a limit': trimDefaultGroup,
   'a lost range': (server, before) =>
     server.run({ op: 'journal.declareLost', firstSeq: before, lastSeq: before + 1 }),
   'an erasure': server => server.erase(),
@@ -154,6 +156,19 @@ export const pageCacheCases: readonly Case[] = [
       assert.equal(server.pages.sizeBytes, 0);
     },
   })),
+  {
+    title: 'a restore empties the cache even if it leaves the count of removals unchanged',
+    async run() {
+      const server = await createServer('a/1', 'b');
+      // Repeated steps of a limit move the count of removals past the last entry.
+      for (let count = 0; count < 3; count += 1) trimDefaultGroup(server, 2);
+      await readCached(server, { stream: 'b' });
+      assert.ok(server.pages.sizeBytes > 0);
+      const { removalCount } = getJournalState(server.state);
+      assert.equal(server.run({ op: 'journal.skipNumbers', through: removalCount }), undefined);
+      assert.equal(server.pages.sizeBytes, 0);
+    },
+  },
   {
     title: 'a later deletion drops only the runs and blocks that can hold its stream',
     async run() {

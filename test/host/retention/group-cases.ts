@@ -260,6 +260,31 @@ export const groupCases: readonly Case[] = [
     },
   },
   {
+    title: 'a purge deletes the entries that a removed rule has hidden above all remaining floors',
+    async run() {
+      const server = await createServer(undefined);
+      await server.save();
+      const { setRule, append, decide, journal } = createLeader(server);
+      setRule('logs/', 1);
+      append('logs/web', 2);
+      await server.save();
+      await decide(2);
+      setRule('logs/', undefined);
+      server.runAsLeader({
+        op: 'journal.trimGroup',
+        group: '',
+        before: 2,
+        ruleVersion: journal().ruleVersion,
+        isWholePrefix: false,
+        unread: [],
+      });
+      assert.deepEqual(journal().groupFloors, [{ prefix: '', before: 2 }]);
+      assert.ok(readDisk(server).includes('logs/web'));
+      await purge(server);
+      assert.ok(!readDisk(server).includes('logs/web'), 'the hidden entries are still on disk');
+    },
+  },
+  {
     title: 'the plan of a trim does not wait for a slow count',
     async run() {
       const server = await createServer('a', 'a');

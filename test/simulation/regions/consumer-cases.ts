@@ -155,25 +155,29 @@ export const consumerCases: readonly Case[] = [
       assert.deepEqual(seqs, [1, 3]);
     },
   ),
-  inRegions(
-    'untilCaughtUp includes the entries that the nearest server lacks',
-    {},
-    async regions => {
-      const { home, client } = regions;
-      const transport = new GrpcTransport(client);
-      await home.log.append(createEntries(2), { stream });
-      beforeFirst(transport, 'listConsumers', async () => {
-        delayLinks(regions, 600);
+  ...Object.entries({ 'the oldest entry': {}, 'a position': { from: 1 } }).map(([name, start]) =>
+    inRegions(
+      `untilCaughtUp from ${name} includes the entries that the nearest server lacks`,
+      {},
+      async regions => {
+        const { home, client } = regions;
+        const transport = new GrpcTransport(client);
         await home.log.append(createEntries(2), { stream });
-      });
-      const seqs: number[] = [];
-      const handler: ConsumerHandler = entries => void seqs.push(...entries.map(({ seq }) => seq));
-      await createSdk(transport, timeoutMs).log.consume('c', handler, {
-        stream,
-        untilCaughtUp: true,
-      });
-      assert.deepEqual(seqs, [1, 2, 3, 4]);
-    },
+        beforeFirst(transport, 'listConsumers', async () => {
+          delayLinks(regions, 600);
+          await home.log.append(createEntries(2), { stream });
+        });
+        const seqs: number[] = [];
+        const handler: ConsumerHandler = entries =>
+          void seqs.push(...entries.map(({ seq }) => seq));
+        await createSdk(transport, timeoutMs).log.consume('c', handler, {
+          stream,
+          ...start,
+          untilCaughtUp: true,
+        });
+        assert.deepEqual(seqs, [1, 2, 3, 4]);
+      },
+    ),
   ),
   inRegions(
     'a consumer does not move back when it reads at a server behind the one that woke it',

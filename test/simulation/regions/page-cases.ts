@@ -164,8 +164,12 @@ export const pageCases: readonly Case[] = [
         [1, 'n0'],
         [21, 'n1'],
       ] as const) {
-        const page = await regions.client.readEntries({ from, ...bounded }, timeoutMs);
-        assert.deepEqual([page.server, page.entries[0]?.seq], [server, from]);
+        // The follower rejects a read with a gap, unless the reader accepts one.
+        for (const allowTruncated of [false, true]) {
+          const range = { from, allowTruncated, ...bounded };
+          const page = await regions.client.readEntries(range, timeoutMs);
+          assert.deepEqual([page.server, page.entries[0]?.seq], [server, from]);
+        }
       }
     },
   ),
