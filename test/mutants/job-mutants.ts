@@ -148,6 +148,18 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'a retried claim is reported as empty while its jobs are being released',
+    inFile(dispatcher, '    if (this.#releasingIds.has(request.id)) return true;\n', ''),
+  ),
+  mutant(
+    'a retried claim is reported as empty after a refused proposal',
+    inFile(
+      dispatcher,
+      '    this.#requeue(claims);\n',
+      '    this.#requeue(claims);\n    for (const id of this.#finishingIds) this.#finishEmpty(id);\n',
+    ),
+  ),
+  mutant(
     'a retried claim returns jobs that are being released',
     inFile(dispatcher, '    if (this.#releasingIds.has(id)) return false;\n', ''),
   ),

@@ -192,18 +192,22 @@ export class JobDispatcher {
     // A previous leader may have claimed jobs for the request in an entry not yet applied here.
     const mayHaveClaimed =
       this.#inFlightClaims.has(id) || (waiter !== undefined && !this.#isReadyLeader);
-    if (mayHaveClaimed || (waiter !== undefined && this.#hasJobsFor(waiter))) {
+    if (mayHaveClaimed || (waiter !== undefined && this.#hasJobsFor(waiter)))
       this.#finishingIds.add(id);
-      return;
-    }
+    else this.#finishEmpty(id);
+  }
+
+  #finishEmpty(id: string): void {
     this.#finishingIds.delete(id);
+    const waiter = this.#waitingClaims.get(id);
     if (waiter === undefined) return;
     this.#waitingClaims.remove(waiter);
     waiter.connection.listener.empty(id);
   }
 
-  /** True if jobs are available and the request is only waiting for earlier claims to finish. */
+  /** True if jobs are available and the request is only waiting for earlier entries. */
   #hasJobsFor({ request }: Waiter): boolean {
+    if (this.#releasingIds.has(request.id)) return true;
     return request.queues.some(queue => this.#capacity.count(queue) > 0);
   }
 
@@ -304,7 +308,9 @@ export class JobDispatcher {
   }
 
   #onApplied(claims: readonly ClaimRequest[]): void {
-    this.#requeue(claims.filter(({ id }) => !this.#deliverIfClaimed(id)));
+    const unserved = claims.filter(({ id }) => !this.#deliverIfClaimed(id));
+    this.#requeue(unserved);
+    for (const { id } of unserved) if (this.#finishingIds.has(id)) this.#finishEmpty(id);
     this.#dispatch();
   }
 
@@ -313,9 +319,7 @@ export class JobDispatcher {
     for (const { id } of claims) {
       const waiter = this.#inFlightClaims.get(id);
       this.#inFlightClaims.delete(id);
-      if (waiter === undefined || waiter.connection.isClosed) continue;
-      if (this.#finishingIds.delete(id)) waiter.connection.listener.empty(id);
-      else this.#waitingClaims.add(waiter);
+      if (waiter !== undefined && !waiter.connection.isClosed) this.#waitingClaims.add(waiter);
     }
   }
 

@@ -223,6 +223,39 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
+    title: 'a resent claim that does not wait gets the jobs of its lost attempt',
+    run: () => {
+      const { open, add, commit, responses } = createLeader();
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      add('1');
+      connection.close();
+      commit(1);
+      const reconnected = open('again ');
+      reconnected.claim(claimRequest('a'));
+      reconnected.stopWaiting('a');
+      commit();
+      assert.deepEqual(responses, ['again a: 1']);
+    },
+  },
+  {
+    title: 'a claim that does not wait gets a ready job although its first proposal is refused',
+    run: () => {
+      const { open, add, commit, responses, wait, world } = createLeader();
+      add('1');
+      commit();
+      world.isBusy = true;
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      connection.stopWaiting('a');
+      wait(100);
+      world.isBusy = false;
+      wait(100);
+      commit();
+      assert.deepEqual(responses, ['a: 1']);
+    },
+  },
+  {
     title: 'jobs claimed for a closed connection are released immediately and keep their order',
     run: () => {
       const { open, add, commit, responses } = createLeader();
