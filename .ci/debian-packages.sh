@@ -4,6 +4,7 @@
 # The sourcing script gets the directory as its argument, and defines:
 #   product, suite, packages
 #   programs             the files to keep, as paths or patterns in the packages
+#   stage_files          instead of `programs`, a function that fills `staged` from `unpacked`
 #   is_installed DIR     whether DIR/bin has the product
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 
@@ -51,8 +52,12 @@ update_lists
 # shellcheck disable=SC2086
 apt-get -qq -c apt.conf download $packages
 for package in ./*.deb; do dpkg-deb --extract "$package" unpacked; done
-# shellcheck disable=SC2086
-(cd unpacked && cp --dereference $programs ../staged/bin)
+if [ -n "${programs:-}" ]; then
+  # shellcheck disable=SC2086
+  (cd unpacked && cp --dereference $programs ../staged/bin)
+else
+  stage_files
+fi
 is_installed staged || fail "expected $product from Debian $suite, but got: $(echo ./*.deb)"
 # A concurrent run may have finished first.
 mv --no-target-directory staged "$target" || is_installed "$target"
