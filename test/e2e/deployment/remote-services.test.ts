@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -46,6 +46,16 @@ const shop = {
 };
 
 type Instance = { id: string; service: string; node: string; state: string; epoch: number };
+
+/** The isolated run has no network, so it finds the release's packages only in npm's cache. */
+function fillNpmCache(): void {
+  const root = createDirectory();
+  try {
+    installDependencies(previousRelease, root);
+  } finally {
+    rmSync(root, { recursive: true });
+  }
+}
 
 async function buildPreviousRelease(): Promise<string> {
   const root = createDirectory();
@@ -383,5 +393,6 @@ if (isIsolated) {
     'remote-services.test.ts',
     [...programs, ...requiredPrograms],
     missingRelease(previousRelease) ?? missingDocker(),
+    fillNpmCache,
   );
 }

@@ -17,16 +17,19 @@ export const createDirectory = (): string => mkdtempSync(join(tmpdir(), 'gossip-
 
 /**
  * Declares a test that runs a file of this folder in private network, mount and PID namespaces.
- * `missing` is a further reason why it cannot run, as for `testUnless`.
+ * `missing` is a further reason why it cannot run, as for `testUnless`. `prepare` runs first, outside
+ * the namespaces, and so can use the network.
  */
 export async function rerunIsolated(
   title: string,
   file: string,
   programs: readonly string[],
   missing?: string,
+  prepare?: () => void,
 ) {
   testUnless(missing ?? (await checkIsolation(programs)))(title, async t => {
     t.timeout(25 * 60_000);
+    prepare?.();
     const output = await testIsolated(`test/e2e/deployment/${file}`);
     t.log(output);
     t.regex(output, /\d+ tests? passed/);
