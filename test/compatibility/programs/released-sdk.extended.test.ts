@@ -23,12 +23,28 @@ const entryPoints: Readonly<Record<string, string>> = {
 /** Tests load this file by path instead of importing it. */
 const loadedMachine = 'test/sdk/client/stock-machine.ts';
 
-/** Applies the changelog's upgrade step for a `list` without a limit that exceeds 64 KiB. */
+/** The changelog's upgrade steps that the release's tests need, as replacements in their source. */
+const upgradeSteps = [
+  // A `list` without a limit exceeds 64 KiB.
+  {
+    before: 'client.transaction({ success: [list] })).results',
+    after: 'client.transaction({ success: [{ ...list, limit: 100 }] })).results',
+  },
+  // A rollback never undoes a scale, and this deployment has no earlier release. Scale again.
+  {
+    before: 'await services.rollback(name);',
+    after: `await assert.rejects(services.rollback(name), {
+        code: 'cannotMove',
+        outcome: 'rejected',
+        message: 'the deployment has no previous version to roll back to',
+      });
+      assert.equal(await replicas(), 2);
+      await services.scale(name, 'web', 1);`,
+  },
+];
+
 const applyUpgradeSteps = (source: string): string =>
-  source.replace(
-    'client.transaction({ success: [list] })).results',
-    'client.transaction({ success: [{ ...list, limit: 100 }] })).results',
-  );
+  upgradeSteps.reduce((text, { before, after }) => text.replace(before, after), source);
 
 const toOutputPath = (file: string): string => join('out', file.replace(/\.ts$/, '.js'));
 
