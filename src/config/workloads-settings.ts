@@ -105,7 +105,7 @@ export const workloadsSchema = z.strictObject(
       .default({}),
     /**
      * `keep` lets all services run without a majority, as `x-fence: keep` does, at the risk of
-     * duplicates. By default, some [stop](../guides/service-availability.md#outages).
+     * duplicates. By default, some stop.
      */
     fence: z.literal('keep', { error: 'expected "keep"' }).optional(),
     /**

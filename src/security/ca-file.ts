@@ -4,9 +4,11 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import { readAsciiFile, readFileVersion } from '../common/platform/read-file.ts';
 import { formatCertificates, parseCertificates } from './certificates.ts';
 
-/** Trusted CAs, and the file that updates them. This is plain data, so a thread can receive it. */
+/**
+ * Trusted CAs in PEM format, and the file that updates them. This is plain data, so a thread can
+ * receive it.
+ */
 export type Trust = {
-  /** The certificates in PEM format. */
   readonly ca?: string | undefined;
   /** The file of a command's `--ca`, and its version when it was last read. */
   readonly caFile?: { readonly path: string; readonly version: string } | undefined;
