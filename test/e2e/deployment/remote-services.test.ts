@@ -228,6 +228,12 @@ if (isIsolated) {
         ({ service, node }) => service === 'web' && node !== database?.node,
       );
       if (web === undefined) throw new Error('no replica is on another host');
+      // An agent that the upgrade replaced exits only after it has been idle for some seconds.
+      await until(
+        'one agent on each host',
+        async () => (await listPids('agent')).every(pids => /^\d+$/.test(pids)),
+        timeoutMs,
+      );
       const held = execIn(web, 'redis-cli -h db blpop finished 0').catch(error => error.message);
       const [servers, agents] = [await listPids('server'), await listPids('agent')];
       const { stored, errors, lost } = await underLoad('new', async () => {
