@@ -27,7 +27,8 @@ export const appendAndTail: Workload = async context => {
   const counter = new ExactCounter('journal appends', recorder);
   counter.value = journal.start;
   const followers = [client, pinnedClient]
-    .map(({ log }) => log.tail({ from: journal.start + 1 }))
+    // A trim can overtake a tail during a fault. The model knows which entries it may then lack.
+    .map(({ log }) => log.tail({ from: journal.start + 1, allowTruncated: true }))
     .map(tail => followNumbers('tailed entries', tail, ({ seq }) => seq, recorder, journal));
   const awaitConsumed = await startConsumers(context);
   const append = (stream = ''): Promise<void> =>
@@ -57,6 +58,11 @@ export const trimPrefixes: Workload = async context => {
     const trim = () => client.log.trim({ prefix: trimmedPrefix, before });
     await journal.trim(before, () => recorder.persist('prefix trims', trim));
   });
+  const countOf = (name: string): number => recorder.counts[name] ?? 0;
+  recorder.check(
+    countOf('journal checks of the cluster') > countOf('failed journal reads'),
+    'most reads of the journal failed, so it was hardly checked',
+  );
   const hasExpired = async (): Promise<boolean> =>
     (await client.log.streams({ prefix: expiringPrefix })).streams.length === 0 ||
     wait(1000, false);
@@ -93,7 +99,7 @@ async function readJournal(cluster: TestCluster, first: number, server?: string)
   const suffix = server === undefined ? '' : `&server=${server}`;
   let entries: Entry[] = [];
   for (let from: number | null = first; from !== null;) {
-    const path: string = `/v1/entries?from=${from}&limit=5000${suffix}`;
+    const path: string = `/v1/entries?from=${from}&limit=5000&allowTruncated=true${suffix}`;
     const { status, body } = await cluster.get<Page>(path);
     if (status !== 200) throw new Error(`GET ${path}: ${JSON.stringify(body)}`);
     // The limit on the whole journal can overtake the read.
