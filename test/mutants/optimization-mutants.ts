@@ -14,6 +14,10 @@ export const optimizationMutants: readonly Mutant[] = [
     inFile('client/write/command-pipeline.ts', '#inFlight.get(ack.sequence)', '#inFlight.all()[0]'),
   ),
   gatewayMutant(
+    'a connecting client waits for a replaced leader',
+    inFile('client/write/connect-attempts.ts', 'detector.watchForSuccessor(server);', ''),
+  ),
+  gatewayMutant(
     'each new put resets the timeout for an unresponsive leader',
     inFile(
       'client/write/stall-detector.ts',

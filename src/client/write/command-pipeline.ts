@@ -1,6 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { unlessAborted } from '../../common/platform/abort.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
-import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { system, wait } from '../../common/platform/system.ts';
 import { GroupCommit } from '../../common/scheduling/group-commit.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -21,6 +21,7 @@ import { isWrongServer } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 import { countRequestsThatFit, groupIntoEntries } from './batch-entries.ts';
+import { type AttemptLimits, ConnectAttempts } from './connect-attempts.ts';
 import { InFlightCommands } from './in-flight.ts';
 import { LeaderStreams } from './leader-streams.ts';
 import {
@@ -34,19 +35,11 @@ import {
   rejectionError,
   unknownOutcomeError,
 } from './pending-command.ts';
-import { StallDetector } from './stall-detector.ts';
+import { StallDetector, type StallOptions } from './stall-detector.ts';
 
 const messageMaxBytes = mebibyte;
-const attemptTimeoutMs = 1000;
-/** The first limit for a server that has just claimed to lead. Each attempt costs it a log entry. */
-const leaderAttemptTimeoutMs = 4000;
 
-export type PipelineOptions = {
-  readonly directory: ServerDirectory;
-  readonly finder: LeaderFinder;
-  /** Time without progress on pending commands before the leader is looked up again. */
-  readonly stallMs: number;
-};
+export type PipelineOptions = StallOptions & { readonly directory: ServerDirectory };
 
 /** Sends a write that the leader found too expensive to accept at once. */
 export type Divert = (write: EncodedWrite) => Promise<CommandResponse>;
@@ -87,7 +80,7 @@ export class CommandPipeline {
   readonly #backoff = new Backoff(failoverBackoff);
   /** The longer delays after a refusal by the leader itself, which may be replaying its log. */
   readonly #leaderBackoff = new Backoff();
-  readonly #connectTimeout = new GrowingTimeout(leaderAttemptTimeoutMs);
+  readonly #attempts: ConnectAttempts;
   readonly #closeController = new AbortController();
   #isPaused = false;
   #isFlushScheduled = false;
@@ -98,6 +91,7 @@ export class CommandPipeline {
     this.#leaderFinder = options.finder;
     this.#divert = divert;
     this.#stallDetector = new StallDetector(options, successor => this.#reconnect(successor));
+    this.#attempts = new ConnectAttempts(options, this.#closeController.signal);
   }
 
   /** The server that commands are currently sent to. */
@@ -390,7 +384,9 @@ export class CommandPipeline {
       // ID.
       await this.#directory.identify();
       if (connection === undefined || this.#closeController.signal.aborted) break;
-      const refusal = await this.#attemptConnection(connection).catch(readAccessStatus);
+      const refusal = await this.#attempts
+        .run(connection.id, limits => this.#tryConnect(connection, limits))
+        .catch(readAccessStatus);
       this.#recordRefusal(refusal);
       if (this.#onDenied(refusal)) return;
       if (this.#streams === undefined) await wait(this.#getConnectDelayMs(refusal));
@@ -429,21 +425,18 @@ export class CommandPipeline {
     return (isFromLeader ? this.#leaderBackoff : this.#backoff).nextMs();
   }
 
-  /** Only a server that claims to lead gets more time. Waiting for a dead one would delay a failover. */
-  #attemptConnection(connection: ServerConnection): Promise<Refused | undefined> {
-    return connection.id === this.#leaderFinder.leader
-      ? this.#connectTimeout.run(timeoutMs => this.#tryConnect(connection, timeoutMs))
-      : this.#tryConnect(connection, attemptTimeoutMs);
-  }
-
-  async #tryConnect(connection: ServerConnection, timeoutMs: number): Promise<Refused | undefined> {
+  async #tryConnect(
+    connection: ServerConnection,
+    { timeoutMs, signal }: AttemptLimits,
+  ): Promise<Refused | undefined> {
     const directory = this.#directory;
     while (
       this.#sessionId === undefined ||
       this.#sessionClusterId !== directory.cluster.clusterId
     ) {
       const { clusterId } = directory.cluster;
-      const reply = await connection.openSession(system.randomUUID(), timeoutMs);
+      const opening = connection.openSession(system.randomUUID(), timeoutMs);
+      const reply = await unlessAborted(opening, signal);
       if (reply.sessionId === undefined) return reply.refused ?? undefined;
       this.#beginSession(reply.sessionId);
       this.#sessionClusterId = clusterId;
@@ -457,7 +450,7 @@ export class CommandPipeline {
       gateway,
       isBulk: this.#isBulk,
       timeoutMs,
-      closed: this.#closeController.signal,
+      signal,
     });
     if (!(streams instanceof LeaderStreams)) return streams;
     this.#streams = streams;

@@ -25,8 +25,8 @@ type OpenStreamsOptions = {
   readonly gateway: Door | undefined;
   readonly isBulk: boolean;
   readonly timeoutMs: number;
-  /** Aborts when the client is closed. */
-  readonly closed: AbortSignal;
+  /** Aborts when the client is closed or has found another leader. */
+  readonly signal: AbortSignal;
 };
 
 const bufferedMaxBytes = 2 * chunkMaxBytes;
@@ -54,14 +54,15 @@ export class LeaderStreams {
    */
   static async open(
     connection: ServerConnection,
-    { session, gateway, isBulk, timeoutMs, closed }: OpenStreamsOptions,
+    { session, gateway, isBulk, timeoutMs, signal }: OpenStreamsOptions,
   ): Promise<LeaderStreams | Refused> {
+    signal.throwIfAborted();
     const ackStream = connection.openAcks(session, gateway, isBulk);
-    const refusal = await awaitFirstReply(ackStream, timeoutMs, closed);
+    const refusal = await awaitFirstReply(ackStream, timeoutMs, signal);
     if (refusal !== undefined) return refusal;
-    if (closed.aborted) {
+    if (signal.aborted) {
       ackStream.cancel();
-      throw new Error('the client was closed while connecting to the leader');
+      throw new Error('the attempt to connect to the leader was given up');
     }
     return new LeaderStreams(connection.id, ackStream, connection.openPuts());
   }
@@ -126,12 +127,12 @@ export class LeaderStreams {
 function awaitFirstReply(
   ackStream: AckCall,
   timeoutMs: number,
-  closed: AbortSignal,
+  signal: AbortSignal,
 ): Promise<Refused | undefined> {
   return new Promise((resolve, reject) => {
     const cleanUp = (): void => {
       system.clearTimeout(timer);
-      closed.removeEventListener('abort', cancel);
+      signal.removeEventListener('abort', cancel);
       ackStream.removeAllListeners('data');
     };
     const cancel = (): void => {
@@ -140,7 +141,7 @@ function awaitFirstReply(
       reject(new Error('no response on the acknowledgement stream'));
     };
     const timer = system.setTimeout(cancel, timeoutMs);
-    closed.addEventListener('abort', cancel);
+    signal.addEventListener('abort', cancel);
     ackStream.once('data', ({ ended }: AckReply) => {
       cleanUp();
       ackStream.pause();

@@ -2,6 +2,12 @@ import { GrowingTimeout } from '../../common/platform/growing-timeout.ts';
 import { system, type Timer } from '../../common/platform/system.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 
+export type StallOptions = {
+  readonly finder: LeaderFinder;
+  /** Time without a response or progress before the leader is looked up again. */
+  readonly stallMs: number;
+};
+
 /**
  * Detects a leader that stops responding (paused, partitioned or powered off) while commands are
  * pending. If no data moves in either direction, the connection is dropped. Outgoing progress alone
@@ -16,10 +22,7 @@ export class StallDetector {
   #progressTimer: Timer | undefined;
   #responseTimer: Timer | undefined;
 
-  constructor(
-    { finder, stallMs }: { readonly finder: LeaderFinder; readonly stallMs: number },
-    onStall: (successor: string | undefined) => void,
-  ) {
+  constructor({ finder, stallMs }: StallOptions, onStall: (successor: string | undefined) => void) {
     this.#leaderFinder = finder;
     this.#stallMs = stallMs;
     this.#progressTimeout = new GrowingTimeout(stallMs);
@@ -33,6 +36,11 @@ export class StallDetector {
       this.#progressTimeout.expire();
       this.#onStall(undefined);
     }, this.#progressTimeout.ms);
+    this.watchForSuccessor(server);
+  }
+
+  /** Reports a stall only if another server than `server` is found to lead. */
+  watchForSuccessor(server: string): void {
     this.#responseTimer ??= this.#scheduleLeaderSearch(this.#stallMs, server);
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
+import { CommandPipeline } from '../../../src/client/write/command-pipeline.ts';
 import type { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { encodeResult, type Result } from '../../../src/machines/runtime/result.ts';
@@ -128,6 +129,25 @@ async function refuseRetry(thirdResult: Result | undefined): Outcome {
   return outcome;
 }
 
+/** Returns the servers that were asked for a session. These requests never time out. */
+async function connectToSilentLeader(): Promise<string[]> {
+  const asked: string[] = [];
+  const finder = {
+    leader: '',
+    async find() {
+      const id = asked.length === 0 ? 'n0' : 'n1';
+      finder.leader = id;
+      return { id, openSession: () => new Promise(() => asked.push(id)) };
+    },
+  };
+  const directory = { identify: async () => undefined, cluster: {} };
+  const pipeline = new CommandPipeline({ directory, finder, stallMs: 10 } as never);
+  pipeline.start();
+  for (let round = 0; round < 100 && asked.length < 2; round += 1) await wait(20);
+  pipeline.close();
+  return asked;
+}
+
 export const inFlightCases: readonly Case[] = [
   {
     title: 'after an unsupported retry, an empty transaction finds out whether the put took effect',
@@ -163,6 +183,10 @@ export const inFlightCases: readonly Case[] = [
       'the client switches to the new leader when the old one accepts writes but never acknowledges them',
     run: async () =>
       assert.deepEqual(await putToSilentLeader({ hasSuccessor: true }), ['n0', 'n1']),
+  },
+  {
+    title: 'a connecting client leaves a silent leader as soon as it has a successor',
+    run: async () => assert.deepEqual(await connectToSilentLeader(), ['n0', 'n1']),
   },
   {
     title: 'the client stays with a slow leader while no other server has been elected',
