@@ -31,6 +31,7 @@ export async function benchRegions(...given: string[]): Promise<void> {
   if (problem !== undefined) throw new Error(problem);
   // The private network cannot reach the registry.
   if (names.includes('nats')) loadJetStream();
+  if (names.includes('released')) buildRelease(previousRelease);
   process.exitCode = await runIsolated([
     process.execPath,
     fileURLToPath(import.meta.url),
