@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { killAgent } from '../../src/orchestrator/daemon/state-files.ts';
@@ -166,13 +166,10 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
       sleep(1000, false);
     await until('the node to be lost', isLost, 180_000);
     await sleep(settleMs);
-    await runCommand(
-      cluster,
-      'backup',
-      release.path('cluster.backup'),
-      '--token-file',
-      cluster.security.tokenFile,
-    );
+    // Within the repository, the command would keep its file out of git.
+    const backup = join(cluster.folder, 'cluster.backup');
+    await runCommand(cluster, 'backup', backup, '--token-file', cluster.security.tokenFile);
+    copyFileSync(backup, release.path('cluster.backup'));
   });
   await checkRecordedLog(cluster);
   release.writeJsonLines('tokens.jsonl', [tokens]);

@@ -158,6 +158,18 @@ test('a release runs the gate on the commit that it tags, and names the commit o
   );
 });
 
+test('a release refuses pins that git ignores', t => {
+  const { write, calls, release, expectRefusal, expectReleased } = createRepository(t);
+  const record = (): void => {
+    write(pinsFile, 'names');
+    write(`${toPinsPath(version)}/.gitignore`, '/surface.txt\n');
+  };
+  expectRefusal(/git ignores these pins.*surface\.txt$/s, { record });
+  t.deepEqual(calls, []);
+  release();
+  expectReleased();
+});
+
 test('a release changes nothing unless every stage has passed since the last release', t => {
   const { git, read, commit, calls, passesOn, expectRefusal } = createRepository(t);
   const [fast = '', ...others] = passesOn(git('rev-parse', 'HEAD'));

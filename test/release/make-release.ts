@@ -155,7 +155,16 @@ function commitRelease(options: ReleaseOptions, body: string): void {
   nameRelease(root, version);
   rmSync(join(root, toPinsPath(version)), { recursive: true, force: true });
   runStep(options, 'recording the pins', () => steps.record());
+  requireTrackablePins(root, version);
   commit(root, version, message);
+}
+
+/** The gate would find an ignored pin on this disk, and so pass although no other clone has it. */
+function requireTrackablePins(root: string, version: string): void {
+  const pins = toPinsPath(version);
+  const ignored = git(root, 'ls-files', '--others', '--ignored', '--exclude-standard', pins);
+  if (ignored === '') return;
+  throw new ReleaseError(`git ignores these pins. Fix the recording or the rule:\n${ignored}`);
 }
 
 function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): void {
