@@ -1,9 +1,9 @@
 import { keptJobMutants } from './kept-job-mutants.ts';
 import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
-/** These mutants are checked against the jobs reference model instead of the simulator. */
 const dueProposer = 'host/jobs/due-proposer.ts';
 const dueIndex = 'host/jobs/due-index.ts';
+/** These mutants are checked against the jobs reference model instead of the simulator. */
 const jobMutant = withFocus('jobs');
 const sdkMutant = withFocus('gateway');
 
@@ -16,10 +16,9 @@ const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
 const deduplication = 'machines/jobs/deduplication.ts';
 const deletion = 'machines/jobs/operations/delete-operations.ts';
-const dispatcher = 'host/jobs/dispatcher.ts';
 const prefetch = 'sdk/jobs/worker/prefetch-buffer.ts';
 
-/** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
+/** Mutants of the job lifecycle, the schedules and the jobs SDK. */
 export const jobMutants: readonly Mutant[] = [
   ...keptJobMutants,
   jobMutant(
@@ -121,86 +120,6 @@ export const jobMutants: readonly Mutant[] = [
       workerOperations,
       "attemptOutcome === 'done' && request.result === run.result",
       "attemptOutcome !== 'done'",
-    ),
-  ),
-  mutant(
-    'a cancelled claim is reported as empty before its outcome is known',
-    inFile(
-      dispatcher,
-      'this.#inFlightClaims.has(id) || (waiter !== undefined && !this.#isReadyLeader)',
-      'this.#inFlightClaims.has(id)',
-    ),
-  ),
-  mutant(
-    'waiting claims are dropped when a proposal fails',
-    inFile(
-      dispatcher,
-      '    this.#requeue(claims);\n    this.#retryLater();',
-      '    this.#retryLater();',
-    ),
-  ),
-  mutant(
-    'undelivered jobs stay claimed until their lease expires',
-    inFile(
-      dispatcher,
-      'if (connection.isClosed) this.#releaseJobs(id);',
-      'if (connection.isClosed) return true;',
-    ),
-  ),
-  mutant(
-    'a retried claim is reported as empty while its jobs are being released',
-    inFile(dispatcher, '    if (this.#releasingIds.has(request.id)) return true;\n', ''),
-  ),
-  mutant(
-    'a retried claim is reported as empty after a refused proposal',
-    inFile(
-      dispatcher,
-      '    this.#requeue(claims);\n',
-      '    this.#requeue(claims);\n    for (const id of this.#finishingIds) this.#finishEmpty(id);\n',
-    ),
-  ),
-  mutant(
-    'a retried claim returns jobs that are being released',
-    inFile(dispatcher, '    if (this.#releasingIds.has(id)) return false;\n', ''),
-  ),
-  mutant(
-    'a claim sent to a former leader waits until it is re-elected',
-    inFile(
-      dispatcher,
-      '    if (connection.isClosed) return;\n    const { id } = request;',
-      '    const { id } = request;',
-    ),
-  ),
-  mutant(
-    'delivered jobs are released when the connection breaks',
-    inFile(
-      dispatcher,
-      'else connection.listener.claimed(id);',
-      'else connection.listener.claimed(id);\n    this.#context.timers.after(2000, () => connection.isClosed && this.#releaseJobs(id));',
-    ),
-  ),
-  mutant(
-    'jobs of an in-flight claim are also assigned to the next claim',
-    inFile(
-      dispatcher,
-      'if (request.queues.includes(queue)) count -= request.max;',
-      'if (request.queues.includes(queue)) count -= 0;',
-    ),
-  ),
-  mutant(
-    'a retried claim loses its position in the wait queue',
-    inFile(
-      dispatcher,
-      'order: existingWaiter?.order ?? this.#arrivalCount',
-      'order: this.#arrivalCount',
-    ),
-  ),
-  mutant(
-    'a new leader dispatches jobs before applying earlier claims',
-    inFile(
-      dispatcher,
-      'this.#dispatchTerm === view.term || isCurrentLeader(this.#context)',
-      'applyLoop.state.appliedIndex > 0',
     ),
   ),
   jobMutant('a paused queue dispatches jobs', inFile(configure, ' || settings?.isPaused', '')),
@@ -343,18 +262,6 @@ export const jobMutants: readonly Mutant[] = [
   sdkMutant(
     'jobs SDK: a worker prefetches from a rate-limited queue',
     inFile('sdk/jobs/worker/queue-limits.ts', 'queue.rate === null &&', ''),
-  ),
-  mutant(
-    'claims join a client entry while the disk reserve is low',
-    inFile(dispatcher, ' || this.#capacity.isPausedForDiskSpace()', ''),
-  ),
-  mutant(
-    'a claim waits forever for the write that it announced',
-    inFile(
-      dispatcher,
-      'this.#cancelSettleWait = undefined;\n      this.#dispatch();',
-      'this.#cancelSettleWait = undefined;',
-    ),
   ),
   sdkMutant(
     'jobs SDK: a rejected retry hides an unknown outcome',

@@ -14,6 +14,7 @@ import { coreMutants } from './core-mutants.ts';
 import { credentialMutants } from './credential-mutants.ts';
 import { customMutants } from './custom-mutants.ts';
 import { deletionMutants } from './deletion-mutants.ts';
+import { dispatcherMutants } from './dispatcher-mutants.ts';
 import { effectMutants } from './effect-mutants.ts';
 import { endedAccessMutants } from './ended-access-mutants.ts';
 import { eraseMutants } from './erase-mutants.ts';
@@ -94,6 +95,7 @@ export const mutants: readonly Mutant[] = [
   ...midEntryMutants,
   ...identityMutants,
   ...jobMutants,
+  ...dispatcherMutants,
   ...stepMutants,
   ...bullmqMutants,
   ...keyMutants,

@@ -7,6 +7,7 @@ import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
+import { logTimeNow } from '../core/log-time.ts';
 import { isServed } from '../core/upgrading.ts';
 import { whenWhole } from '../core/whole-state.ts';
 import { ClaimCapacity } from './claim-capacity.ts';
@@ -192,7 +193,7 @@ export class JobDispatcher {
     // A previous leader may have claimed jobs for the request in an entry not yet applied here.
     const mayHaveClaimed =
       this.#inFlightClaims.has(id) || (waiter !== undefined && !this.#isReadyLeader);
-    if (mayHaveClaimed || (waiter !== undefined && this.#hasJobsFor(waiter)))
+    if (mayHaveClaimed || (waiter !== undefined && this.#mayHaveJobsFor(waiter)))
       this.#finishingIds.add(id);
     else this.#finishEmpty(id);
   }
@@ -205,10 +206,13 @@ export class JobDispatcher {
     waiter.connection.listener.empty(id);
   }
 
-  /** True if jobs are available and the request is only waiting for earlier entries. */
-  #hasJobsFor({ request }: Waiter): boolean {
+  /** True if the request has jobs to get, or may have them once a due timer has fired. */
+  #mayHaveJobsFor(waiter: Waiter): boolean {
+    const { request } = waiter;
     if (this.#releasingIds.has(request.id)) return true;
-    return request.queues.some(queue => this.#capacity.count(queue) > 0);
+    if (request.queues.some(queue => this.#capacity.count(queue) > 0)) return true;
+    waiter.stoppedAtMs ??= logTimeNow(this.#context);
+    return this.#capacity.mayGrowBy(waiter.stoppedAtMs);
   }
 
   #cancel(id: string, connection: ConnectionState): void {

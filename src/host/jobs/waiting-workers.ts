@@ -10,6 +10,8 @@ export type WaitingClaim<Connection> = {
   readonly order: number;
   readonly request: ClaimRequest;
   readonly connection: Connection;
+  /** The log time at which the request's wait ended without a job. */
+  stoppedAtMs?: number;
 };
 
 /** Waiting claim requests in arrival order, indexed by request ID and by queue. */

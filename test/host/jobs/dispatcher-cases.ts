@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJobOperation } from '../../fixtures/commands.ts';
+import { dueTimerCases } from './due-timer-cases.ts';
 import { claimRequest, createLeader } from './fake-leader.ts';
 import { sharedEntryCases } from './shared-entry-cases.ts';
 
@@ -18,6 +19,7 @@ function announceSettle(...payloads: string[]) {
 
 export const jobDispatcherCases: readonly Case[] = [
   ...sharedEntryCases,
+  ...dueTimerCases,
   {
     title: 'a claim that announces a settle shares one replication round with it',
     run: () => {

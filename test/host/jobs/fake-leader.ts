@@ -23,7 +23,7 @@ type Entry = { readonly term: number; readonly payload: Uint8Array };
 /** Creates a fake leader that commits on demand and records the responses sent to workers. */
 export function createLeader() {
   const state = createReplicatedState();
-  const world = { term: 1, role: 'leader', isBusy: false, isDiskLow: false };
+  const world = { term: 1, role: 'leader', isBusy: false, isDiskLow: false, nowMs: 1000 };
   const log: Entry[] = [];
   const entryWaiters = new Map<number, (isApplied: boolean) => void>();
   const responses: string[] = [];
@@ -40,11 +40,11 @@ export function createLeader() {
       view: () => ({
         ...world,
         positionAt: position,
-        stamp: () => 1000,
+        stamp: () => world.nowMs,
         listLowReserves: () => (world.isDiskLow ? ['n0'] : []),
       }),
       now: () => 0,
-      wallNow: () => 1000,
+      wallNow: () => world.nowMs,
     },
     requests: {
       onAdvance: (run: () => void) => {
@@ -88,7 +88,7 @@ export function createLeader() {
     while (state.appliedIndex < Math.min(last, log.length)) {
       const index = state.appliedIndex + 1;
       const { term, payload } = log[index - 1] as Entry;
-      applyEntry(state, { index, term, wallMs: 1000, kind: 'command', payload });
+      applyEntry(state, { index, term, wallMs: world.nowMs, kind: 'command', payload });
       entryWaiters.get(index)?.(true);
       notifyApplied();
     }
