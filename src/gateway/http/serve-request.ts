@@ -26,7 +26,7 @@ export async function serveRequest(
   ctx: Exchange,
   context: GatewayContext,
   route: {
-    readonly run: () => Promise<unknown>;
+    readonly run: () => unknown;
     /** Returns the matched path pattern. Only valid after `run` has started. */
     readonly routeName: () => string;
   },
