@@ -9,7 +9,7 @@ import { Writers } from '../../fixtures/writers.ts';
 import { bullmqJobCount, writeBullmq } from '../bullmq-scenario.ts';
 import { toExtensionFlags, writeExtensions } from '../extension-scenario.ts';
 import { ruleJobIds, writeJobRules } from '../level-13-scenario.ts';
-import { previousRelease, type Release, releases } from '../release-table.ts';
+import { type Release, releases } from '../release-table.ts';
 import { RecordingClient, writeRound } from '../scenario.ts';
 import {
   type LoadClient,
@@ -50,11 +50,11 @@ export class LoadedCluster {
   }
 
   /**
-   * Starts every process on the previous release, writes data, and starts the clients. The cluster
+   * Starts every process on a release, writes data, and starts the clients. The cluster
    * has a custom machine, the etcd API and a non-voter, n3.
    */
-  static async start(t: ExecutionContext): Promise<LoadedCluster> {
-    const { main } = buildRelease(previousRelease);
+  static async start(t: ExecutionContext, release: Release): Promise<LoadedCluster> {
+    const { main } = buildRelease(release);
     // Each snapshot ends an archive file.
     const limits = { snapshotIntervalBytes: Math.max(20_000, journalBytes / 256) };
     const cluster = await TestCluster.create(t, {
@@ -71,6 +71,7 @@ export class LoadedCluster {
     cluster.startGateway(main);
     await cluster.waitForHealth('GREEN');
     const loaded = new LoadedCluster(t, cluster);
+    await until('the feature level', () => loaded.hasLevel(releases[release].featureLevel));
     await loaded.#startLoad(await import(new URL('client.js', pathToFileURL(main)).href));
     return loaded;
   }
@@ -147,7 +148,6 @@ export class LoadedCluster {
 
   async #startLoad(releasedSdk: typeof currentSdk): Promise<void> {
     const [t, cluster, pace] = [this.#t, this.cluster, this.#pace];
-    await until('the feature level', () => this.hasLevel(releases[previousRelease].featureLevel));
     await until('the machine', async () => (await this.#http.attempt(readLedger)).status === 200);
     await writeStoredKeys(this.#http);
     await this.#journal.write();
