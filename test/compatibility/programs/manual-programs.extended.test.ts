@@ -2,6 +2,7 @@ import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { createClient } from '../../../src/sdk/client.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
 import { missingPostgres, startPostgres } from '../../fixtures/postgres.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
@@ -14,7 +15,7 @@ import { ReleaseProject } from './release-project.ts';
 
 const toKey = ({ page, name }: CodeBlock): string => `${page}#${name}`;
 const toDirectory = ({ page }: CodeBlock): string => join('programs', page);
-const toFileName = ({ name }: CodeBlock): string => (name.endsWith('.mjs') ? name : `${name}.mjs`);
+const toFileName = ({ name }: CodeBlock): string => (name.includes('.') ? name : `${name}.mjs`);
 
 const missing = missingRelease(previousRelease);
 const allPrograms = missing ? [] : listCodeBlocks().filter(({ language }) => language === 'js');
@@ -49,12 +50,12 @@ async function checkPage(
   const project = await ReleaseProject.create(t);
   const cluster = await TestCluster.create(t, { count: 1, timing: 'default' });
   const toPath = (block: CodeBlock): string => join(toDirectory(block), toFileName(block));
-  for (const block of allPrograms)
+  for (const block of listCodeBlocks().filter(({ language }) => ['js', 'html'].includes(language)))
     project.write(toPath(block), project.redirect(block.text, cluster.url));
   // A program imports its state machines from the named blocks of its page.
-  const machines = programs.filter(({ name }) =>
-    programs.some(({ text }) => text.includes(`from './${name}'`)),
-  );
+  const machines = programs
+    .filter(({ text }) => text.includes('export default defineMachine'))
+    .filter(({ name }) => programs.some(({ text }) => text.includes(`from './${name}'`)));
   const flags = machines.flatMap(block => ['--machine', join(project.root, toPath(block))]);
   cluster.extraFlags.set('n0', flags);
   cluster.startServer('n0', [], main);
@@ -69,7 +70,8 @@ async function checkPage(
     rmSync(configuration, { force: true });
     symlinkSync(join(target.folder, 'client.json'), configuration);
     if (output === 'read model') await checkReadModel(t, project, block, cluster.url);
-    else await checkProgram(t, project, block, output);
+    else if (output === 'chat') await checkChat(t, project, block, cluster.url);
+    else if (output !== 'module') await checkProgram(t, project, block, output);
   }
 }
 
@@ -108,4 +110,29 @@ async function checkReadModel(
   stop.abort();
   t.is((await running).stderr, '', toKey(block));
   t.deepEqual(balance, { total: '12' }, toKey(block));
+}
+
+async function checkChat(
+  t: ExecutionContext,
+  project: ReleaseProject,
+  block: CodeBlock,
+  url: string,
+): Promise<void> {
+  const [port] = await freePorts(1);
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  const options = { signal: stop.signal, env: { PORT: `${port}`, CHAT_USERS: 'ada:secret' } };
+  const running = project.runNode(toDirectory(block), [toFileName(block), url], options);
+  const headers = { authorization: `Basic ${btoa('ada:secret')}` };
+  const send = (path: string, request?: RequestInit) =>
+    fetch(`http://127.0.0.1:${port}${path}`, { headers, ...request });
+  await until('the page', () => send('/').catch(() => undefined), 60_000);
+  t.is((await send('/reply', { method: 'PUT', body: 'hello' })).status, 204);
+  const conversation = await until('the end of the reply', async () => {
+    const text = await (await send('/export')).text();
+    return text.includes('"type":"end"') && text;
+  });
+  stop.abort();
+  t.is((await running).stderr, '', toKey(block));
+  t.regex(conversation, /"type":"text","text":"[^"]*hello".*"state":"done"/s);
 }
