@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import type { NewJob } from '../../../src/machines/jobs/add.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { addJobOperation } from '../../fixtures/commands.ts';
+import { newJob } from '../../fixtures/commands.ts';
 import { claimRequest, createLeader } from './fake-leader.ts';
 
-const [job] = (addJobOperation('due') as { readonly jobs: readonly NewJob[] }).jobs as [NewJob];
+const job = newJob('due');
 
 type Leader = ReturnType<typeof createLeader>;
 

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
-import type { NewJob } from '../../../src/machines/jobs/add.ts';
 import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { formatCommand } from '../../../src/machines/runtime/encoding/command-text.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { addJobOperation } from '../../fixtures/commands.ts';
+import { newJob } from '../../fixtures/commands.ts';
 import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { claimRequest, createLeader } from './fake-leader.ts';
 
-const [job] = (addJobOperation('1') as { readonly jobs: readonly NewJob[] }).jobs as [NewJob];
+const job = newJob('1');
 
 /** A leader with these jobs, the first of which the request `0` holds. */
 function startWorker(...payloads: string[]) {
