@@ -1,7 +1,7 @@
 import { positionAt } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
 import { respond, type StepContext } from '../state/step-context.ts';
-import type { Event, Proposal, RefusalReason } from '../state/types.ts';
+import type { Event, RefusalReason } from '../state/types.ts';
 import { appendAsLeader } from './append.ts';
 import { assignTimestamp, stepTimestamps } from './timestamps.ts';
 
@@ -16,7 +16,7 @@ export function onPropose(
   step: StepContext,
   { proposals, wallMs, stepMs }: ProposeEvent,
 ): void {
-  const refusalReason = checkProposals(replica, proposals);
+  const refusalReason = checkProposals(replica);
   if (refusalReason !== undefined) {
     const { leader } = replica;
     for (const { id } of proposals)
@@ -34,18 +34,11 @@ export function onPropose(
 }
 
 /**
- * Returns why the proposals must be refused, if at all. The backpressure limit bounds the backlog,
- * not the entry size, so an oversized proposal is accepted when the backlog is empty.
+ * Returns why proposals must be refused, if at all. Their size does not count, because a stream of
+ * small ones would keep a large one out. The backlog can therefore exceed its limit by one batch.
  */
-function checkProposals(
-  replica: Replica,
-  proposals: readonly Proposal[],
-): RefusalReason | undefined {
-  const { leadership, limits } = replica;
+function checkProposals({ leadership, limits }: Replica): RefusalReason | undefined {
   if (leadership === undefined) return 'notLeader';
   if (leadership.transfer !== undefined) return 'transferring';
-  if (leadership.uncommittedBytes === 0) return undefined;
-  const proposedBytes = proposals.reduce((sum, { payload }) => sum + payload.length, 0);
-  const totalBytes = leadership.uncommittedBytes + proposedBytes;
-  return totalBytes > limits.uncommittedMaxBytes ? 'overloaded' : undefined;
+  return leadership.uncommittedBytes >= limits.uncommittedMaxBytes ? 'overloaded' : undefined;
 }

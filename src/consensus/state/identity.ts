@@ -48,7 +48,7 @@ export type Limits = {
   readonly pullWindowBytes: number;
   /** The size of the log tail that is cached in memory to send to followers. */
   readonly tailMaxBytes: number;
-  /** The maximum uncommitted bytes on the leader. Further proposals are refused (backpressure). */
+  /** A leader with this many uncommitted bytes refuses further proposals (backpressure). */
   readonly uncommittedMaxBytes: number;
   /** The preferred maximum number of replication hops. Longer chains are a last resort. */
   readonly depthMax: number;

@@ -164,17 +164,18 @@ test('a deposed leader refuses its pending reads', t => {
   ]);
 });
 
-test('a leader refuses proposals with “overloaded” when its uncommitted entries exceed the byte limit', t => {
+test('a leader accepts proposals of any size until its uncommitted entries reach the byte limit', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  const propose = (id: number) =>
-    stepAt(server, 1001, {
-      type: 'propose',
-      proposals: [{ id, payload: new Uint8Array(9000) }],
-      wallMs: 5 as never,
-    });
-  t.is(getResponses(propose(1))[0]?.type, 'appended');
-  t.deepEqual(getResponses(propose(2)), [
-    { type: 'refused', reason: 'overloaded', leader: nodeId('n0') },
-  ]);
+  const propose = (id: number, sizeBytes: number) =>
+    getResponses(
+      stepAt(server, 1001, {
+        type: 'propose',
+        proposals: [{ id, payload: new Uint8Array(sizeBytes) }],
+        wallMs: 5 as never,
+      }),
+    );
+  t.is(propose(1, 1)[0]?.type, 'appended');
+  t.is(propose(2, server.limits.uncommittedMaxBytes)[0]?.type, 'appended');
+  t.deepEqual(propose(3, 1), [{ type: 'refused', reason: 'overloaded', leader: nodeId('n0') }]);
 });
