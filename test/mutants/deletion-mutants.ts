@@ -50,6 +50,10 @@ export const deletionMutants: readonly Mutant[] = [
     ),
   ),
   retentionMutant(
+    'deletion: an empty state reports the start of a download',
+    inFile('host/journal/journal-selection.ts', 'isInitialState(sources.state) ?', 'false ?'),
+  ),
+  retentionMutant(
     'deletion: a gap that no peer fills at once counts as expired',
     inFile(
       'host/journal/journal-repair.ts',

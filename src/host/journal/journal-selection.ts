@@ -6,8 +6,10 @@ import {
 } from '../../common/journal-filter.ts';
 import { type BatchChunk, countSelected, readChunks } from '../../formats/batch-chunks.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { isInitialState } from '../../machines/runtime/replicated-state.ts';
 import { createHoleGuard } from './holes-state.ts';
 import {
+  findCommittedStart,
   firstRetainedSeq,
   getJournal,
   getJournalState,
@@ -24,7 +26,8 @@ export const firstSelectableSeq = (
 ): number =>
   // A leader that retains less than this server may have removed the stream from the table.
   Math.max(
-    firstRetainedSeq(sources),
+    // The empty state is served without a level, and a download may have filled the archive already.
+    isInitialState(sources.state) ? findCommittedStart(sources) : firstRetainedSeq(sources),
     stream === undefined ? 1 : getJournalState(sources.state).forgottenBefore,
   );
 

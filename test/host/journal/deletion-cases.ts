@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import type { NodeId } from '../../../src/common/types.ts';
+import { readPage } from '../../../src/host/journal/journal-page.ts';
 import { firstRetainedSeq } from '../../../src/host/journal/journal-reader.ts';
 import { scanReplayedJournal } from '../../../src/host/journal/scan-journal.ts';
+import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
 import { collect } from '../../../src/simulation/restore/generation.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
@@ -15,6 +17,7 @@ import {
 } from '../../storage/archive/archive-corruption.ts';
 import { floorAt } from '../../storage/archive/floors.ts';
 import { openMetadata } from '../../storage/crash-points.ts';
+import { JournalFixture } from './journal-fixture.ts';
 import { createRepair, createServer, fetchFrom, noPeers } from './repair-fixture.ts';
 
 const listFiles = (disk: SimulatedFileSystem) => disk.paths().filter(path => path.endsWith('.jrn'));
@@ -48,6 +51,17 @@ export const deletionCases: readonly Case[] = [
         await archive.receive({ ...received, floor: floorAt(floor) });
         assert.deepEqual([archive.firstSeq, archive.findMissing()], [firstSeq, missing]);
       }
+    },
+  },
+  {
+    title: 'an interrupted download from a damaged source does not move the start that readers see',
+    async run() {
+      const { sources } = await JournalFixture.create();
+      const received = { batches: toAsync(batches(41, 4)), throughIndex: 90, lastSeq: 48 };
+      await sources.archive.receive({ ...received, floor: floorAt(1) });
+      const request = { from: 1, limit: 10, throughSeq: 0 };
+      const page = await readPage({ ...sources, state: createReplicatedState() }, request);
+      assert.deepEqual([page.entries, page.firstKept, page.isTruncated], [[], 1, false]);
     },
   },
   {
