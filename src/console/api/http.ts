@@ -6,13 +6,18 @@ import {
   routeRequest,
 } from '../../api/calls/route-request.ts';
 import { protectUrl } from '../../api/calls/sent-path.ts';
+import type { ProblemCode } from '../../api/core/problem.ts';
 import { type Members, parseKeepingText } from '../model/json-text.ts';
 import { session, signOut, token } from '../state/session.ts';
 import { Store } from '../state/store.ts';
 
+/** The gateway's error codes, and those that only the console uses. */
+export type ErrorCode =
+  ProblemCode | 'disconnected' | 'unsettled' | 'replayed' | 'conflict' | 'queueNotFound';
+
 /** An error response of the gateway, or the lack of a response (code `disconnected`). */
 export class ApiError extends Error {
-  readonly code: string;
+  readonly code: ErrorCode;
   readonly hint: string;
   /** The `code` of the error that a custom state machine threw. */
   readonly reason: string | undefined;
@@ -22,7 +27,7 @@ export class ApiError extends Error {
   readonly isTransient: boolean;
 
   constructor(
-    code: string,
+    code: ErrorCode,
     detail: string,
     hint = '',
     { reason, outcome, status = 0 }: Problem = {},
@@ -37,7 +42,7 @@ export class ApiError extends Error {
 }
 
 type Problem = Partial<
-  Record<'code' | 'detail' | 'hint' | 'reason' | 'outcome', string> & { status: number }
+  Record<'detail' | 'hint' | 'reason' | 'outcome', string> & { code: ProblemCode; status: number }
 >;
 
 const createDisconnectedError = (detail = 'the gateway does not respond'): ApiError =>

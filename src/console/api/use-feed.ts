@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { RouteRequest } from '../../api/calls/route-request.ts';
 import { isVisible } from '../state/environment.ts';
 import { useStore } from '../state/store.ts';
-import { ApiError, send, toApiError } from './http.ts';
+import { ApiError, type ErrorCode, send, toApiError } from './http.ts';
 
 /** `data` is left unparsed, because a busy stream drops most events before they are shown. */
 export type FeedEvent = { readonly number: number; readonly name: string; readonly data: string };
@@ -22,6 +22,8 @@ export type FeedOptions = {
   readonly version?: string;
   /** Orders events that do not arrive in order. It must not change. */
   readonly compare?: (a: FeedEvent, b: FeedEvent) => number;
+  /** Called before a stream starts over because its position is gone. It must not change. */
+  readonly onRestart?: () => void;
 };
 
 const eventsMax = 200;
@@ -34,6 +36,7 @@ const silenceMaxMs = 15_000;
 /** The gateway sends this comment every 2 s while it knows no leader. */
 const noLeaderPattern = /^:no leader$/m;
 const controlEvents = new Set(['start', 'progress', 'position']);
+const lostPositionCodes = new Set<ErrorCode | undefined>(['forgotten', 'future', 'restored']);
 const errorEvents = new Set(['end', 'unavailable']);
 
 /**
@@ -43,11 +46,11 @@ const errorEvents = new Set(['end', 'unavailable']);
 export function useFeed(
   request: RouteRequest | undefined,
   isPaused: boolean,
-  { version, compare }: FeedOptions,
+  options: FeedOptions,
 ): Feed {
   const follower = useRef<Follower | undefined>(undefined);
   if (follower.current?.request.path !== request?.path) {
-    follower.current = request && new Follower(request, compare);
+    follower.current = request && new Follower(request, options);
   }
   const { current } = follower;
   const isActive = useStore(isVisible) && !isPaused;
@@ -61,7 +64,7 @@ export function useFeed(
       controller.abort();
       clearInterval(timer);
     };
-  }, [current, isActive, version]);
+  }, [current, isActive, options.version]);
   const feed = current?.feed ?? { events: [], status: 'connecting' };
   return isPaused ? { events: feed.events, status: 'paused' } : feed;
 }
@@ -70,13 +73,13 @@ export function useFeed(
 class Follower {
   readonly request: RouteRequest;
   feed: Feed = { events: [], status: 'connecting' };
-  readonly #compare: FeedOptions['compare'];
+  readonly #options: FeedOptions;
   #lastEventId: string | undefined;
   #eventCount = 0;
 
-  constructor(request: RouteRequest, compare: FeedOptions['compare']) {
+  constructor(request: RouteRequest, options: FeedOptions) {
     this.request = request;
-    this.#compare = compare;
+    this.#options = options;
   }
 
   async follow(signal: AbortSignal): Promise<void> {
@@ -89,10 +92,11 @@ class Follower {
       );
       silence.stop();
       if (signal.aborted) return;
-      // The position no longer exists, so continue without it.
-      if (error?.code === 'compacted' || error?.code === 'future') this.#lastEventId = undefined;
       this.feed = { ...this.feed, status: 'connecting', error };
       await new Promise(resolve => setTimeout(resolve, reconnectDelayMs));
+      if (signal.aborted || !lostPositionCodes.has(error?.code)) continue;
+      this.#lastEventId = undefined;
+      this.#options.onRestart?.();
     }
   }
 
@@ -128,11 +132,11 @@ class Follower {
       this.#eventCount += 1;
       events.push({ number: this.#eventCount, name, data });
     }
-    if (this.#compare !== undefined) events.sort(this.#compare);
+    if (this.#options.compare !== undefined) events.sort(this.#options.compare);
     this.feed = { ...this.feed, events: keepLatest(events) };
     const end = messages.find(({ event = '' }) => errorEvents.has(event));
     if (end === undefined) return;
-    const { code, detail }: { code: string; detail: string } = JSON.parse(end.data);
+    const { code, detail }: { code: ErrorCode; detail: string } = JSON.parse(end.data);
     throw new ApiError(code, detail);
   }
 }

@@ -37,13 +37,15 @@ const describeTruncation = (stream: string | undefined): string =>
 export function JournalPage() {
   const [readablePrefix] = useAccess().prefixes('journal:read');
   const filter = readFilter(useLocation().param, readablePrefix);
+  // A new key makes the tail look up the latest entries again.
+  const [tailKey, setTailKey] = useState(0);
   if (readablePrefix === undefined) return <Forbidden permission="journal:read" />;
   const { from, since, until, order } = filter;
   return (
     <div class="stack" key={JSON.stringify(filter)}>
       <FilterForm filter={filter} />
       {(from ?? since ?? until ?? order) === undefined ? (
-        <Tail filter={filter} />
+        <Tail key={tailKey} filter={filter} onRestart={() => setTailKey(key => key + 1)} />
       ) : (
         <EntryList filter={filter} />
       )}
@@ -67,7 +69,9 @@ function renderEntry({ data }: FeedEvent) {
 
 type TailStart = { readonly from: number; readonly isEmpty: boolean; readonly truncated: boolean };
 
-function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) {
+type TailProps = { readonly filter: EntryFilter; readonly onRestart: () => void };
+
+function Tail({ filter: { stream, prefix }, onRestart }: TailProps) {
   const [start, setStart] = useState<TailStart>();
   const query = {
     stream,
@@ -99,6 +103,7 @@ function Tail({ filter: { stream, prefix } }: { readonly filter: EntryFilter }) 
               query: { from: start.from, stream, prefix, allowTruncated: true },
             })
       }
+      onRestart={onRestart}
       renderEvent={renderEntry}
       actions={
         <a class="button" href={linkTo('/journal', { stream, prefix, order: 'descend' })}>
