@@ -1,7 +1,6 @@
-import { requestVotes, startPreVote } from './election/election.ts';
+import { requestVotes, reviewPreVote, startPreVote } from './election/election.ts';
 import { considerHandOver } from './election/hand-over.ts';
 import { abandonExpiredTransfer } from './election/leadership-transfer.ts';
-import { expirePreVote } from './election/pre-vote.ts';
 import { checkQuorum, startRound } from './election/rounds.ts';
 import {
   excuseLeaderPause,
@@ -86,7 +85,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   if (replica.leadership !== undefined) replica.leadership.catchUpIndex = replica.commit.index;
   const isRoundDue = replica.role === 'leader' && !isWithholdingRounds(replica, step.now);
   if (isRoundDue && startRound(replica, step)) emit(step, { type: 'roundStarted' });
-  expirePreVote(replica, step.now);
+  reviewPreVote(replica, step);
   const isProbeTurn = takeProbeTurn(replica, step.now);
   if (isProbeTurn) probeContacts(replica, step);
   // Our gossiped state is normally refreshed when a message is sent. A single-server cluster sends

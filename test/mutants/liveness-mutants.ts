@@ -41,6 +41,18 @@ export const livenessMutants: readonly Mutant[] = [
     inFile(preVote, '  election.preVoteFailedAt.set(election.preVote, now);\n', ''),
   ),
   mutant(
+    'split pre-vote: no server campaigns',
+    inFile(election, 'isPreVoteSplit(replica, step.now) && ', 'false && '),
+  ),
+  mutant(
+    'split pre-vote: a server campaigns beside followers',
+    inFile(preVote, "fact.role === 'preCandidate' && fact.term === term", 'fact.term === term'),
+  ),
+  mutant(
+    'split pre-vote: a server that nobody hears keeps raising its term',
+    inFile(preVote, ' && fact.term === term', ''),
+  ),
+  mutant(
     'a server campaigns without waiting for the candidate it pre-voted for',
     inFile(
       election,

@@ -9,6 +9,7 @@ import { lastPosition } from '../state/log.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
 import { nextRandomBetween } from '../state/random.ts';
 import {
+  mayCampaign,
   mayLead,
   mayVote,
   type Replica,
@@ -22,7 +23,9 @@ import type { Fact, KnownFact, MonotonicMs, NodeId } from '../state/types.ts';
 import { initHandOver } from './hand-over.ts';
 import {
   considerPreVote,
+  expirePreVote,
   isEligibleCandidate,
+  isPreVoteSplit,
   isYieldingToCandidate,
   preVoteForSelf,
 } from './pre-vote.ts';
@@ -55,6 +58,12 @@ export function startPreVote(replica: Replica, step: StepContext): void {
   for (const peerGossip of replica.facts.values()) considerCandidacy(replica, step, peerGossip);
   requestVotes(replica, step);
   countVotes(replica, step);
+}
+
+/** Ends a pre-vote that has timed out. If no server can win one, campaigns without it. */
+export function reviewPreVote(replica: Replica, step: StepContext): void {
+  if (isPreVoteSplit(replica, step.now) && mayCampaign(replica)) campaign(replica, step);
+  else expirePreVote(replica, step.now);
 }
 
 /** Sends RequestVote to the members that have not yet granted their vote or pre-vote. */

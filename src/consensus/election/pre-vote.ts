@@ -114,6 +114,26 @@ export const isYieldingToCandidate = (
   election.preVote !== identity.id &&
   now - election.preVotedAt < timings.heartbeatIntervalMs;
 
+const hasPreVoteExpired = ({ election, timings }: Replica, now: MonotonicMs): boolean =>
+  now - election.preVotedAt >= timings.electionTimeoutMs;
+
+/**
+ * Whether our own turn has failed again, although a quorum has no leader and could vote for us. Each
+ * server rotates its ranking by its own timer, so they can stay out of step for good.
+ */
+export function isPreVoteSplit(replica: Replica, now: MonotonicMs): boolean {
+  const { election, identity, config, role, term, log } = replica;
+  const isRepeatedTurn =
+    election.preVote === identity.id && election.preVoteFailedAt.has(identity.id);
+  if (role !== 'preCandidate' || !isRepeatedTurn || !hasPreVoteExpired(replica, now)) return false;
+  // After a campaign, the term differs. A server that nobody hears thus raises it only once.
+  const leaderlessIds = getLiveVoters(replica, now)
+    .filter(fact => fact.role === 'preCandidate' && fact.term === term)
+    .filter(fact => comparePositions(fact.last, lastPosition(log)) <= 0)
+    .map(({ owner }) => owner);
+  return isQuorum(config, new Set([identity.id, ...leaderlessIds]));
+}
+
 /**
  * Withdraws our pre-vote after an election timeout and moves its holder to the end of the ranking,
  * because it may be unable to receive messages or to reach a quorum.
@@ -122,9 +142,8 @@ export const isYieldingToCandidate = (
  * return with a ranking that the others do not share, and the pre-vote would split.
  */
 export function expirePreVote(replica: Replica, now: MonotonicMs): void {
-  const { election, timings, identity, config } = replica;
-  if (election.preVote === undefined) return;
-  if (now - election.preVotedAt < timings.electionTimeoutMs) return;
+  const { election, identity, config } = replica;
+  if (election.preVote === undefined || !hasPreVoteExpired(replica, now)) return;
   const liveIds = getLiveVoters(replica, now).map(({ owner }) => owner);
   if (isQuorum(config, new Set([identity.id, ...liveIds]))) {
     election.preVoteFailedAt.set(election.preVote, now);
