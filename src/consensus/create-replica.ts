@@ -98,6 +98,7 @@ export function createReplica(options: ReplicaOptions): Replica {
       lostCount: 0,
       stalledAt: distantPast,
       tally: new Set(),
+      campaignedAt: now,
       preVote: undefined,
       preVotedAt: now,
       preVoteFailedAt: new Map(),

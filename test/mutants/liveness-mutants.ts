@@ -53,6 +53,10 @@ export const livenessMutants: readonly Mutant[] = [
     inFile(preVote, ' && fact.term === term', ''),
   ),
   mutant(
+    'slow path: a leader steps down before an acknowledgement can arrive',
+    inFile('consensus/election/rounds.ts', '2 * leadership.quorumDelayMs', '0'),
+  ),
+  mutant(
     'a server campaigns without waiting for the candidate it pre-voted for',
     inFile(
       election,

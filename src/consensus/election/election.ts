@@ -113,6 +113,7 @@ function campaign(replica: Replica, step: StepContext, isTransferee = false): vo
   // Stop pulling: voters compare their logs with ours, so it must not change during the election.
   replica.pulling.stream = undefined;
   replica.election.preVote = undefined;
+  replica.election.campaignedAt = step.now;
   step.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });
   emit(step, { type: 'electionStarted', term: replica.term });
 
@@ -251,6 +252,7 @@ function becomeLeader(replica: Replica, step: StepContext): void {
     rounds: [],
     confirmedRound: 0,
     confirmedAt: step.now,
+    quorumDelayMs: step.now - replica.election.campaignedAt,
     reads: [],
     uncommitted: [],
     uncommittedBytes: 0,

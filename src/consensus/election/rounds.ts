@@ -4,7 +4,7 @@ import { recordLeaderLease } from '../reads/leader-lease.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { compareRounds } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
-import { type Replica, usesTree } from '../state/replica.ts';
+import { type Replica, timeoutMultiplierMax, usesTree } from '../state/replica.ts';
 import type { LeaderState } from '../state/replica-state.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
@@ -187,7 +187,14 @@ export function checkQuorum(replica: Replica, step: StepContext): void {
   // In a tree, a relayed acknowledgement waits for up to a heartbeat interval at each hop.
   const relayMs = usesTree(replica) ? replica.limits.depthMax * timings.heartbeatIntervalMs : 0;
   const unconfirmedForMs = step.now - leadership.confirmedAt - relayMs;
-  const timeoutMs = Math.max(timings.leaseMs, timings.electionTimeoutMs);
+  if (leadership.confirmedRound > 0)
+    leadership.quorumDelayMs = Math.min(leadership.quorumDelayMs, unconfirmedForMs);
+  // A path that was too slow for an election without backoff is no faster for heartbeats.
+  const slowPathMs = Math.min(
+    2 * leadership.quorumDelayMs,
+    timeoutMultiplierMax * replica.configuredTimings.electionTimeoutMs,
+  );
+  const timeoutMs = Math.max(timings.leaseMs, timings.electionTimeoutMs, slowPathMs);
   if (unconfirmedForMs <= timeoutMs) return;
   if (unconfirmedForMs <= timeoutMs + measureOwnDelayMs(replica, leadership, step.now)) return;
   becomeFollower(replica, step, 'noQuorum');

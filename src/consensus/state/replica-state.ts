@@ -155,6 +155,8 @@ export type LeaderState = {
   confirmedRound: number;
   /** When the latest heartbeat round acknowledged by a quorum was started. */
   confirmedAt: MonotonicMs;
+  /** The shortest time in which a quorum has responded in this term, including the election. */
+  quorumDelayMs: number;
   reads: WaitingRead[];
   /** The last index and size of each uncommitted append, oldest first. */
   uncommitted: { readonly lastIndex: LogIndex; readonly bytes: number }[];
@@ -266,6 +268,8 @@ export type ElectionState = {
   deadline: MonotonicMs;
   /** The number of elections we have lost by timeout since the last known leader. */
   lostCount: number;
+  /** When we last became a candidate. */
+  campaignedAt: MonotonicMs;
   /** When we last stepped down because replication had stalled. */
   stalledAt: MonotonicMs;
   /** The servers that have granted us their vote or pre-vote in the current campaign. */
