@@ -32,6 +32,13 @@ export class ConsumerWorkload {
     this.#model = env.options.seed % 4 === 3 ? new ReadModel(env) : undefined;
   }
 
+  /** The number of entries that the consumer has yet to process. */
+  get backlog(): number {
+    const position = this.#position;
+    const { journal } = this.#env.checker.stateChecker;
+    return journal.filter(entry => isConsumed(entry) && entry.seq >= position).length;
+  }
+
   get hasCaughtUp(): boolean {
     const newest = this.#env.checker.stateChecker.journal.findLast(isConsumed);
     return (newest?.seq ?? 0) < this.#position;
