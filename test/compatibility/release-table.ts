@@ -9,7 +9,6 @@ export const releases = {
   '0.8.0': { commit: '6ff32c06fb29aae43be8eb09b158962974de6e4d', featureLevel: 16 },
   '0.9.0': { commit: '88e48a2b51eca2cd2da411e672c6a631d35c1c78', featureLevel: 17 },
   '0.10.0': { commit: '0607bdd9d5991f996db136b27656530966db963e', featureLevel: 18 },
-  '0.11.0': { commit: 'bc5f68a2b5865247c0fdec14a3330dea3288f6ca', featureLevel: 19 },
 } as const;
 
 export type Release = keyof typeof releases;
@@ -17,7 +16,7 @@ export type Release = keyof typeof releases;
 export const isPastRelease = (version: string): version is Release =>
   Object.hasOwn(releases, version);
 
-/** The latest release, whose programs, clients and servers must work with this version. */
+/** The only release whose programs, clients and servers this version works with. */
 export const previousRelease: Release = Object.keys(releases)
   .filter(isPastRelease)
   .reduce((_, next) => next);
