@@ -153,7 +153,7 @@ const limitsSchema = z.strictObject(
       .default(10 * mebibyte),
     /**
      * Backpressure limit on the bytes of uncommitted writes, at the leader and at each gateway.
-     * Defaults to 64 MiB.
+     * The leader can exceed it by one batch. Defaults to 64 MiB.
      */
     uncommittedMaxBytes: positiveInteger('bytes').default(64 * mebibyte),
     /** Bytes of recent log entries that a server caches in memory. Defaults to 8 MiB. */
