@@ -108,7 +108,6 @@ export const livenessMutants: readonly Mutant[] = [
       'if (isQuorum(config, new Set([identity.id, ...liveIds]))) {',
       'if (liveIds.length >= 0) {',
     ),
-    inFile(preVote, 'import { findMember, isQuorum }', 'import { findMember }'),
   ),
   mutant(
     'stale pre-votes count towards a quorum',
