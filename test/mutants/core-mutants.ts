@@ -180,7 +180,7 @@ export const coreMutants: readonly Mutant[] = [
     'a server votes for a candidate with a less up-to-date log',
     inFile(
       'consensus/election/pre-vote.ts',
-      ' &&\n  comparePositions(candidate.last, lastPosition(replica.log)) >= 0;',
+      ' &&\n  comparePositions(candidate.last, voter.last) >= 0;',
       ';',
     ),
   ),

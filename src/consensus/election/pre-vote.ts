@@ -18,15 +18,18 @@ import { hasRecentLeaderContact } from './rounds.ts';
  * and switch to the next if it does not win in time.
  */
 
-/**
- * Whether the candidate is a voter whose log (Raft §5.4.1) and configuration are at least as up to
- * date as ours.
- */
-export const isEligibleCandidate = (replica: Replica, candidate: Fact): boolean =>
-  findMember(replica.config, candidate.owner)?.isVoter === true &&
-  replica.config !== undefined &&
-  compareConfigIds(candidate.configId, replica.config.id) >= 0 &&
-  comparePositions(candidate.last, lastPosition(replica.log)) >= 0;
+type Progress = Pick<Fact, 'configId' | 'last'>;
+
+/** Whether the candidate's log (Raft §5.4.1) and configuration are no older than the voter's. */
+const isUpToDate = (candidate: Progress, voter: Progress): boolean =>
+  compareConfigIds(candidate.configId, voter.configId) >= 0 &&
+  comparePositions(candidate.last, voter.last) >= 0;
+
+/** Whether the candidate is a voter that is at least as up to date as this server. */
+export const isEligibleCandidate = ({ config, log }: Replica, candidate: Fact): boolean =>
+  config !== undefined &&
+  findMember(config, candidate.owner)?.isVoter === true &&
+  isUpToDate(candidate, { configId: config.id, last: lastPosition(log) });
 
 /**
  * Grants a pre-vote to an eligible candidate unless we have recently heard from a leader. Otherwise
@@ -126,10 +129,11 @@ export function isPreVoteSplit(replica: Replica, now: MonotonicMs): boolean {
   const isRepeatedTurn =
     election.preVote === identity.id && election.preVoteFailedAt.has(identity.id);
   if (role !== 'preCandidate' || !isRepeatedTurn || !hasPreVoteExpired(replica, now)) return false;
+  if (config === undefined) return false;
+  const own = { configId: config.id, last: lastPosition(log) };
   // After a campaign, the term differs. A server that nobody hears thus raises it only once.
   const leaderlessIds = getLiveVoters(replica, now)
-    .filter(fact => fact.role === 'preCandidate' && fact.term === term)
-    .filter(fact => comparePositions(fact.last, lastPosition(log)) <= 0)
+    .filter(fact => fact.role === 'preCandidate' && fact.term === term && isUpToDate(own, fact))
     .map(({ owner }) => owner);
   return isQuorum(config, new Set([identity.id, ...leaderlessIds]));
 }

@@ -175,6 +175,13 @@ function measureOwnDelayMs(replica: Replica, leadership: LeaderState, now: Monot
   return delayMs;
 }
 
+/** A path that was too slow for an election without backoff is no faster for heartbeats. */
+const getSlowPathTimeoutMs = ({ configuredTimings }: Replica, leadership: LeaderState): number =>
+  Math.min(
+    2 * leadership.quorumDelayMs,
+    timeoutMultiplierMax * configuredTimings.electionTimeoutMs,
+  );
+
 /**
  * Check-quorum: steps down if a quorum has acknowledged no heartbeat for both the lease duration
  * and an election timeout. Relayed acknowledgements count. The lease ends regardless of this check.
@@ -188,12 +195,8 @@ export function checkQuorum(replica: Replica, step: StepContext): void {
   const relayMs = usesTree(replica) ? replica.limits.depthMax * timings.heartbeatIntervalMs : 0;
   const unconfirmedForMs = step.now - leadership.confirmedAt - relayMs;
   if (leadership.confirmedRound > 0)
-    leadership.quorumDelayMs = Math.min(leadership.quorumDelayMs, unconfirmedForMs);
-  // A path that was too slow for an election without backoff is no faster for heartbeats.
-  const slowPathMs = Math.min(
-    2 * leadership.quorumDelayMs,
-    timeoutMultiplierMax * replica.configuredTimings.electionTimeoutMs,
-  );
+    leadership.quorumDelayMs = Math.min(leadership.quorumDelayMs, Math.max(0, unconfirmedForMs));
+  const slowPathMs = getSlowPathTimeoutMs(replica, leadership);
   const timeoutMs = Math.max(timings.leaseMs, timings.electionTimeoutMs, slowPathMs);
   if (unconfirmedForMs <= timeoutMs) return;
   if (unconfirmedForMs <= timeoutMs + measureOwnDelayMs(replica, leadership, step.now)) return;

@@ -155,7 +155,10 @@ export type LeaderState = {
   confirmedRound: number;
   /** When the latest heartbeat round acknowledged by a quorum was started. */
   confirmedAt: MonotonicMs;
-  /** The shortest time in which a quorum has responded in this term, including the election. */
+  /**
+   * The shortest time in which a quorum has responded in this term, including the election. For a
+   * heartbeat round, it excludes the time that is allowed for relays.
+   */
   quorumDelayMs: number;
   reads: WaitingRead[];
   /** The last index and size of each uncommitted append, oldest first. */

@@ -40,6 +40,12 @@ test('a leader waits twice as long for its first acknowledgement as it did for i
   t.is(measureTermMs(elect(900)), 1900);
 });
 
+test('a leader waits for 32 election timeouts at most, however slow its election was', t => {
+  const server = elect(0);
+  Object.assign(server.leadership ?? {}, { quorumDelayMs: 60_000 });
+  t.is(measureTermMs(server), 32_100);
+});
+
 test('one quick acknowledgement ends the patience of a leader whose election was slow', t => {
   const server = elect(900);
   const termMs = measureTermMs(server, nowMs => {

@@ -1,6 +1,15 @@
 import test from 'ava';
 import type { Fact } from '../../../src/consensus/state/types.ts';
-import { at, nextFact, nodeId, receiveFacts, replica, stepAt, timings } from '../fixtures.ts';
+import {
+  at,
+  nextFact,
+  nodeId,
+  receiveFacts,
+  replica,
+  stepAt,
+  threeServers,
+  timings,
+} from '../fixtures.ts';
 
 /**
  * Runs n0 for 20 election timeouts beside n1, which never supports it. Returns the term of n0 at each
@@ -32,4 +41,9 @@ test('a pre-candidate never skips the pre-vote beside a follower', t => {
 
 test('a pre-candidate never skips the pre-vote if its quorum has a newer log', t => {
   t.is(runBeside({ last: at(1, 2) }).at(-1), 1);
+});
+
+test('a pre-candidate never skips the pre-vote if its quorum has a newer configuration', t => {
+  const configId = { ...threeServers.id, version: threeServers.id.version + 1 };
+  t.is(runBeside({ configId }).at(-1), 1);
 });
