@@ -11,7 +11,12 @@ import { Coverage } from './core/coverage.ts';
 import { EventQueue } from './core/event-queue.ts';
 import { assertInvariant } from './core/failure.ts';
 import { Network, type NetworkTotals } from './core/network.ts';
-import { areMembersChanging, isListedAsNonVoter, type SimulationOptions } from './core/options.ts';
+import {
+  areMembersChanging,
+  getRoundTripMs,
+  isListedAsNonVoter,
+  type SimulationOptions,
+} from './core/options.ts';
 import { QuotaScript } from './core/quota-script.ts';
 import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
@@ -327,12 +332,11 @@ export class World {
       this.#clients.every(
         ({ ackedCount }, index) => ackedCount >= (initialAckCounts[index] ?? 0) + 2,
       );
-    const { timings, clients, network } = this.#options;
-    const roundTripMs = 2 * (network.delayMs + network.jitterMs);
+    const { timings, clients } = this.#options;
     const timeoutMs =
       80 * timings.electionTimeoutMs +
       40 * (clients.timeoutMs + clients.pauseMs) +
-      this.#maxUncommittedCount() * roundTripMs;
+      this.#maxUncommittedCount() * getRoundTripMs(this.#options);
     const madeProgress = await this.#runUntil(this.#nowMs + timeoutMs, haveClientsProgressed);
     const stepLimitNote = this.#countSteps() > stepsMax ? ' (too many steps)' : '';
     assertInvariant(

@@ -39,6 +39,7 @@ export class ConsumerWorkload {
     return journal.filter(entry => isConsumed(entry) && entry.seq >= position).length;
   }
 
+  /** The same as an empty backlog, but quick enough to be checked after every event. */
   get hasCaughtUp(): boolean {
     const newest = this.#env.checker.stateChecker.journal.findLast(isConsumed);
     return (newest?.seq ?? 0) < this.#position;

@@ -215,3 +215,7 @@ const leaseFactors = [0.5, 1, 2, 4] as const;
 /** The longest leader lease that any server may have granted. */
 export const getLeaseMaxMs = ({ timings, hasUnequalLeases }: SimulationOptions): number =>
   timings.leaseMs * (hasUnequalLeases ? Math.max(...leaseFactors) : 1);
+
+/** Returns the longest round trip over a link without faults. */
+export const getRoundTripMs = ({ network }: SimulationOptions): number =>
+  2 * (network.delayMs + network.jitterMs);
