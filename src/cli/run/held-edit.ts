@@ -16,12 +16,14 @@ const listedChangesMax = 8;
 
 /** Asks the leader, because this server may lag or may not be a member. */
 export async function fetchLeaderConfig(calls: ServerCalls, timeoutMs: number): Promise<Config> {
-  const { description } = await calls.callLeader(timeoutMs, (connection, attemptMs) =>
-    connection.describe(attemptMs, { isBrief: true }),
-  );
-  if (description?.leadsTerm !== undefined && description.config)
-    return readConfig(description.config);
-  throw new ClusterError('noLeader', 'the leader has changed');
+  const { description } = await calls.callLeader(timeoutMs, async (connection, attemptMs) => {
+    const reply = await connection.describe(attemptMs, { isBrief: true });
+    if (reply.refused || reply.description?.leadsTerm !== undefined) return reply;
+    // A follower does not refuse this request. A failed attempt continues the search for the leader.
+    throw new Error(`${connection.id} is not the leader`);
+  });
+  if (description?.config) return readConfig(description.config);
+  throw new ClusterError('noLeader', 'the leader did not report the members');
 }
 
 /** Returns the servers in a member's configuration file, or undefined if it reports none. */
