@@ -74,6 +74,21 @@ export class RevocationMirror {
     return this.missing.filter(revocation => !members.some(({ id }) => mayUse(id, revocation)));
   }
 
+  /**
+   * Returns the members that present a certificate whose revocation is missing. Removed servers do not
+   * count: in a shared directory, the file lists their certificates before a follower's state does.
+   */
+  listUsers(
+    members: readonly { readonly id: string }[],
+    findPresented: (member: string) => CertificateInfo | undefined,
+  ): string[] {
+    const isUser = (id: string): boolean => {
+      const presented = findPresented(id);
+      return presented !== undefined && this.missing.some(item => appliesTo(item, presented));
+    };
+    return members.map(({ id }) => id).filter(isUser);
+  }
+
   #logFallback(tlsDirectory: string, problem: string | undefined): void {
     const level = problem === undefined ? 'info' : 'warn';
     if (level === this.#loggedLevel) return;

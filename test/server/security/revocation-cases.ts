@@ -96,6 +96,21 @@ export const revocationCases: readonly Case[] = [
     },
   },
   {
+    title: 'only a current member is reported for a revocation that only the file has',
+    run: () => {
+      const mirror = new RevocationMirror('', { log: () => assert.fail() });
+      mirror.missing = [{ serial: 'n1-old', name: 'n1', expiresAtMs: 1 }];
+      const list = (ids: readonly string[], age: string) =>
+        mirror.listUsers(
+          ids.map(id => ({ id })),
+          id => ({ serial: `${id}-${age}` }) as never,
+        );
+      assert.deepEqual(list(['n0', 'n1'], 'old'), ['n1']);
+      assert.deepEqual(list(['n0', 'n1'], 'new'), []);
+      assert.deepEqual(list(['n0'], 'old'), []);
+    },
+  },
+  {
     title:
       "a removal covers a name's earlier certificates, and waits while a restored member uses one",
     run: () => {
