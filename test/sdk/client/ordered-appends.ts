@@ -35,7 +35,7 @@ export function startOrderedAppends({ log }: Client, stream: string, pause = () 
     isStopped = true;
     await loop;
     const seqs = await Promise.all(calls);
-    const { entries } = await log.read({ stream, limit: 10_000 });
+    const entries = await Array.fromAsync(log.scan({ stream }));
     assert.deepEqual(
       entries.map(({ seq, data }) => [data['n'], seq]),
       [...seqs.entries()],
