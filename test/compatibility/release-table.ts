@@ -9,6 +9,7 @@ export const releases = {
   '0.8.0': { commit: '6ff32c06fb29aae43be8eb09b158962974de6e4d', featureLevel: 16 },
   '0.9.0': { commit: '88e48a2b51eca2cd2da411e672c6a631d35c1c78', featureLevel: 17 },
   '0.10.0': { commit: '0607bdd9d5991f996db136b27656530966db963e', featureLevel: 18 },
+  '0.11.0': { commit: '93c9f725d906f2f0ccb0de05b9a8ba10c99f0b43', featureLevel: 19 },
 } as const;
 
 export type Release = keyof typeof releases;
