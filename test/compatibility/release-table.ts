@@ -17,7 +17,7 @@ export type Release = keyof typeof releases;
 export const isPastRelease = (version: string): version is Release =>
   Object.hasOwn(releases, version);
 
-/** The only release whose programs, clients and servers this version works with. */
+/** The latest release, whose programs, clients and servers must work with this version. */
 export const previousRelease: Release = Object.keys(releases)
   .filter(isPastRelease)
   .reduce((_, next) => next);

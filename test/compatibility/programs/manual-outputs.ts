@@ -1,5 +1,8 @@
-/** A `read model` adds up the streams of `accounts/` in PostgreSQL until it is stopped. */
-type Output = RegExp | 'read model';
+/**
+ * A `read model` adds up the streams of `accounts/` in PostgreSQL, and a `chat` replies over HTTP,
+ * until they are stopped. A `module` runs only as part of another program.
+ */
+type Output = RegExp | 'read model' | 'chat' | 'module';
 
 /**
  * The output of the programs in the previous release's manual, by `PAGE#NAME`. Each page starts with
@@ -7,6 +10,8 @@ type Output = RegExp | 'read model';
  */
 export const manualOutputs: Readonly<Record<string, Output>> = {
   'README.md#1': /^event: paid\npaid orders: 1\njobs ready: \d+\n$/,
+  'docs/guides/browser-streams.md#chat.mjs': 'module',
+  'docs/guides/browser-streams.md#server.mjs': 'chat',
   'docs/guides/consumers.md#1': /^added 1 job\n$/,
   'docs/guides/consumers.md#2': /^orders to ship: 1\n$/,
   'docs/guides/custom-state-machines.md#bank.mjs': /^$/,

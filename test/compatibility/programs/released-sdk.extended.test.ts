@@ -23,29 +23,6 @@ const entryPoints: Readonly<Record<string, string>> = {
 /** Tests load this file by path instead of importing it. */
 const loadedMachine = 'test/sdk/client/stock-machine.ts';
 
-/** The changelog's upgrade steps that the release's tests need, as replacements in their source. */
-const upgradeSteps = [
-  // A `list` without a limit exceeds 64 KiB.
-  {
-    before: 'client.transaction({ success: [list] })).results',
-    after: 'client.transaction({ success: [{ ...list, limit: 100 }] })).results',
-  },
-  // A rollback never undoes a scale, and this deployment has no earlier release. Scale again.
-  {
-    before: 'await services.rollback(name);',
-    after: `await assert.rejects(services.rollback(name), {
-        code: 'cannotMove',
-        outcome: 'rejected',
-        message: 'the deployment has no previous version to roll back to',
-      });
-      assert.equal(await replicas(), 2);
-      await services.scale(name, 'web', 1);`,
-  },
-];
-
-const applyUpgradeSteps = (source: string): string =>
-  upgradeSteps.reduce((text, { before, after }) => text.replace(before, after), source);
-
 const toOutputPath = (file: string): string => join('out', file.replace(/\.ts$/, '.js'));
 
 for (const entryPoint of ['client', 'jobs', 'bullmq']) {
@@ -93,7 +70,7 @@ function redirectImports(project: ReleaseProject): Plugin {
         // A fixture finds a program next to itself, not next to the test that it is bundled into.
         const url = pathToFileURL(join(project.root, toOutputPath(relative(project.root, path))));
         const source = project.read(path).replaceAll('import.meta.url', JSON.stringify(url));
-        return { contents: project.redirect(applyUpgradeSteps(source)), loader: 'ts' };
+        return { contents: project.redirect(source), loader: 'ts' };
       });
     },
   };

@@ -6,15 +6,16 @@ import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { openClient } from '../../sdk/client/conformance.ts';
 import { range } from '../../sdk/client/streams.ts';
-import { previousRelease } from '../release-table.ts';
 
-const test = testUnless(missingRelease(previousRelease));
+/** The last release without merged reads. */
+const oldRelease = '0.10.0';
+const test = testUnless(missingRelease(oldRelease));
 const numbers = range(32);
 
-/** Starts servers of the previous release. `gatewayMain` defaults to this release. */
+/** Starts servers of the old release. `gatewayMain` defaults to this release. */
 async function startCluster(t: ExecutionContext, gatewayMain?: string) {
   const cluster = await TestCluster.create(t, { timing: 'default', count: 3 });
-  for (const id of cluster.ids) cluster.startServer(id, [], buildRelease(previousRelease).main);
+  for (const id of cluster.ids) cluster.startServer(id, [], buildRelease(oldRelease).main);
   cluster.startGateway(gatewayMain);
   await cluster.waitForHealth('GREEN');
   const client = openClient(cluster, 'http');
@@ -51,8 +52,8 @@ async function startCluster(t: ExecutionContext, gatewayMain?: string) {
   return { readStreams, countRequests, addJobs };
 }
 
-test(`a gateway of ${previousRelease} takes merged adds, and gets each read alone`, async t => {
-  const { main } = buildRelease(previousRelease);
+test(`a gateway of ${oldRelease} takes merged adds, and gets each read alone`, async t => {
+  const { main } = buildRelease(oldRelease);
   const { readStreams, countRequests, addJobs } = await startCluster(t, main);
   const unknownCount = await countRequests('none');
   for (const _ of range(5)) await readStreams();
@@ -61,7 +62,7 @@ test(`a gateway of ${previousRelease} takes merged adds, and gets each read alon
   await addJobs();
 });
 
-test(`a leader of ${previousRelease} takes merged adds, and merged reads are repeated alone`, async t => {
+test(`a leader of ${oldRelease} takes merged adds, and merged reads are repeated alone`, async t => {
   const { readStreams, countRequests, addJobs } = await startCluster(t);
   await until('a merged read', async () => {
     await readStreams();

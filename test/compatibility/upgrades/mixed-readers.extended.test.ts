@@ -6,8 +6,9 @@ import { buildRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { openClient, transports } from '../../sdk/client/conformance.ts';
-import { previousRelease } from '../release-table.ts';
 
+/** The last release without the present rules for gaps. */
+const oldRelease = '0.10.0';
 const acrossGap = { stream: 'a', from: 2, allowTruncated: true };
 
 /** Returns the sequence numbers up to the journal's end, followed by the code of an error. */
@@ -45,11 +46,11 @@ async function checkReaders(t: ExecutionContext, { log }: Client, label: string)
   t.like((await log.read({ order: 'descend', limit: 1 })).entries, [{ seq: 6 }], label);
 }
 
-testUnless(missingRelease(previousRelease))(
-  `current readers read from ${previousRelease}, a mixed cluster and an upgraded one`,
+testUnless(missingRelease(oldRelease))(
+  `current readers read from ${oldRelease}, a mixed cluster and an upgraded one`,
   async t => {
     const cluster = await TestCluster.create(t, { timing: 'default', count: 3 });
-    for (const id of cluster.ids) cluster.startServer(id, [], buildRelease(previousRelease).main);
+    for (const id of cluster.ids) cluster.startServer(id, [], buildRelease(oldRelease).main);
     cluster.startGateway();
     await cluster.waitForHealth('GREEN');
     const clients = transports.map(transport => openClient(cluster, transport));
@@ -92,10 +93,10 @@ testUnless(missingRelease(previousRelease))(
   },
 );
 
-testUnless(missingRelease(previousRelease))(
-  `a current client holds several tails at once on a gateway of ${previousRelease}`,
+testUnless(missingRelease(oldRelease))(
+  `a current client holds several tails at once on a gateway of ${oldRelease}`,
   async t => {
-    const { main } = buildRelease(previousRelease);
+    const { main } = buildRelease(oldRelease);
     const cluster = await TestCluster.create(t, { timing: 'default', count: 1 });
     for (const id of cluster.ids) cluster.startServer(id, [], main);
     cluster.startGateway(main);
