@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { assert } from '../common/assert.ts';
+import { isOwnMessage } from '../common/platform/ipc-message.ts';
 import { mainPath, nodeFlags } from './node-command.ts';
 import type { ParentMessage, ServerMessage } from './parent-ipc.ts';
 import { isChildRunning, stopChild } from './stop-child.ts';
@@ -80,7 +81,8 @@ export class ServerProcess {
       });
     });
     const reported = new Promise<undefined>(resolve => {
-      child.on('message', (message: ServerMessage) => {
+      child.on('message', message => {
+        if (!isOwnMessage<ServerMessage>(message)) return;
         resolve(undefined);
         onMessage?.(message);
       });

@@ -1,8 +1,11 @@
 import { availableParallelism } from 'node:os';
-import { Worker } from 'node:worker_threads';
+import { Thread } from '../common/platform/thread.ts';
 import { Coverage } from './core/coverage.ts';
 import type { SeedOutcome } from './run-seed.ts';
 import type { WorldReport } from './world.ts';
+
+/** The slowest seed takes about a minute, and much longer at idle priority. */
+const seedTimeoutMs = 60 * 60_000;
 
 /** A seed's outcome as plain data that a worker thread can post. */
 export type SeedMessage =
@@ -29,28 +32,19 @@ export async function runSeeds(
   let nextSeedIndex = 0;
   let isStopped = false;
   const threadCount = Math.min(seeds.length, availableParallelism());
-  const runThread = (): Promise<void> =>
-    new Promise((resolve, reject) => {
-      const worker = new Worker(new URL('./seed-worker.js', import.meta.url));
-      const sendNextSeed = (): void => {
-        const seed = seeds[nextSeedIndex];
-        if (isStopped || seed === undefined) {
-          worker.terminate().then(() => resolve(), reject);
-          return;
-        }
-        worker.postMessage(seed);
-        nextSeedIndex += 1;
-      };
-      worker.on('message', (message: SeedMessage) => {
+  const runThread = async (): Promise<void> => {
+    const file = new URL('./seed-worker.js', import.meta.url);
+    const thread = new Thread<number, SeedMessage>(file, { timeoutMs: seedTimeoutMs });
+    try {
+      while (!isStopped && nextSeedIndex < seeds.length) {
+        const message = await thread.request(seeds[nextSeedIndex++] as number);
         if (!onOutcome(message.seed, toOutcome(message))) isStopped = true;
-        sendNextSeed();
-      });
-      worker.on('error', error => {
-        isStopped = true;
-        reject(error);
-      });
-      sendNextSeed();
-    });
+      }
+    } finally {
+      isStopped = true;
+      await thread.stop();
+    }
+  };
   await Promise.all(Array.from({ length: threadCount }, runThread));
 }
 

@@ -1,14 +1,12 @@
-import { parentPort } from 'node:worker_threads';
+import { serveRequests } from '../common/platform/thread.ts';
 import { runSeed } from './run-seed.ts';
 import type { SeedMessage } from './run-seeds.ts';
 
 /* The worker thread for `runSeeds`. It runs each seed it receives and posts the outcome. */
 
-parentPort?.on('message', async (seed: number) => {
+serveRequests(async (seed: number): Promise<SeedMessage> => {
   const outcome = await runSeed(seed);
-  const message: SeedMessage =
-    outcome.type === 'failed'
-      ? { seed, outcome }
-      : { seed, report: { ...outcome.report, coverage: outcome.report.coverage.sorted() } };
-  parentPort?.postMessage(message);
+  return outcome.type === 'failed'
+    ? { seed, outcome }
+    : { seed, report: { ...outcome.report, coverage: outcome.report.coverage.sorted() } };
 });

@@ -1,4 +1,5 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { violationListeners } from '../common/assert.ts';
 import type { Message, NodeId } from '../consensus/state/types.ts';
 import { InvariantChecker } from './checkers/invariant-checker.ts';
 import { QuotaChecker } from './checkers/quota-checker.ts';
@@ -204,7 +205,17 @@ export class World {
    * Runs the fault plan and all checks. Throws `SimulationFailure` on a safety or liveness
    * violation.
    */
-  run(plan: readonly Fault[]): Promise<WorldReport> {
+  async run(plan: readonly Fault[]): Promise<WorldReport> {
+    const { fail } = this.#env;
+    violationListeners.add(fail);
+    try {
+      return await this.#runWithClients(plan);
+    } finally {
+      violationListeners.delete(fail);
+    }
+  }
+
+  #runWithClients(plan: readonly Fault[]): Promise<WorldReport> {
     if (!this.#options.workload.hasShippedClients) return this.#runPhases(plan);
     return withVirtualSystem(this.#env, async () => {
       const clients = new ShippedClients(this.#servers, this.#env, this.#runUntil.bind(this));

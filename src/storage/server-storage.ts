@@ -4,7 +4,7 @@
  */
 
 import { StartupError } from '../common/errors/startup-error.ts';
-import { JournalArchive } from './archive/journal-archive.ts';
+import { type ArchiveListener, JournalArchive } from './archive/journal-archive.ts';
 import { estimateCompactionBytes } from './compaction-space.ts';
 import { openDataDirectory } from './directory/data-directory.ts';
 import { DiskSpace } from './fs/disk-space.ts';
@@ -36,7 +36,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
   readonly nodeId: string;
   readonly tailMaxBytes: number;
   readonly listener: LogStoreListener;
-  readonly onDamagedIndex?: (path: string) => void;
+  readonly archiveListener?: ArchiveListener;
   /** Loads the newest snapshot. Called after locking the directory and before opening the log. */
   readonly load: (directory: string) => Promise<Loaded>;
   readonly segmentMaxBytes: number;
@@ -89,7 +89,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     });
     const sources = { fileSystem, directory: path, log, archive: otherStorage.archive };
     diskSpace.estimateCompactionBytes = () => estimateCompactionBytes(sources);
-    otherStorage.archive.onDamagedIndex = options.onDamagedIndex;
+    otherStorage.archive.listener = options.archiveListener ?? {};
     void otherStorage.archive.indexAhead();
     const close = async (): Promise<void> => {
       diskSpace.stop();

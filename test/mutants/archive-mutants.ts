@@ -1,4 +1,4 @@
-import { inFile, type Mutant, mutant } from './mutant.ts';
+import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
 const fileSet = 'storage/archive/archive-file-set.ts';
 const mender = 'storage/archive/archive-mender.ts';
@@ -108,6 +108,22 @@ export const archiveMutants: readonly Mutant[] = [
   mutant(
     'archive: the size limit counts compressed bytes',
     inFile('storage/archive/archive-file.ts', 'namedBytes ?? sizeBytes', 'sizeBytes'),
+  ),
+  withFocus('storage')(
+    'archive: the blocks of the thread are stored on trust',
+    inFile('storage/archive/compression.ts', '!copy?.equals(content)', '!copy'),
+  ),
+  mutant(
+    'archive: a new file is not compared with what was written',
+    inFile('storage/archive/read-frames.ts', 'offset !== end.offset || crc !== end.crc', 'false'),
+  ),
+  mutant(
+    'archive: a block may hold other entries than its header names',
+    inFile('storage/archive/block.ts', 'if (batch.firstSeq !== nextSeq) return undefined;', ''),
+  ),
+  mutant(
+    'archive: a salvage keeps a wrong block',
+    inFile('storage/archive/read-frames.ts', 'if (await decodeFrame(frame, compression)) ', ''),
   ),
   mutant(
     'archive: a block mixes streams',

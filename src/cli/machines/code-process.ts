@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { getHeapStatistics } from 'node:v8';
-import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import { receiveMessageOnPort } from 'node:worker_threads';
+import { type StartedThread, startThread } from '../../common/platform/thread-channel.ts';
 import { mebibyte } from '../../common/types.ts';
 import type {
   ChannelReply,
@@ -17,8 +18,7 @@ const runtimeBytes = 128 * mebibyte;
  * server can wait for a reply with or without blocking, and a stall of the server kills no process.
  */
 export class CodeProcess implements CodeChannel {
-  readonly #thread: Worker;
-  readonly #channel = new MessageChannel();
+  readonly #thread: StartedThread;
   /** The thread sets its only element to 1 when it has posted a reply. */
   readonly #replyFlag = new Int32Array(new SharedArrayBuffer(4));
   readonly #onLoaded: () => void;
@@ -29,9 +29,7 @@ export class CodeProcess implements CodeChannel {
     this.#onLoaded = onLoaded;
     // The same heap as the server's, so that any call fits that would fit there.
     const heapBytes = getHeapStatistics().heap_size_limit;
-    const { port1, port2 } = this.#channel;
-    const workerData: SupervisorData = {
-      port: port2,
+    const data: SupervisorData = {
       replyFlag: this.#replyFlag,
       nodeFlags: [
         ...process.execArgv.filter(flag => !flag.startsWith('--inspect')),
@@ -40,12 +38,13 @@ export class CodeProcess implements CodeChannel {
       setup: { files, argv: process.argv },
       memoryMaxBytes: heapBytes + runtimeBytes,
     };
-    this.#thread = new Worker(new URL('./code-supervisor.js', import.meta.url), {
-      workerData,
-      transferList: [port2],
+    this.#thread = startThread(new URL('./code-supervisor.js', import.meta.url), {
+      data,
       execArgv: [],
     });
-    port1.on('message', (reply: SupervisorReply) => this.#resolve?.(this.#accept(reply)));
+    this.#thread.port.on('message', (reply: SupervisorReply) =>
+      this.#resolve?.(this.#accept(reply)),
+    );
   }
 
   /** Starts the process. Resolves to the cause if it cannot load the files. */
@@ -56,14 +55,14 @@ export class CodeProcess implements CodeChannel {
   }
 
   send(json: string, limitMs: number, waitMs: number): ChannelReply | Promise<ChannelReply> {
-    const { port1 } = this.#channel;
+    const { port } = this.#thread;
     const endMs = performance.now() + waitMs;
-    port1.postMessage({ json, limitMs } satisfies SupervisorRequest);
+    port.postMessage({ json, limitMs } satisfies SupervisorRequest);
     // The flag can still be set for the previous reply, so a wake-up does not prove a new one.
     for (let leftMs = waitMs; leftMs > 0; leftMs = endMs - performance.now()) {
       Atomics.wait(this.#replyFlag, 0, 0, leftMs);
       Atomics.store(this.#replyFlag, 0, 0);
-      const received = receiveMessageOnPort(port1);
+      const received = receiveMessageOnPort(port);
       if (received !== undefined) return this.#accept(received.message);
     }
     return new Promise(resolve => {
@@ -79,8 +78,9 @@ export class CodeProcess implements CodeChannel {
 
   /** Kills the process. A request in flight gets no reply. */
   async close(): Promise<void> {
-    if (this.#thread.threadId < 0) return;
-    this.#channel.port1.close();
-    await once(this.#thread, 'exit');
+    const { worker, port } = this.#thread;
+    if (worker.threadId < 0) return;
+    port.close();
+    await once(worker, 'exit');
   }
 }

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { type MessagePort, workerData } from 'node:worker_threads';
+import { joinParent } from '../../common/platform/thread-channel.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { CallPosition } from '../../host/custom/code-task.ts';
 import type { ChannelReply } from '../../host/custom/isolation/protocol.ts';
@@ -11,7 +11,6 @@ import { type ChildSetup, lineTags, readLines, requestFd, responseFd } from './c
 /* The thread that starts the code process, relays its messages, and kills it beyond its limits. */
 
 export type SupervisorData = {
-  readonly port: MessagePort;
   readonly replyFlag: Int32Array;
   readonly nodeFlags: readonly string[];
   readonly setup: ChildSetup;
@@ -30,7 +29,8 @@ const graceMs = 1000;
 const loadMaxMs = 60_000;
 const prepareMaxMs = 5000;
 
-const { port, replyFlag, nodeFlags, setup, memoryMaxBytes } = workerData as SupervisorData;
+const { port, data } = joinParent<SupervisorData>();
+const { replyFlag, nodeFlags, setup, memoryMaxBytes } = data;
 const script = fileURLToPath(new URL('./code-child.js', import.meta.url));
 
 type Ending = { readonly isTimeout: boolean; readonly cause: string };

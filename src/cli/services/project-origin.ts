@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { Origin } from '../../api/services/origin.ts';
+import { gitTimeoutMs } from '../../common/platform/git-ignore.ts';
 
 /** Identifies the project in a folder. The remote is the same in every clone, even a shallow one. */
 export function findOrigin(folder: string): Origin {
@@ -27,6 +28,11 @@ export function isOtherProject(deployed: Origin, local: Origin): boolean {
 
 /** Returns undefined if the command fails, or git is not installed. */
 function runGit(cwd: string, ...args: readonly string[]): string | undefined {
-  const { status, stdout } = spawnSync('git', args, { cwd, encoding: 'utf8', windowsHide: true });
+  const { status, stdout } = spawnSync('git', args, {
+    cwd,
+    encoding: 'utf8',
+    timeout: gitTimeoutMs,
+    windowsHide: true,
+  });
   return status === 0 ? stdout.trim() : undefined;
 }

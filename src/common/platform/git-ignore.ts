@@ -10,6 +10,8 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
+export const gitTimeoutMs = 30_000;
+
 /** Matches every name that `createPartialPath` returns. A killed command leaves such a file. */
 const partialFilePattern = '/*.[0-9]*.part';
 
@@ -47,6 +49,7 @@ const isIgnored = (folder: string, name: string): boolean =>
   spawnSync('git', ['check-ignore', '--quiet', '--no-index', `./${name}`], {
     cwd: folder,
     stdio: 'ignore',
+    timeout: gitTimeoutMs,
     windowsHide: true,
   }).status === 0;
 

@@ -1,4 +1,4 @@
-import { parentPort, workerData } from 'node:worker_threads';
 import { readDocument } from '../../api/services/parse-deployment.ts';
+import { serveRequests } from '../../common/platform/thread.ts';
 
-parentPort?.postMessage(readDocument(workerData));
+serveRequests(readDocument);

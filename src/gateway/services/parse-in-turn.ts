@@ -1,5 +1,3 @@
-import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
 import pLimit from 'p-limit';
 import {
   type DeploymentContext,
@@ -11,12 +9,16 @@ import {
   type SentDocument,
 } from '../../api/services/parse-deployment.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { Thread, ThreadTimeoutError } from '../../common/platform/thread.ts';
 import { scheduler } from '../../common/scheduling/scheduler.ts';
 
 /** Parsing takes about 3 ms per KiB, and cannot be divided into steps. */
 const inlineMaxBytes = 8 * 1024;
 /** An anchor lets a short document expand. */
 const anchorByte = '&'.charCodeAt(0);
+
+/** The longest document takes a few seconds. */
+const threadTimeoutMs = 60_000;
 
 const oneThread = pLimit(1);
 
@@ -39,12 +41,19 @@ export async function parseDeploymentInTurn(
   return readingToRequest(await reading, context);
 }
 
-async function readInThread(workerData: SentDocument): Promise<DocumentReading> {
+async function readInThread(sent: SentDocument): Promise<DocumentReading> {
+  let thread: Thread<SentDocument, DocumentReading> | undefined;
   try {
-    const thread = new Worker(new URL('./compose-thread.js', import.meta.url), { workerData });
-    return (await once(thread, 'message'))[0];
-  } catch {
+    thread = new Thread(new URL('./compose-thread.js', import.meta.url), {
+      timeoutMs: threadTimeoutMs,
+    });
+    return await thread.request(sent);
+  } catch (error) {
+    if (error instanceof ThreadTimeoutError)
+      throw new ClusterError('overloaded', `the Compose file cannot be read: ${error.message}`);
     // An application that bundles the gateway lacks the thread's file.
-    return readDocument(workerData);
+    return readDocument(sent);
+  } finally {
+    void thread?.stop();
   }
 }

@@ -1,3 +1,4 @@
+import { assert } from '../../common/assert.ts';
 import { budgetsMs } from '../../common/scheduling/budgets.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import { PendingEntry } from '../../machines/runtime/apply/pending-entry.ts';
@@ -64,6 +65,7 @@ export class ApplyLoop {
 
   /** Replaces the current state with the state of an installed snapshot. */
   replace(state: ReplicatedState): void {
+    assert(state.appliedIndex >= this.state.appliedIndex, 'the applied index must never go back');
     replaceState(this.state, state);
     this.#pendingEntry = undefined;
     this.#listener.replaced?.();
@@ -150,6 +152,7 @@ export class ApplyLoop {
     if (!wasPaused) this.#listener.applying?.();
     const items = pendingEntry.apply(this.#timers.slice(budgetsMs.entry, 'entry'));
     if (items === undefined) return false;
+    assert(this.state.appliedIndex === entry.index, 'the state must be at the applied entry');
     this.#pendingEntry = undefined;
     // Waiting reads get a turn before the next entry, which could pause too.
     if (wasPaused) this.#isSliceOver = () => true;

@@ -1,3 +1,4 @@
+import { assert } from '../../common/assert.ts';
 import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { Clock, FetchedSnapshot, SnapshotStore } from './environment.ts';
@@ -48,8 +49,10 @@ export class SnapshotInstaller {
   load(position: Position): void {
     const fetchedSnapshot = this.#fetchedSnapshot;
     this.#fetchedSnapshot = undefined;
-    if (fetchedSnapshot?.position.index !== position.index)
-      throw new Error(`cannot install the snapshot at index ${position.index}: it was not fetched`);
+    assert(
+      fetchedSnapshot?.position.index === position.index,
+      'a snapshot must be fetched before it is installed',
+    );
     this.#options.snapshotter.onInstalled(position);
     this.#options.install(fetchedSnapshot.state);
   }

@@ -1,3 +1,4 @@
+import { assert } from '../../common/assert.ts';
 import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
 import { captureState } from '../../machines/runtime/encoding/snapshot-records.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
@@ -144,6 +145,10 @@ export class Snapshotter {
 
   async #save(state: ReplicatedState, position: Position, keepsLog: boolean): Promise<void> {
     const { store, clock, onSaved } = this.#options;
+    assert(
+      position.index === state.appliedIndex && !state.isMidEntry,
+      'a snapshot must hold the whole state of its position',
+    );
     const startedAt = clock.monotonicNow();
     const savedSnapshot = await store.save(position, captureState(state), () => this.#isStopped);
     if (savedSnapshot === undefined) return;

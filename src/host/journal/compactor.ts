@@ -1,3 +1,4 @@
+import { assert } from '../../common/assert.ts';
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
@@ -65,7 +66,13 @@ export class Compactor {
     const isUnread = archive.watchHolds();
     await archive.add(isUnread() ? this.#removeTrimmed(batches) : batches, index);
     await archive.drop();
-    getJournal(state).places.dropThrough(archive.throughIndex);
+    const { places, lastSeq } = getJournal(state);
+    const [unarchived] = places.fromSeq(archive.lastSeq + 1);
+    assert(
+      archive.lastSeq >= lastSeq || (unarchived?.index ?? Infinity) > archive.throughIndex,
+      'the archive must hold every batch up to its log index',
+    );
+    places.dropThrough(archive.throughIndex);
     this.#snapshotIndex = index;
     if (keepsLog) return;
     const previousIndex = this.#retainedIndex as LogIndex;
@@ -102,6 +109,7 @@ export class Compactor {
   }
 
   #compactBefore(index: LogIndex): Promise<void> {
+    assert(index <= this.#coveredIndex, 'a snapshot and the archive must cover the log that goes');
     return this.#enqueue(() => this.#options.sources.log.compact(index));
   }
 

@@ -3,6 +3,7 @@ import { on } from 'node:events';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isOwnMessage } from '../../common/platform/ipc-message.ts';
 import { connectInFolder } from '../../common/platform/unix-socket.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
@@ -77,16 +78,18 @@ export function openSocketChannel<Received, Sent>(socket: Socket): Channel<Recei
   };
 }
 
-export function openIpcChannel<Received, Sent extends object>(
+export function openIpcChannel<Received extends { readonly type: string }, Sent extends object>(
   peer: ChildProcess | NodeJS.Process,
 ): Channel<Received, Sent> {
   const messages = on(peer, 'message', { close: ['disconnect'] });
   return {
-    receive: () =>
-      messages.next().then(
-        ({ value }) => value?.[0],
-        () => undefined,
-      ),
+    async receive() {
+      for (;;) {
+        const { done, value } = await messages.next().catch(() => ({ done: true, value: [] }));
+        if (done) return undefined;
+        if (isOwnMessage<Received>(value[0])) return value[0];
+      }
+    },
     // `send` is undefined if the spawn has failed.
     send: message =>
       new Promise(resolve => {

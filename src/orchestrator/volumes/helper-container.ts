@@ -1,7 +1,5 @@
-import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
 import { type Duplex, PassThrough } from 'node:stream';
-import { promisify } from 'node:util';
 import type { ContainerCreateOptions } from 'dockerode';
 import {
   type ContainerEngine,
@@ -10,6 +8,7 @@ import {
 } from '../drivers/container/container-engine.ts';
 import { buildResourceName, type ResourceOwner } from '../drivers/container/container-labels.ts';
 import { bindReadOnly, ensureRelayImage, relayImage } from '../drivers/container/empty-image.ts';
+import { runCommand } from '../drivers/container/run-command.ts';
 import { frameTypes, readFrames } from '../exec/frames.ts';
 import { errorOutputMaxLength, type RunTar, toTarError } from './tar-archives.ts';
 
@@ -129,7 +128,7 @@ async function buildHelperRequest(
 /** Returns the path of `tar`, followed by those of its shared libraries. */
 async function listTarFiles(): Promise<readonly string[]> {
   const script = 'tar=$(command -v tar) && echo "$tar" && { ldd "$tar" || true; }';
-  const { stdout } = await promisify(execFile)('sh', ['-c', script]).catch(cause => {
+  const stdout = await runCommand(['sh', '-c', script]).catch(cause => {
     throw new Error('tar is not installed', { cause });
   });
   return [...new Set(stdout.match(/(?<=^|\s)\/\S+/g))];

@@ -1,5 +1,6 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { EventLog } from '../../logging/event-log.ts';
+import type { ArchiveListener } from '../../storage/archive/journal-archive.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import type { Scrubber } from '../snapshot/scrubber.ts';
 import type { SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
@@ -34,12 +35,18 @@ export function logRecovery(
   }
 }
 
-export function logDamagedIndex(path: string, eventLog: EventLog): void {
-  eventLog.log(
-    'warn',
-    `the journal index ${path} is damaged and will be rebuilt; no entries are lost, but check the disk unless the machine has just crashed`,
-  );
-}
+export const createArchiveListener = (eventLog: EventLog): ArchiveListener => ({
+  indexDamaged: path =>
+    eventLog.log(
+      'warn',
+      `the journal index ${path} is damaged and will be rebuilt; no entries are lost, but check the disk unless the machine has just crashed`,
+    ),
+  compressionFailed: ({ message }) =>
+    eventLog.log(
+      'warn',
+      `journal entries were archived without compression, which has failed (${message}); no entries are lost, but they take more disk space`,
+    ),
+});
 
 /** Returns the storage health accessors of the server context. */
 export const createDiskStatus = (

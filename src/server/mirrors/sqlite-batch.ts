@@ -59,8 +59,8 @@ export type SqliteBatch = {
   readonly end: SqliteCommit | undefined;
 };
 
-/** The thread's reply after startup and after each batch. `problem` is set on failure. */
-export type SqliteReply = { readonly problem: string | undefined };
+/** The thread replies with the problem if it fails. The reply to `open` shows that it has started. */
+export type SqliteRequest = SqliteBatch | 'open' | 'close';
 
 /** Number of recent log entries kept in the `raft_log` table. */
 export const logEntryRowsMax = 10_000;

@@ -1,5 +1,5 @@
-import { Worker } from 'node:worker_threads';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { Thread } from '../../common/platform/thread.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
@@ -15,7 +15,7 @@ import {
   type QueueRow,
   type SqliteBatch,
   type SqliteCommit,
-  type SqliteReply,
+  type SqliteRequest,
 } from './sqlite-batch.ts';
 
 const writeIntervalMs = 200;
@@ -32,6 +32,10 @@ const jobBatchMaxBytes = mebibyte;
 const logReadMaxBytes = mebibyte;
 const logReadsPerFlushMax = 16;
 const entryTextMaxBytes = 64 * 1024;
+/** A rebuild begins by deleting all rows, which takes long on a slow disk. */
+const threadTimeoutMs = 120_000;
+
+type SqliteThread = Thread<SqliteRequest, string | undefined>;
 
 type MirrorSources = Pick<HostContext, 'applyLoop' | 'log'> & {
   readonly view: View;
@@ -44,12 +48,11 @@ type MirrorSources = Pick<HostContext, 'applyLoop' | 'log'> & {
  */
 export class SqliteMirror {
   readonly #sources: MirrorSources;
-  readonly #thread: Worker;
+  readonly #thread: SqliteThread;
   readonly #onFailure: (problem: string) => void;
-  /** Resolves when the thread exits, even if it crashed long before `close`. */
-  readonly #threadExit: Promise<void>;
   readonly #timers: readonly NodeJS.Timeout[];
   #isBatchInFlight = false;
+  #isClosed = false;
   /** Index of the next job event to process. */
   #nextEventIndex = 0;
   /** Numbers of the jobs that have changed since the last write. */
@@ -76,24 +79,21 @@ export class SqliteMirror {
     readonly sources: MirrorSources;
     readonly onFailure: (problem: string) => void;
   }): Promise<SqliteMirror> {
-    const thread = new Worker(new URL('./sqlite-thread.js', import.meta.url), {
-      workerData: options.path,
+    const thread: SqliteThread = new Thread(new URL('./sqlite-thread.js', import.meta.url), {
+      data: options.path,
+      timeoutMs: threadTimeoutMs,
     });
-    await new Promise<void>((resolve, reject) => {
-      thread.once('message', () => resolve());
-      thread.once('error', (error: Error) => reject(toStartupError(options.path, error)));
+    await thread.request('open').catch((error: Error) => {
+      throw toStartupError(options.path, error);
     });
     return new SqliteMirror(options, thread);
   }
 
-  private constructor(options: Parameters<typeof SqliteMirror.open>[0], thread: Worker) {
+  private constructor(options: Parameters<typeof SqliteMirror.open>[0], thread: SqliteThread) {
     this.#sources = options.sources;
     this.#onFailure = options.onFailure;
     this.#thread = thread;
     options.sources.repair.onReplaced(() => this.#requestRebuild());
-    thread.on('message', ({ problem }: SqliteReply) => this.#onReply(problem));
-    thread.on('error', ({ message }) => this.#onReply(message));
-    this.#threadExit = new Promise(resolve => thread.once('exit', () => resolve()));
     this.#timers = [
       setInterval(() => this.#collectChanges(), pollIntervalMs),
       setInterval(() => this.#flush(), writeIntervalMs),
@@ -101,9 +101,10 @@ export class SqliteMirror {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     for (const timer of this.#timers) clearInterval(timer);
-    this.#thread.postMessage('close');
-    await this.#threadExit;
+    await this.#thread.request('close').catch(() => undefined);
+    await this.#thread.stop();
   }
 
   /** Rewrites all rows at the next flush. */
@@ -113,6 +114,7 @@ export class SqliteMirror {
   }
 
   #onReply(problem: string | undefined): void {
+    if (this.#isClosed) return;
     this.#isBatchInFlight = false;
     if (problem === undefined) {
       if (this.#hasMoreBatches) setImmediate(() => this.#flush());
@@ -131,7 +133,9 @@ export class SqliteMirror {
     if (this.#sources.applyLoop.state.isMidEntry) return;
     if (this.#isBatchInFlight || (this.#isUpToDate() && !this.#hasMoreBatches)) return;
     this.#isBatchInFlight = true;
-    this.#sendBatch().catch((error: Error) => this.#onReply(error.message));
+    void this.#sendBatch()
+      .catch((error: Error) => error.message)
+      .then(problem => this.#onReply(problem));
   }
 
   #isUpToDate(): boolean {
@@ -153,7 +157,8 @@ export class SqliteMirror {
     this.#nextEventIndex = events.end;
   }
 
-  async #sendBatch(): Promise<void> {
+  /** Resolves to the thread's problem, if any. */
+  async #sendBatch(): Promise<string | undefined> {
     this.#collectChanges();
     const isRebuild = this.#needsRebuild;
     if (isRebuild) {
@@ -168,7 +173,7 @@ export class SqliteMirror {
         : this.#takeRebuildBatch(this.#rebuildCursor);
     this.#hasMoreBatches = this.#rebuildCursor !== undefined || this.#changedJobNumbers.size > 0;
     const commitRows = this.#hasMoreBatches ? undefined : await this.#buildCommit();
-    this.#thread.postMessage({ isRebuild, ...changes, end: commitRows } satisfies SqliteBatch);
+    return this.#thread.request({ isRebuild, ...changes, end: commitRows });
   }
 
   get #jobsState(): JobsState {

@@ -1,10 +1,11 @@
 import { chmodSync, existsSync } from 'node:fs';
-import { parentPort, workerData } from 'node:worker_threads';
 import Database from 'libsql';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
 import { createPrivateFile, privateFileMode } from '../../common/platform/private-files.ts';
+import { serveRequests } from '../../common/platform/thread.ts';
+import { joinParent } from '../../common/platform/thread-channel.ts';
 import { jobStates } from '../../machines/jobs/job.ts';
 import { formatEntry } from './format-entry.ts';
 import {
@@ -13,7 +14,7 @@ import {
   logEntryRowsMax,
   type SqliteBatch,
   type SqliteCommit,
-  type SqliteReply,
+  type SqliteRequest,
 } from './sqlite-batch.ts';
 
 /*
@@ -38,12 +39,10 @@ const schema = `
   CREATE TABLE queues (name TEXT PRIMARY KEY, paused INTEGER NOT NULL, ${counts});
   PRAGMA user_version = ${schemaVersion};`;
 
-const path: string = workerData;
+const path = joinParent<string>().data;
 const files = [path, `${path}-wal`, `${path}-shm`];
 /** How long to wait for a lock held by another process. */
 const busyTimeoutMs = 5000;
-const sendReply = (problem?: string): void =>
-  parentPort?.postMessage({ problem } satisfies SqliteReply);
 
 /** Opens the database. Recreates it if it is corrupt or has a different schema version. */
 function openDatabase(): Database.Database {
@@ -148,17 +147,12 @@ class TableWriter {
 
 const database = openDatabase();
 const tableWriter = new TableWriter(database);
-parentPort?.on('message', (batch: SqliteBatch | 'close') => {
-  if (batch === 'close') {
-    database.close();
-    parentPort?.close();
-    return;
-  }
+serveRequests((request: SqliteRequest): string | undefined => {
   try {
-    tableWriter.write(batch);
-    sendReply();
+    if (request === 'close') database.close();
+    else if (request !== 'open') tableWriter.write(request);
+    return undefined;
   } catch (error) {
-    sendReply((error as Error).message);
+    return (error as Error).message;
   }
 });
-sendReply();

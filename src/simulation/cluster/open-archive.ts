@@ -2,6 +2,7 @@ import type { Entry } from '../../consensus/state/types.ts';
 import { isArchiveName, isIndexName } from '../../storage/archive/archive-file.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { Random } from '../core/random.ts';
+import { createFaultyCompression } from './compression.ts';
 import type { SimulatedDisk } from './disk.ts';
 import type { SimulatedDiskSpace } from './disk-space.ts';
 import { type Environment, neverSettles, type ProcessLifetime } from './environment.ts';
@@ -66,6 +67,7 @@ export function openArchive(lifetime: ProcessLifetime, owner: ArchiveOwner): Jou
   const archive = disk.archive.open(hooks, {
     ...env.options.archive,
     getKeptBytes,
+    compression: createFaultyCompression(random, env.coverage),
     timers: {
       now: env.now,
       after(delayMs, run) {

@@ -1,3 +1,4 @@
+import { assert } from '../../common/assert.ts';
 import {
   findGaps,
   overlaps,
@@ -15,11 +16,13 @@ import {
   withoutReplacedFiles,
 } from './archive-file.ts';
 import type { ArchiveOptions } from './archive-options.ts';
+import type { WrittenFile } from './archive-writer.ts';
 import { ArchiveIndex } from './index/archive-index.ts';
 import type { IndexedFiles } from './index/run-store.ts';
 import {
   type ArchiveFrame,
-  decodeFrame,
+  type DecodedFrame,
+  decodeFrames,
   type ReadableFiles,
   readFrames,
   salvageFrames,
@@ -95,16 +98,18 @@ export class ArchiveFileSet {
     return this.#listed.flatMap(file => findGaps(file, this.findDamage(file) ?? []));
   }
 
-  /** Yields every frame of a file whose checksum is correct, and records what the file lacks. */
+  /** Yields every intact frame of a file, and records what the file lacks. */
   async *scan(
     file: ArchiveFile,
     fileSystem: ReadableFiles = this.#fileSystem,
-  ): AsyncGenerator<readonly ArchiveFrame[]> {
+  ): AsyncGenerator<readonly DecodedFrame[]> {
     let lastSeq = 0;
     try {
       for await (const frames of readFrames(fileSystem, file)) {
-        yield frames;
-        lastSeq = frames.at(-1)?.lastSeq ?? lastSeq;
+        for await (const step of this.#decode(file, frames)) {
+          yield step;
+          lastSeq = step.at(-1)?.lastSeq ?? lastSeq;
+        }
       }
       this.#record(file, undefined);
     } catch (error) {
@@ -113,7 +118,8 @@ export class ArchiveFileSet {
       // Retention or a repair has removed the file during the read, which is not corruption.
       if (!this.#listed.includes(file)) throw error;
       this.#record(file, { reason: (error as Error).message, missing: findGaps(file, frames) });
-      yield frames.filter(frame => frame.firstSeq > lastSeq);
+      const rest = frames.filter(frame => frame.firstSeq > lastSeq);
+      yield* this.#decode(file, rest);
     }
   }
 
@@ -123,7 +129,7 @@ export class ArchiveFileSet {
     for await (const frames of this.scan(file)) {
       for (const frame of frames.filter(({ lastSeq }) => lastSeq >= fromSeq)) {
         if (frame.firstSeq > nextSeq) throw createDamageError(file, nextSeq);
-        for (const batch of await decodeFrame(frame, this.#options.compression)) yield batch;
+        for (const batch of frame.batches) yield batch;
         nextSeq = frame.lastSeq + 1;
       }
     }
@@ -132,18 +138,17 @@ export class ArchiveFileSet {
 
   /** Returns the intact batches of a spare file whose frames overlap any of the ranges. */
   async readSpare(file: ArchiveFile, ranges: readonly SeqRange[]): Promise<ArchivedBatch[]> {
-    const batches: ArchivedBatch[] = [];
-    for (const frame of await this.#salvage(file, this.#fileSystem)) {
-      if (ranges.some(range => overlaps(range, frame)))
-        batches.push(...(await decodeFrame(frame, this.#options.compression)));
-    }
-    return batches;
+    const frames = await this.#salvage(file, this.#fileSystem);
+    const wanted = frames.filter(frame => ranges.some(range => overlaps(range, frame)));
+    const steps = await Array.fromAsync(this.#decode(file, wanted));
+    return steps.flat().flatMap(({ batches }) => batches);
   }
 
   /** Reads a whole file, and returns the reason if it is damaged. */
   async verify(file: ArchiveFile, fileSystem?: ReadableFiles): Promise<string | undefined> {
     try {
-      for await (const _ of this.scan(file, fileSystem));
+      for await (const _ of this.scan(file, fileSystem))
+        await this.#options.timers.yieldToEventLoop();
     } catch (error) {
       if (!(error instanceof CorruptFileError) && !isAbsent(error)) throw error;
     }
@@ -152,12 +157,20 @@ export class ArchiveFileSet {
 
   add(file: ArchiveFile, options?: { readonly isRewritten: boolean }): void {
     this.#listed = [...this.#listed, file].sort((a, b) => a.firstSeq - b.firstSeq);
+    assert(
+      this.#listed.every(({ lastSeq }, at, files) => lastSeq > (files[at - 1]?.lastSeq ?? 0)),
+      'each archive file must end after the one before it',
+    );
     // The new file may have taken the name of a spare.
     this.#spares = this.#spares.filter(({ path }) => path !== file.path);
     this.index.add(file, options);
   }
 
-  async replace(originals: readonly ArchiveFile[], copy: ArchiveFile): Promise<void> {
+  async replace(originals: readonly ArchiveFile[], copy: WrittenFile): Promise<void> {
+    assert(
+      copy.missing.length === 0 && copy.lastSeq === originals.at(-1)?.lastSeq,
+      'a file must be deleted only for a whole copy',
+    );
     for (const original of originals) this.#unlist(original);
     this.add(copy, { isRewritten: true });
     for (const { path } of originals) await this.#remove(path);
@@ -207,8 +220,12 @@ export class ArchiveFileSet {
     return this.verify(file).finally(() => this.#checks.delete(file));
   }
 
+  #decode(file: ArchiveFile, frames: readonly ArchiveFrame[]) {
+    return decodeFrames(file, frames, this.#options.compression);
+  }
+
   #salvage(file: ArchiveFile, fileSystem: ReadableFiles): Promise<ArchiveFrame[]> {
-    return salvageFrames(fileSystem, file, this.#options.timers).catch((error: unknown) =>
+    return salvageFrames(fileSystem, file, this.#options).catch((error: unknown) =>
       isAbsent(error) ? [] : Promise.reject(error),
     );
   }

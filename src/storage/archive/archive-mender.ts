@@ -10,8 +10,6 @@ import {
 import { type ArchiveFile, findFileFrom } from './archive-file.ts';
 import type { ArchiveFileSet } from './archive-file-set.ts';
 import type { ArchiveWriter } from './archive-writer.ts';
-import type { Compression } from './compression.ts';
-import { decodeFrame } from './read-frames.ts';
 
 /** One recheck reads at most this many files. Later ones take the others in turn. */
 const recheckedFilesMax = 16;
@@ -19,7 +17,6 @@ const recheckedFilesMax = 16;
 export type MenderOptions = {
   readonly fileSet: ArchiveFileSet;
   readonly writer: ArchiveWriter;
-  readonly compression: Compression;
   /** Runs a task when no other one writes to the archive. */
   readonly enqueue: (run: () => Promise<void>) => Promise<void>;
   /** Throws ENOSPC if the archive must not grow by this much. */
@@ -129,13 +126,12 @@ export class ArchiveMender {
   }
 
   async *#merge(file: ArchiveFile, supplied: ArchivedBatch[]): AsyncGenerator<ArchivedBatch> {
-    const { fileSet, compression } = this.#options;
     let next = 0;
-    for await (const frames of fileSet.scan(file)) {
+    for await (const frames of this.#options.fileSet.scan(file)) {
       for (const frame of frames) {
         for (; (supplied[next]?.firstSeq ?? Infinity) < frame.firstSeq; next += 1)
           yield supplied[next] as ArchivedBatch;
-        yield* await decodeFrame(frame, compression);
+        yield* frame.batches;
       }
     }
     yield* supplied.slice(next);

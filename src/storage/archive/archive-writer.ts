@@ -7,6 +7,7 @@ import type { ArchiveOptions } from './archive-options.ts';
 import { BrokenTransfer } from './broken-transfer.ts';
 import { FileEncoder } from './file-encoder.ts';
 import type { IndexBuilder } from './index/builder.ts';
+import { verifyWritten } from './read-frames.ts';
 
 export const temporaryName = 'entries.new';
 
@@ -21,6 +22,8 @@ type PendingFile = {
 
 type FileName = Pick<ArchiveFile, 'throughIndex' | 'firstSeq' | 'lastSeq' | 'wallMs'>;
 
+type WriterOptions = ArchiveOptions & { readonly onCompressionFailed: (error: Error) => void };
+
 export type WriteOptions = {
   /** Writes one file with this name. By default, a full file ends, and so does one before a gap. */
   readonly name?: FileName;
@@ -32,17 +35,17 @@ export type WriteOptions = {
 
 export type WrittenFile = ArchiveFile & { readonly missing: readonly SeqRange[] };
 
-/** Writes archive files, one at a time. A file gets its final name once it is durable. */
+/** Writes archive files, one at a time. A file gets its final name once it is durable and verified. */
 export class ArchiveWriter {
   /** Whether new files may have blocks. */
   compresses = false;
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  readonly #options: ArchiveOptions;
+  readonly #options: WriterOptions;
   #pendingFile: PendingFile | undefined;
   #finished: { readonly path: string; readonly index: IndexBuilder } | undefined;
 
-  constructor(fileSystem: FileSystem, directory: string, options: ArchiveOptions) {
+  constructor(fileSystem: FileSystem, directory: string, options: WriterOptions) {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
     this.#options = options;
@@ -127,9 +130,12 @@ export class ArchiveWriter {
     name: { readonly [Part in keyof FileName]?: number | undefined } = {},
   ): Promise<WrittenFile> {
     const { file, encoder, lastBatch } = pendingFile;
-    const sizeBytes = await encoder.finish();
+    const end = await encoder.finish();
     await file.datasync();
     await file.close();
+    await verifyWritten(this.#fileSystem, pendingFile.path, end);
+    if (encoder.compressionFailure) this.#options.onCompressionFailed(encoder.compressionFailure);
+    const sizeBytes = end.offset;
     const { throughIndex = lastBatch.index, wallMs = lastBatch.wallMs } = name;
     const { firstSeq = pendingFile.firstSeq } = name;
     const { lastSeq = lastBatch.firstSeq + lastBatch.count - 1 } = name;

@@ -1,5 +1,4 @@
 import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
-import { CorruptFileError } from '../fs/frames.ts';
 import type { Compression } from './compression.ts';
 
 /*
@@ -47,22 +46,29 @@ export function encodeBlockHeader(header: BlockHeader): Buffer {
   return bytes;
 }
 
-/** Returns the batches of a block whose checksum is correct. */
+/**
+ * Returns the batches of a block whose checksum is correct, or undefined if they are not those that
+ * its header names. Release 0.11.0 could store the content of another block under a header.
+ */
 export async function decompressBlock(
   payload: Buffer,
   compression: Pick<Compression, 'decompress'>,
-): Promise<ArchivedBatch[]> {
+): Promise<ArchivedBatch[] | undefined> {
   const compressed = payload.subarray(headerBytes);
   const contentBytes = payload.readDoubleLE(fields.contentBytes);
-  const content = await compression.decompress(compressed, contentBytes);
-  if (content.length !== contentBytes)
-    throw new CorruptFileError(`the block of journal entry ${readFirstSeq(payload)} is incomplete`);
+  const content = await compression.decompress(compressed, contentBytes).catch(() => undefined);
+  if (content?.length !== contentBytes) return undefined;
   const batches: ArchivedBatch[] = [];
+  let nextSeq = readFirstSeq(payload);
   for (let offset = 0; offset < contentBytes;) {
     const start = offset + batchLengthBytes;
     offset = start + content.readUInt32LE(offset);
-    batches.push(decodeBatch(content, start, offset));
+    const batch = decodeBatch(content, start, offset);
+    if (batch.firstSeq !== nextSeq) return undefined;
+    nextSeq += batch.count;
+    batches.push(batch);
   }
+  if (nextSeq !== readFirstSeq(payload) + readCount(payload)) return undefined;
   origins.set(batches[0] as ArchivedBatch, { batches, compressed });
   return batches;
 }

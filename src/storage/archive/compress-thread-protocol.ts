@@ -1,4 +1,4 @@
-/* The messages between `compress-thread-client.ts` and `compress-thread.ts`. */
+/* The messages between `compression.ts` and `compress-thread.ts`. */
 
 /** Several buffers in one, which a message transfers without another copy. */
 export type Bundle = { readonly bytes: ArrayBuffer; readonly sizes: readonly number[] };

@@ -6,10 +6,10 @@ import {
   isHole,
   measureFrame,
 } from '../../formats/journal-batch.ts';
-import { type FrameSink, FrameWriter } from '../fs/frames.ts';
+import { type FramePosition, type FrameSink, FrameWriter } from '../fs/frames.ts';
 import { archiveMagic } from './archive-file.ts';
 import { batchLengthBytes, encodeBlockHeader, findCompressed } from './block.ts';
-import type { Compression } from './compression.ts';
+import { type Compression, compressVerified } from './compression.ts';
 import { IndexBuilder } from './index/builder.ts';
 
 /** The blocks of this much content are compressed in one trip to the thread. */
@@ -26,6 +26,8 @@ export class FileEncoder {
   readonly index = new IndexBuilder();
   /** The size that the file would have without compression. */
   plainBytes = archiveMagic.length;
+  /** Why some batches stay plain frames although they could form blocks. */
+  compressionFailure: Error | undefined;
   readonly #frames: FrameWriter;
   readonly #compression: Compression | undefined;
   /** A copy of the waiting batches, because their source may reuse its buffer. */
@@ -73,11 +75,11 @@ export class FileEncoder {
     if (this.#frames.bufferedBytes >= writeMinBytes) await this.#frames.flush();
   }
 
-  /** Writes the rest, and returns the size of the file. */
-  async finish(): Promise<number> {
+  /** Writes the rest, and returns the end of the file with the checksum of all its frames. */
+  async finish(): Promise<FramePosition> {
     await this.encode();
     await this.#frames.flush();
-    return this.#frames.sizeBytes;
+    return this.#frames.position;
   }
 
   /** A block holds one stream, so that neither a read nor a deletion pays for the data of others. */
@@ -92,15 +94,20 @@ export class FileEncoder {
   }
 
   async #compress(content: Buffer): Promise<Map<Group, Buffer | undefined>> {
-    const minBytes = this.#compression?.blockMinBytes ?? Number.POSITIVE_INFINITY;
-    const large = this.#groups.filter(({ start, end }) => end - start >= minBytes);
+    const compression = this.#compression;
+    if (compression === undefined) return new Map();
+    const large = this.#groups.filter(({ start, end }) => end - start >= compression.blockMinBytes);
     const blocks = new Map(large.map(group => [group, findCompressed(group.batches)]));
     const fresh = large.filter(group => blocks.get(group) === undefined);
     if (fresh.length === 0) return blocks;
-    const results = await this.#compression?.compress(
-      fresh.map(({ start, end }) => content.subarray(start, end)),
-    );
-    for (const [at, group] of fresh.entries()) blocks.set(group, results?.[at]);
+    try {
+      const contents = fresh.map(({ start, end }) => content.subarray(start, end));
+      const results = await compressVerified(compression, contents);
+      for (const [at, group] of fresh.entries()) blocks.set(group, results[at]);
+    } catch (error) {
+      // Plain frames are better than none.
+      this.compressionFailure ??= error as Error;
+    }
     return blocks;
   }
 

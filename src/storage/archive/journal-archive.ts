@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { assert } from '../../common/assert.ts';
 import { ReaderHolds } from '../../common/collections/reader-holds.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { BatchSelection } from '../../common/journal-filter.ts';
@@ -27,11 +28,19 @@ import { inWholeLogEntries } from './broken-transfer.ts';
 
 /*
  * Journal batches are copied to archive files before the log is compacted. A file gets its final
- * name once it is durable and is immutable from then on. The name encodes the range it contains.
+ * name once it is durable and verified, and is then immutable. The name encodes the range it contains.
  */
 
 /** A rewrite absorbs a preceding file below this share of a full one, so that trims leave few files. */
 const smallFileShare = 1 / 16;
+
+/** Learns of the problems that the archive overcomes by itself. */
+export type ArchiveListener = {
+  /** The archive replaces that index file. */
+  readonly indexDamaged?: (path: string) => void;
+  /** A new file has plain frames in place of some blocks. */
+  readonly compressionFailed?: (error: Error) => void;
+};
 
 /** Entries from a peer, a backup or another directory. */
 export type ReceivedJournal = {
@@ -72,8 +81,7 @@ export class JournalArchive {
   /** The highest floor so far, and the highest committed one. */
   #deletableBefore: number;
   #committedBefore: number;
-  /** Receives the path of a damaged index file, which the archive then replaces. */
-  onDamagedIndex: ((path: string) => void) | undefined;
+  listener: ArchiveListener = {};
 
   /** Opens the archive. It deletes no entry before the first `drop`, because the start may yet be refused. */
   constructor(
@@ -83,7 +91,10 @@ export class JournalArchive {
     givenOptions: Partial<ArchiveOptions> = {},
   ) {
     const options = { ...defaultArchiveOptions, ...givenOptions };
-    this.#writer = new ArchiveWriter(fileSystem, directory, options);
+    this.#writer = new ArchiveWriter(fileSystem, directory, {
+      ...options,
+      onCompressionFailed: error => this.listener.compressionFailed?.(error),
+    });
     this.fileMaxBytes = options.fileMaxBytes;
     fileSystem.remove(join(directory, temporaryName));
     this.#committedBefore = store.archiveFloor?.committedBefore ?? 1;
@@ -92,14 +103,13 @@ export class JournalArchive {
       ...options,
       committedBefore: this.#committedBefore,
       takeIndex: file => this.#writer.takeIndex(file),
-      onDamagedRun: path => this.onDamagedIndex?.(path),
+      onDamagedRun: path => this.listener.indexDamaged?.(path),
     });
     this.#manifestStore = store;
     this.#manifest = computeManifest(this.files, store.archiveFloor);
     this.mender = new ArchiveMender({
       fileSet: this.#fileSet,
       writer: this.#writer,
-      compression: options.compression,
       enqueue: run => this.#enqueue(run),
       requireRoom(bytes) {
         // A few frames may take the reserve, because a purge cannot free a damaged file.
@@ -132,6 +142,11 @@ export class JournalArchive {
   }
 
   #saveManifest(manifest: ArchiveManifest): Promise<void> {
+    assert(manifest.firstSeq <= manifest.lastSeq + 1, 'the archive must not start beyond its end');
+    assert(
+      manifest.lastSeq >= (this.files.at(-1)?.lastSeq ?? 0),
+      'the manifest must cover every archive file',
+    );
     this.#manifest = manifest;
     return this.#manifestStore.updateInBackground(() => ({ archiveFloor: manifest }));
   }
@@ -269,6 +284,7 @@ export class JournalArchive {
   ): Promise<void> {
     const added = skipEntriesBefore(batches, this.lastSeq + 1);
     for await (const file of this.#writer.write(added, options)) {
+      assert(file.firstSeq > this.lastSeq, 'a new archive file must follow all archived entries');
       this.#fileSet.add(file);
       const { lastSeq } = file;
       await this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex: file.throughIndex });
@@ -376,6 +392,7 @@ export class JournalArchive {
     const limit = Math.min(floor?.before ?? 1, lowestHeldSeq);
     const fileStart = this.files.findLast(file => file.firstSeq <= limit)?.firstSeq ?? 1;
     const firstSeq = Math.max(fileStart, Math.min(this.#expiredBefore, lowestHeldSeq));
+    assert(firstSeq <= this.#deletableBefore, 'the archive must drop no entry above its floor');
     try {
       // Update the manifest first, so that a crash during removal does not look like data loss.
       if (firstSeq > this.#manifest.firstSeq) await this.#saveStart(firstSeq);

@@ -2,7 +2,6 @@ import { crc32 } from 'node:zlib';
 import type { SeqRange } from '../../common/seq-range.ts';
 import { type ArchivedBatch, decodeBatch, holeFrameBytes } from '../../formats/journal-batch.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
-import type { FileTimers } from '../fs/file-timers.ts';
 import {
   CorruptFileError,
   type FramePosition,
@@ -11,12 +10,13 @@ import {
   openFrame,
 } from '../fs/frames.ts';
 import { type ArchiveFile, archiveMagic } from './archive-file.ts';
+import type { ArchiveOptions } from './archive-options.ts';
 import { decompressBlock, isBlock, readCount, readFirstSeq, readPreviousCrc } from './block.ts';
 import type { Compression } from './compression.ts';
 
 /** An unreadable sector spoils one read of this size. */
 const pageBytes = 4096;
-/** A salvage reads this much at a time, and lets the event loop run after searching as much. */
+/** The event loop can run after this much is read, searched or decoded. */
 const stepBytes = 64 * pageBytes;
 
 export type ReadableFiles = Pick<FileSystem, 'openToRead'>;
@@ -32,11 +32,50 @@ function toFrame(payload: Buffer, position: FramePosition): ArchiveFrame {
   return { firstSeq, lastSeq: firstSeq + readCount(payload) - 1, position, payload };
 }
 
-export const decodeFrame = (
-  { payload }: ArchiveFrame,
-  compression: Compression,
-): ArchivedBatch[] | Promise<ArchivedBatch[]> =>
+export type DecodedFrame = ArchiveFrame & { readonly batches: readonly ArchivedBatch[] };
+
+const decodeFrame = ({ payload }: ArchiveFrame, compression: Compression) =>
   isBlock(payload) ? decompressBlock(payload, compression) : [decodeBatch(payload)];
+
+/** Yields frames with their batches, a step at a time. Throws a CorruptFileError at a wrong block. */
+export async function* decodeFrames(
+  { path }: ArchiveFile,
+  frames: readonly ArchiveFrame[],
+  compression: Compression,
+): AsyncGenerator<readonly DecodedFrame[]> {
+  let [step, decodedBytes]: [DecodedFrame[], number] = [[], 0];
+  for (const frame of frames) {
+    const { firstSeq, lastSeq, position, payload } = frame;
+    const batches = await decodeFrame(frame, compression);
+    if (batches === undefined)
+      throw new CorruptFileError(`${path} has a wrong block in place of journal entry ${firstSeq}`);
+    step.push({ firstSeq, lastSeq, position, payload, batches });
+    for (const { data } of batches) decodedBytes += holeFrameBytes + data.length;
+    if (decodedBytes < stepBytes) continue;
+    yield step;
+    [step, decodedBytes] = [[], 0];
+  }
+  if (step.length > 0) yield step;
+}
+
+/** Reads a new file back. Throws a CorruptFileError unless its frames end where and as its writer's did. */
+export async function verifyWritten(
+  fileSystem: ReadableFiles,
+  path: string,
+  end: FramePosition,
+): Promise<void> {
+  const file = await fileSystem.openToRead(path);
+  try {
+    const reader = new FrameReader(file, path);
+    await reader.readMagic(archiveMagic, 'journal archive file');
+    while (await reader.next()) while (reader.nextBuffered());
+    const { offset, crc } = reader.position;
+    if (offset !== end.offset || crc !== end.crc)
+      throw new CorruptFileError(`${path} does not hold what was just written to it`);
+  } finally {
+    await file.close();
+  }
+}
 
 /** Yields a file's frames, read by read. Throws a CorruptFileError unless they cover its range. */
 export async function* readFrames(
@@ -68,13 +107,13 @@ export async function* readFrames(
 }
 
 /**
- * Returns the frames of a damaged file whose checksums are correct, in order. A checksum continues
- * the previous one, so a plain frame is lost too if nothing is left of its predecessor's.
+ * Returns the intact frames of a damaged file, in order. A checksum continues the previous one, so a
+ * plain frame is lost too if nothing is left of its predecessor's.
  */
 export async function salvageFrames(
   fileSystem: ReadableFiles,
   file: ArchiveFile,
-  timers: Pick<FileTimers, 'yieldToEventLoop'>,
+  { timers, compression }: Pick<ArchiveOptions, 'timers' | 'compression'>,
 ): Promise<ArchiveFrame[]> {
   const bytes = await readIntactPages(fileSystem, file);
   const frames: ArchiveFrame[] = [];
@@ -101,7 +140,7 @@ export async function salvageFrames(
       continue;
     }
     const frame = toFrame(whole.subarray(frameHeaderBytes), { offset, crc });
-    frames.push(frame);
+    if (await decodeFrame(frame, compression)) frames.push(frame);
     nextSeq = frame.lastSeq + 1;
     offset += whole.length;
     start = { offset, crc: whole.readUInt32LE(4) };

@@ -1,12 +1,12 @@
-import { Worker } from 'node:worker_threads';
+import { OnDemandThread } from '../../common/platform/on-demand-thread.ts';
 import type { ReadReply, ReadRequest, ReleaseRequest } from './read-thread-protocol.ts';
 
 /** The thread takes about 10 MiB, so only a read of this many ranges starts it. */
 const startMinRanges = 16;
 /** One range costs less in the thread pool. */
 const tripMinRanges = 2;
-/** The thread ends after one or two such periods without a read. A failed one restarts after one. */
-const idleMs = 30_000;
+/** The thread gives up a request after a few slow reads. */
+const threadTimeoutMs = 10_000;
 
 export type FileRange = {
   readonly path: string;
@@ -16,21 +16,15 @@ export type FileRange = {
 
 /** Starts `read-thread.ts` when scattered reads need it, and ends it when they stop. */
 export class ReadThread {
-  #thread: Worker | undefined;
-  /** The thread replies in the order of the requests. */
-  readonly #waiters: ((reply: ReadReply | undefined) => void)[] = [];
-  #timer: NodeJS.Timeout | undefined;
-  #wasUsed = false;
+  readonly #thread = new OnDemandThread<ReadRequest | ReleaseRequest, ReadReply | undefined>(
+    () => new URL('./read-thread.js', import.meta.url),
+    threadTimeoutMs,
+  );
 
-  /** Returns the first ranges, as many as it could read quickly. */
+  /** Returns the first ranges, as many as it could read quickly. The caller reads the others. */
   async read(ranges: readonly FileRange[]): Promise<Buffer[]> {
-    if (this.#timer === undefined && ranges.length >= startMinRanges) this.#start();
-    const thread = this.#thread;
-    if (thread === undefined || ranges.length < tripMinRanges) return [];
-    this.#wasUsed = true;
-    thread.postMessage(toRequest(ranges));
-    if (this.#waiters.length === 0) thread.ref();
-    const reply = await new Promise<ReadReply | undefined>(resolve => this.#waiters.push(resolve));
+    if (ranges.length < (this.#thread.isStarted ? tripMinRanges : startMinRanges)) return [];
+    const reply = await this.#thread.request(toRequest(ranges)).catch(() => undefined);
     const contents: Buffer[] = [];
     for (let offset = 0; reply !== undefined && contents.length < reply.count;) {
       const { sizeBytes } = ranges[contents.length] as FileRange;
@@ -42,38 +36,7 @@ export class ReadThread {
 
   /** Closes a file that was deleted or replaced, or all files. */
   release(path?: string): void {
-    this.#thread?.postMessage({ released: path } satisfies ReleaseRequest);
-  }
-
-  #start(): void {
-    this.#timer = setInterval(() => this.#stopIfIdle(), idleMs).unref();
-    try {
-      this.#thread = new Worker(new URL('./read-thread.js', import.meta.url), {
-        resourceLimits: { maxYoungGenerationSizeMb: 1 },
-      });
-    } catch {
-      // Without the thread, the callers read the ranges themselves.
-      return;
-    }
-    const thread = this.#thread;
-    thread.on('message', (reply: ReadReply) => {
-      this.#waiters.shift()?.(reply);
-      if (this.#waiters.length === 0) thread.unref();
-    });
-    thread.on('error', () => {
-      if (this.#thread !== thread) return;
-      this.#thread = undefined;
-      for (const resolve of this.#waiters.splice(0)) resolve(undefined);
-    });
-  }
-
-  #stopIfIdle(): void {
-    const isIdle = !this.#wasUsed && this.#waiters.length === 0;
-    this.#wasUsed = false;
-    if (!isIdle) return;
-    clearInterval(this.#timer);
-    void this.#thread?.terminate();
-    [this.#thread, this.#timer] = [undefined, undefined];
+    this.#thread.post({ released: path });
   }
 }
 

@@ -4,8 +4,8 @@
  * when the data comes from the disk, which serves several reads at once faster.
  */
 import { closeSync, openSync, readSync } from 'node:fs';
-import { parentPort } from 'node:worker_threads';
 import { readOpenFilesMax } from '../../common/platform/descriptors.ts';
+import { serveRequests } from '../../common/platform/thread.ts';
 import {
   keepOpenMs,
   type ReadReply,
@@ -23,11 +23,11 @@ const descriptors = new Map<string, number>();
 
 setInterval(() => release(undefined), keepOpenMs);
 
-parentPort?.on('message', (request: ReadRequest | ReleaseRequest) => {
-  if ('released' in request) return release(request.released);
-  const reply = readRanges(request);
-  parentPort?.postMessage(reply, [reply.bytes]);
-});
+serveRequests(
+  (request: ReadRequest | ReleaseRequest) =>
+    'released' in request ? void release(request.released) : readRanges(request),
+  reply => (reply === undefined ? [] : [reply.bytes]),
+);
 
 function readRanges({ paths, ranges, totalBytes }: ReadRequest): ReadReply {
   const bytes = Buffer.allocUnsafeSlow(totalBytes);

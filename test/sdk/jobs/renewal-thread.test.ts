@@ -1,5 +1,6 @@
 import { once } from 'node:events';
-import type { Worker as Thread } from 'node:worker_threads';
+import { syncBuiltinESMExports } from 'node:module';
+import threads, { type Worker as Thread } from 'node:worker_threads';
 import test from 'ava';
 import { Worker } from '../../../src/sdk/jobs/index.ts';
 import { openRenewalChannel } from '../../../src/sdk/jobs/renewal/renewal-thread.ts';
@@ -19,7 +20,21 @@ test('closing the last channel lets a starting renewal thread exit instead of te
 
 test.serial('a worker claims no job before the renewal thread is ready', async t => {
   const events: string[] = [];
-  process.once('worker', thread => thread.once('message', () => events.push('ready')));
+  const { MessageChannel } = threads;
+  const setChannel = (replacement: typeof MessageChannel): void => {
+    threads.MessageChannel = replacement;
+    syncBuiltinESMExports();
+  };
+  setChannel(
+    new Proxy(MessageChannel, {
+      construct() {
+        setChannel(MessageChannel);
+        const channel = new MessageChannel();
+        channel.port1.once('message', () => events.push('ready'));
+        return channel;
+      },
+    }),
+  );
   await withMockGateway(
     (_, response) => {
       events.push('claim');

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { zstdCompressSync } from 'node:zlib';
 import { featureLevels, servedLevelMin } from '../../../src/common/feature-levels.ts';
 import { findSizeLimit } from '../../../src/common/journal-limits.ts';
 import type { HiddenEntryRemover } from '../../../src/formats/deletion.ts';
 import { type ArchivedBatch, toHole } from '../../../src/formats/journal-batch.ts';
+import { offlineHooks, withHooks } from '../../../src/simulation/cluster/file-hooks.ts';
 import { SimulatedFileSystem } from '../../../src/simulation/cluster/file-system.ts';
-import { nodeCompression } from '../../../src/storage/archive/compression.ts';
+import { type Compression, nodeCompression } from '../../../src/storage/archive/compression.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
-import { listFrames } from '../../fixtures/archive-files.ts';
+import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
+import { listFrames, misplaceBlock } from '../../fixtures/archive-files.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { toAsync } from './archive-corruption.ts';
 import { flipEntry, listMissing } from './damage.ts';
@@ -41,12 +44,89 @@ async function store(batches: readonly ArchivedBatch[], level = featureLevels.co
   });
   archive.adoptLevel(level);
   await archive.add(toAsync(batches), batches.length);
+  calls.decompress = 0;
   return { disk, archive, calls };
 }
 
 const readAll = (archive: JournalArchive) => Array.fromAsync(archive.read(1));
 
+const compressAll = (contents: readonly Buffer[]) =>
+  contents.map(content => zstdCompressSync(content));
+
+const threadFaults: Readonly<Record<string, Compression['compress']>> = {
+  'the blocks in another order': async contents => compressAll(contents).reverse(),
+  'too few blocks': async contents => compressAll(contents).slice(0, -1),
+  'one changed byte': async contents =>
+    compressAll(contents.map(content => Buffer.from(content).fill('?', content.length - 1))),
+  'no Zstandard data': async contents => contents.map(() => Buffer.from('garbage')),
+  'an error': () => Promise.reject(new Error('the thread has exited')),
+};
+
+/** Stores batches whose blocks all have the same size, and puts the first block's data into the third. */
+async function storeMisplaced() {
+  const batches = createBatches(64).map(({ trace: _, ...batch }) => ({ ...batch, stream: 'a' }));
+  const { disk, archive } = await store(batches);
+  await archive.close();
+  const { path } = archive.files[0] ?? assert.fail();
+  const [, , third, fourth] = listFrames(disk.content(path));
+  assert.ok(third && fourth);
+  disk.overwrite(path, await misplaceBlock(disk.content(path), 2));
+  const lost = `${third.firstSeq}-${fourth.firstSeq - 1}`;
+  return { batches, lost, archive: new JournalArchive(disk, '/data') };
+}
+
+const discoveries: Readonly<Record<string, (archive: JournalArchive) => Promise<unknown>>> = {
+  'the scrubber': archive => archive.verifyFile(archive.files[0] ?? assert.fail()),
+  'a read of the whole file': archive => assert.rejects(readAll(archive), CorruptFileError),
+  'a read of a stream': archive =>
+    assert.rejects(
+      archive.select({ stream: 'a', firstSeq: 35, lastSeq: 64 }, 100),
+      CorruptFileError,
+    ),
+};
+
 export const blockCases: readonly Case[] = [
+  ...Object.entries(threadFaults).map(([fault, compress]) => ({
+    title: `the archive stores plain frames, and reports it, if the thread returns ${fault}`,
+    async run() {
+      const [batches, disk] = [createBatches(100), new SimulatedFileSystem()];
+      const compression = { ...nodeCompression, compress };
+      const archive = new JournalArchive(disk, '/data', undefined, { compression });
+      const failures: Error[] = [];
+      archive.listener = { compressionFailed: error => failures.push(error) };
+      archive.adoptLevel(featureLevels.compressedArchive);
+      await archive.add(toAsync(batches), batches.length);
+      assert.equal(failures.length, 1);
+      assert.deepEqual(await readAll(archive), batches);
+    },
+  })),
+  {
+    title: 'a file that lacks some of its writes is not archived',
+    async run() {
+      const disk = withHooks(new SimulatedFileSystem(), offlineHooks);
+      const openLogFile: typeof disk.openLogFile = async path => {
+        const file = await disk.openLogFile(path);
+        const lastFrame = (bytes: Uint8Array) => listFrames(Buffer.from(bytes)).at(-1)?.start;
+        return {
+          ...file,
+          write: (bytes, at) => file.write(bytes.subarray(0, lastFrame(bytes)), at),
+        };
+      };
+      const archive = new JournalArchive({ ...disk, openLogFile }, '/data');
+      await assert.rejects(archive.add(toAsync(createBatches(10)), 10), CorruptFileError);
+      assert.deepEqual([archive.throughIndex, disk.list('/data')], [0, []]);
+    },
+  },
+  ...Object.entries(discoveries).map(([reader, discover]) => ({
+    title: `${reader} finds a block with the data of another, and a repair replaces it`,
+    async run() {
+      const { batches, lost, archive } = await storeMisplaced();
+      await discover(archive);
+      assert.equal(listMissing(archive), lost);
+      await archive.mender.fill(batches);
+      assert.deepEqual([await readAll(archive), archive.corruptRanges], [batches, []]);
+    },
+  })),
   {
     title: 'a held level writes no block, and the limits count the same sizes with blocks',
     async run() {

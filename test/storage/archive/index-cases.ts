@@ -180,7 +180,7 @@ export const indexCases: readonly Case[] = [
       const listReported = async (): Promise<string[]> => {
         const paths: string[] = [];
         await subject.restart();
-        subject.archive.onDamagedIndex = path => paths.push(path);
+        subject.archive.listener = { indexDamaged: path => paths.push(path) };
         await Promise.all(times(30, () => subject.check({ stream: 'a' }, 100)));
         await subject.archive.indexAhead();
         return paths;

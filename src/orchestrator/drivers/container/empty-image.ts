@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { promisify } from 'node:util';
 import type { MountSettings } from 'dockerode';
 import { type ContainerEngine, isNotFoundError } from './container-engine.ts';
+import { runCommand } from './run-command.ts';
 
 /* Relays and helpers need no registry: they run the server's own programs, mounted into an empty image. */
 
@@ -30,7 +29,7 @@ let libraries: readonly string[] | undefined;
 async function listNodeLibraries(): Promise<readonly string[]> {
   if (libraries !== undefined) return libraries;
   const script = "process.report.getReport().sharedObjects.join('\\n')";
-  const { stdout } = await promisify(execFile)(process.execPath, ['--print', script]);
+  const stdout = await runCommand([process.execPath, '--print', script]);
   const paths = stdout.split('\n').filter(path => isAbsolute(path));
   libraries = [...new Set(paths.map(path => resolve(path)))];
   return libraries;

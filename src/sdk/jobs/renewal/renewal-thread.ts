@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
-import { Worker as Thread } from 'node:worker_threads';
+import { system } from '../../../common/platform/system.ts';
+import { Thread } from '../../../common/platform/thread.ts';
 import type { BackendAddress } from '../backend/backend.ts';
 import type { RenewerCommand, RenewerMessage } from './lease-renewer.ts';
 import { embeddedThreadSource } from './lease-renewer-source.ts';
@@ -8,7 +9,7 @@ import { embeddedThreadSource } from './lease-renewer-source.ts';
 export type ThreadRequest = { readonly channel: number } & (
   | { readonly type: 'open'; readonly address: BackendAddress }
   | { readonly type: 'command'; readonly command: RenewerCommand }
-  | { readonly type: 'close' | 'exit' }
+  | { readonly type: 'close' }
 );
 export type ThreadReply = { readonly channel: number } & (
   | { readonly message: RenewerMessage }
@@ -25,7 +26,11 @@ export type RenewalChannel = {
   close(): Promise<void>;
 };
 
-type Running = { readonly thread: Thread; readonly listeners: Map<number, ChannelListener> };
+/** A thread that hangs must be replaced before the default lease ends. Its start counts too. */
+const [pingIntervalMs, threadTimeoutMs] = [2000, 15_000];
+
+type RenewalThread = Thread<ThreadRequest | 'ping', void, ThreadReply>;
+type Running = { readonly thread: RenewalThread; readonly listeners: Map<number, ChannelListener> };
 
 /** The thread that all workers share. It runs while at least one channel is open. */
 let shared: Running | undefined;
@@ -42,7 +47,7 @@ export function openRenewalChannel(
   const running = shared;
   channelCount += 1;
   const channel = channelCount;
-  const post = (request: ThreadRequest): void => running.thread.postMessage(request);
+  const post = (request: ThreadRequest): void => running.thread.post(request);
   post({ channel, type: 'open', address });
   running.listeners.set(channel, listener);
   return {
@@ -54,45 +59,41 @@ export function openRenewalChannel(
 async function closeChannel(running: Running, channel: number): Promise<void> {
   const { thread, listeners } = running;
   if (!listeners.delete(channel)) return;
-  if (listeners.size > 0)
-    return thread.postMessage({ channel, type: 'close' } satisfies ThreadRequest);
+  if (listeners.size > 0) return thread.post({ channel, type: 'close' });
   if (shared === running) shared = undefined;
-  // The thread ends itself, because `terminate()` could interrupt it while it loads a module.
-  await new Promise(resolve => {
-    thread.once('exit', resolve);
-    thread.postMessage({ channel, type: 'exit' } satisfies ThreadRequest);
-  });
+  await thread.stop();
 }
 
 function start(): Running {
-  const running: Running = { thread: createThread(), listeners: new Map() };
-  const { thread, listeners } = running;
-  let failure: unknown;
-  thread.on('message', (reply: ThreadReply) => {
+  const listeners = new Map<number, ChannelListener>();
+  const thread = createThread(reply => {
     const listener = listeners.get(reply.channel);
     if ('message' in reply) return listener?.onMessage(reply.message);
     closeChannel(running, reply.channel).catch(() => undefined);
     return listener?.onFailure(reply.failure);
   });
-  thread.on('error', error => {
-    failure = error;
-  });
-  thread.once('exit', code => {
+  const running: Running = { thread, listeners };
+  const ping = (): void => void thread.request('ping').catch(() => undefined);
+  const timer = system.setInterval(ping, pingIntervalMs);
+  void thread.exited.then(failure => {
+    system.clearTimeout(timer);
     if (shared === running) shared = undefined;
     const orphans = [...listeners.values()];
     listeners.clear();
-    for (const { onFailure } of orphans) onFailure(failure ?? `exit code ${code}`);
+    for (const { onFailure } of orphans) onFailure(failure);
   });
   return running;
 }
 
 /** A bundle does not contain the thread's file, so it runs the embedded copy. */
-function createThread(): Thread {
+function createThread(onEvent: (reply: ThreadReply) => void): RenewalThread {
+  const settings = { timeoutMs: threadTimeoutMs, onEvent };
   // `import.meta.url` is undefined in a CommonJS bundle.
   const base: string | undefined = import.meta.url;
   const file = base === undefined ? undefined : new URL('./lease-renewer-thread.js', base);
   // A thread inherits `--input-type`, with which Node.js refuses to run a file.
   const acceptsFiles = !process.execArgv.some(flag => flag.startsWith('--input-type'));
-  if (acceptsFiles && file?.protocol === 'file:' && existsSync(file)) return new Thread(file);
-  return new Thread(embeddedThreadSource, { eval: true, execArgv: [] });
+  if (acceptsFiles && file?.protocol === 'file:' && existsSync(file))
+    return new Thread(file, settings);
+  return new Thread(embeddedThreadSource, { ...settings, eval: true, execArgv: [] });
 }

@@ -1,4 +1,4 @@
-import { parentPort } from 'node:worker_threads';
+import { postEvent, serveRequests } from '../../../common/platform/thread.ts';
 import type { BackendAddress, JobBackend } from '../backend/backend.ts';
 import { LeaseRenewer, type RenewerMessage } from './lease-renewer.ts';
 import type { ThreadReply, ThreadRequest } from './renewal-thread.ts';
@@ -12,7 +12,7 @@ type Channel = {
 /** Runs in the renewal thread. Workers with the same address share one backend. */
 export function serveRenewals(openBackend: (address: BackendAddress) => JobBackend): void {
   const channels = new Map<number, Channel>();
-  const reply = (message: ThreadReply): void => parentPort?.postMessage(message);
+  const reply = postEvent<ThreadReply>;
   const findBackend = (key: string): JobBackend | undefined =>
     [...channels.values()].find(other => other.key === key)?.backend;
 
@@ -28,12 +28,11 @@ export function serveRenewals(openBackend: (address: BackendAddress) => JobBacke
     }
   };
 
-  parentPort?.on('message', (request: ThreadRequest) => {
+  serveRequests((request: ThreadRequest | 'ping') => {
+    if (request === 'ping') return;
     const existing = channels.get(request.channel);
     if (request.type === 'open') open(request.channel, request.address);
     else if (request.type === 'command') existing?.renewer.handle(request.command);
-    // In a thread, this ends only the thread.
-    else if (request.type === 'exit') process.exit(0);
     else if (existing !== undefined) {
       channels.delete(request.channel);
       existing.renewer.close();

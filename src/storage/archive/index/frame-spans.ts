@@ -6,7 +6,7 @@ import { decompressBlock, isBlock } from '../block.ts';
 import type { Compression } from '../compression.ts';
 import { isUncheckedHole } from '../read-frames.ts';
 import type { Place } from './format.ts';
-import type { IndexRun } from './run.ts';
+import { DamagedRunError, type IndexRun } from './run.ts';
 import type { IndexedFiles } from './run-store.ts';
 
 /** The places that one run has found, and the files that it covers. */
@@ -67,25 +67,37 @@ function addFrame(
 }
 
 /** Verifies a span like `joinPayloads`, and returns the bounds of its payloads. */
-export const verifySpan = (span: FrameSpan, frames: Buffer): number[] | undefined =>
+const verifySpan = (span: FrameSpan, frames: Buffer): number[] | undefined =>
   span.isSalvaged && isUncheckedHole(frames)
     ? [frameHeaderBytes, frames.length]
     : joinPayloads(frames, span.frameCount, span.previousCrc >>> 0);
 
-/** Decodes verified spans, in their order. A descending read has one frame in each. */
+/**
+ * Decodes the contents of spans, in their order. A descending read has one frame in each. Throws a
+ * DamagedRunError if one is missing or damaged.
+ */
 export async function decodeSpans(
-  spans: readonly { readonly frames: Buffer; readonly bounds: readonly number[] }[],
+  spans: readonly FrameSpan[],
+  contents: readonly (Buffer | undefined)[],
   isDescending: boolean,
   compression: Compression,
 ): Promise<ArchivedBatch[]> {
+  const readBlock = async (span: FrameSpan, payload: Buffer): Promise<ArchivedBatch[]> => {
+    const block = await decompressBlock(payload, compression);
+    if (block === undefined) throw new DamagedRunError(span.run, span.file);
+    return isDescending ? block.toReversed() : block;
+  };
   const batches: ArchivedBatch[] = [];
-  for (const { frames, bounds } of spans) {
+  for (const [at, span] of spans.entries()) {
+    const frames = contents[at];
+    const bounds = frames && verifySpan(span, frames);
+    if (frames === undefined || bounds === undefined)
+      throw new DamagedRunError(span.run, span.file);
     for (let next = 1; next < bounds.length; next += 1) {
       const [start, end] = [bounds[next - 1], bounds[next]];
-      if (isBlock(frames, start)) {
-        const block = await decompressBlock(frames.subarray(start, end), compression);
-        batches.push(...(isDescending ? block.toReversed() : block));
-      } else batches.push(decodeBatch(frames, start, end));
+      if (isBlock(frames, start))
+        batches.push(...(await readBlock(span, frames.subarray(start, end))));
+      else batches.push(decodeBatch(frames, start, end));
     }
   }
   return batches;

@@ -8,7 +8,7 @@ import type { RangeReader } from '../../fs/range-reader.ts';
 import { type ArchiveFile, findFileFrom } from '../archive-file.ts';
 import type { ArchiveOptions } from '../archive-options.ts';
 import { isBlock } from '../block.ts';
-import { type ArchiveFrame, decodeFrame } from '../read-frames.ts';
+import type { DecodedFrame } from '../read-frames.ts';
 import { IndexBuilder } from './builder.ts';
 import { indexMagic } from './format.ts';
 import { mergeRuns } from './merge.ts';
@@ -22,7 +22,7 @@ const stepBytes = 64 * 1024;
 
 export type IndexedFiles = {
   /** Yields the intact frames of a file, and records its damage. */
-  scan(file: ArchiveFile): AsyncIterable<readonly ArchiveFrame[]>;
+  scan(file: ArchiveFile): AsyncIterable<readonly DecodedFrame[]>;
   /** Reads a whole file, and returns the reason if it is damaged. */
   verify(file: ArchiveFile): Promise<string | undefined>;
   /** Returns the ranges that a file lacks, or undefined if it is not known to be damaged. */
@@ -228,15 +228,13 @@ export class RunStore {
 
   async #scan(file: ArchiveFile): Promise<IndexBuilder> {
     const builder = new IndexBuilder();
-    const { compression, timers } = this.#options;
+    const { timers } = this.#options;
     let stepEnd = stepBytes;
     for await (const frames of this.#files.scan(file)) {
-      for (const frame of frames) {
+      for (const { position, payload, batches } of frames) {
         if (this.#isClosed) throw new Error('the archive is closed');
-        const { position, payload } = frame;
         const blockBytes = isBlock(payload) ? frameHeaderBytes + payload.length : 0;
-        for (const batch of await decodeFrame(frame, compression))
-          builder.add(batch, position, blockBytes);
+        for (const batch of batches) builder.add(batch, position, blockBytes);
         if (position.offset < stepEnd) continue;
         stepEnd = position.offset + stepBytes;
         await timers.yieldToEventLoop();
