@@ -23,6 +23,36 @@ export const lossMutants: readonly Mutant[] = [
     'mark',
   ),
   lossMutant(
+    'an erased mark stops its neighbours',
+    'machines/journal/erased-marks.ts',
+    'digest !== (mark.digests[at] ?? digest)',
+    'digest < at - 8',
+  ),
+  lossMutant(
+    'a second erasure misplaces the digests',
+    'machines/journal/erased-marks.ts',
+    '[...listDigests(mark.key, key), ...mark.digests]',
+    '[...mark.digests, ...listDigests(mark.key, key)]',
+  ),
+  lossMutant(
+    'a stream that began after an erasure hides it',
+    'machines/journal/erased-marks.ts',
+    'mark.erasedAt + 1',
+    'Infinity',
+  ),
+  lossMutant(
+    'the oldest erased marks vanish',
+    'machines/journal/erased-marks.ts',
+    '.slice(0, -marksMax)',
+    '.slice(0, 0)',
+  ),
+  lossMutant(
+    'an erasure empties the names of listed trims that stand in for marks',
+    'machines/journal/trims.ts',
+    'advanceRemovals(journal, 0)',
+    'journal',
+  ),
+  lossMutant(
     'asOf covers later removals',
     'machines/journal/losses.ts',
     'removal > (asOf ?? 0)',

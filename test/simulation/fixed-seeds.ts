@@ -142,6 +142,7 @@ export const requiredCoverage = [
   'recovered server kept its appends',
   'write refused on a full disk',
   'journal erased',
+  'readers checked after an erasure',
   'every server returned every visible entry',
   'learnerAdded',
   'voterAdded',

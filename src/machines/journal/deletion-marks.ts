@@ -38,10 +38,10 @@ export function addMark(marks: DeletionMarks, mark: DeletionMark): DeletionMarks
 }
 
 /**
- * Removes the names of deleted streams. A key keeps the part that `isInUse` accepts, and one more
+ * Removes the names of deleted streams, below the level `exactErasure`. A key keeps the part that `isInUse` accepts, and one more
  * character, which sets it apart from the remaining streams, unless that would complete the name.
  */
-export const eraseMarks = (
+export const shortenMarks = (
   marks: DeletionMarks,
   isInUse: (prefix: string) => boolean,
 ): DeletionMarks =>

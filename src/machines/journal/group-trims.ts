@@ -3,7 +3,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { query, stepwiseOperation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { beginRemoval } from './begin-removal.ts';
+import { beginTrim } from './begin-removal.ts';
 import { groupCodec, raiseGroupFloor } from './groups.ts';
 import { leaderRules } from './retention.ts';
 import { addMissed, unreadCodec } from './retention-state.ts';
@@ -28,7 +28,7 @@ export const trimGroup = stepwiseOperation({
   },
   cost: ({ group: prefix, before }, states) => estimateTrim({ prefix, before }, states),
   *apply(draft, { group, before, ruleVersion, unread }) {
-    let state = beginRemoval(draft);
+    let state = beginTrim(draft, { prefix: group, before });
     // The decision may have passed a change of the rules on its way into the log.
     if (ruleVersion !== state.ruleVersion || before > state.lastSeq + 1) return {};
     for (const range of listNameRanges(group, state.rules.values()))

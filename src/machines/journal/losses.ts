@@ -3,6 +3,7 @@ import { describeLostRange, type LossOption } from '../../common/errors/journal-
 import type { BatchSelection, StreamFilter } from '../../common/journal-filter.ts';
 import type { RemovedScope } from '../../common/journal-position.ts';
 import type { DeletionMark } from './deletion-marks.ts';
+import { listErased } from './erased-marks.ts';
 import { type Floor, findFloor, fromFloorKey, listCovering, toFloorKey } from './floors.ts';
 import { findGroupFloor, findHighestGroupFloor } from './groups.ts';
 import { skipUnused } from './histories.ts';
@@ -155,6 +156,7 @@ export function* listDeleted(
   const isNew = ({ removal }: DeletionMark): boolean => removal > (asOf ?? 0);
   for (const mark of listCovering(marks, key))
     if (mark.last >= from && isNew(mark)) yield { key, last: mark.last };
+  yield* listErased(journal, key, { from, asOf: asOf ?? 0 });
   // The first position excludes no mark, so a search by it would visit all at each removal.
   const [search, limit] = from > 1 ? [byHighestMark, 1 - from] : [byLatestMark, -(asOf ?? 0)];
   for (const keys of marks.keysBelow(search, toNameRange({ prefix: key }), limit))

@@ -5,6 +5,7 @@ import type { Slot } from '../contract/draft.ts';
 import { BatchTable } from './batch-table.ts';
 import { initialChecksum } from './checksum.ts';
 import type { ClockStep } from './clock-steps.ts';
+import type { ErasedMark } from './erased-marks.ts';
 import type { GroupFloor } from './groups.ts';
 import type { HistoryStart, SkippedRange } from './histories.ts';
 import { PositionTable } from './position-table.ts';
@@ -37,6 +38,8 @@ export type JournalState = StreamTable &
     readonly lastSeq: number;
     /** Rules and limits deleted streams below these floors before deletions left marks. */
     readonly unmarkedFloors: readonly GroupFloor[];
+    /** The marks from which an erasure has removed the names, oldest first. */
+    readonly erasedMarks: readonly ErasedMark[];
     /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
     readonly checksum: number;
     /** From this entry on, all batches are well-formed. 0 until the first append at feature level 15. */
@@ -86,6 +89,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
     removalCount: 0,
     deletionMarks: PersistentMap.empty(),
     unmarkedFloors: [],
+    erasedMarks: [],
     ...createRetentionState(),
     consumers: PersistentMap.empty(),
     consumerStarts: PersistentMap.empty(),

@@ -10,10 +10,12 @@ import { query, stepwiseOperation } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
-import { beginRemoval } from './begin-removal.ts';
-import { eraseMarks } from './deletion-marks.ts';
+import { beginTrim } from './begin-removal.ts';
+import { shortenMarks } from './deletion-marks.ts';
+import { eraseMarks } from './erased-marks.ts';
 import { findFloor, fromFloorKey, toFloorKey } from './floors.ts';
 import { countUsed, findSkipped, skipUnused } from './histories.ts';
+import { advanceRemovals } from './removals.ts';
 import { countTrims, quietRangeCodec, type StreamTrim } from './retention-state.ts';
 import { fileReadRows } from './select.ts';
 import { type JournalState, journalSlot } from './state.ts';
@@ -62,7 +64,7 @@ export const trim = stepwiseOperation({
   output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
   cost: estimateTrim,
   *apply(draft, input) {
-    const state = beginRemoval(draft);
+    const state = beginTrim(draft, input);
     const before = toTrimEnd(state, input.before);
     const { firstSeq, lastSeq } = state;
     draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
@@ -92,7 +94,7 @@ export const trimStreams = stepwiseOperation({
   output: {},
   cost: (target, states) => estimateTrim({ ...toFilter(target), before: target.before }, states),
   *apply(draft, { before, ...target }) {
-    const state = beginRemoval(draft);
+    const state = beginTrim(draft, { ...toFilter(target), before });
     draft.require(before <= state.lastSeq + 1, `futureEntry ${state.lastSeq + 1}`);
     const trimmed = yield* trimByName(state, target, before);
     if (trimmed !== state) draft.set(journalSlot, trimmed);
@@ -135,12 +137,19 @@ export function findStreamStart(journal: JournalState, filter: StreamFilter): nu
 }
 
 /** Removes the names of deleted streams, and the errors of consumers, which may quote an entry. */
-export const eraseJournalCopies = (journal: JournalState): JournalState => ({
-  ...journal,
-  consumerErrors: PersistentMap.empty(),
-  deletionMarks: eraseMarks(journal.deletionMarks, key => hasStreams(journal, fromFloorKey(key))),
-  trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
-});
+export function eraseJournalCopies(journal: JournalState, level: number): JournalState {
+  const isInUse = (key: string): boolean => hasStreams(journal, fromFloorKey(key));
+  // Until the first numbered removal, the listed trims stand in for marks, and they lose their names.
+  const erased =
+    level >= featureLevels.exactErasure
+      ? eraseMarks(advanceRemovals(journal, 0))
+      : { ...journal, deletionMarks: shortenMarks(journal.deletionMarks, isInUse) };
+  return {
+    ...erased,
+    consumerErrors: PersistentMap.empty(),
+    trims: journal.trims.map(listed => ({ ...listed, stream: undefined, prefix: '' })),
+  };
+}
 
 type TrimRange = StreamFilter & {
   readonly [Bound in 'before' | 'olderThanMs']?: number | undefined;

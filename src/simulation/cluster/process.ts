@@ -335,6 +335,7 @@ export class SimulatedProcess implements ProcessLifetime {
           this.stall(owner.slowness.applyMs);
           env.applied?.(id, entry, items, this.host.applyLoop.state);
           env.checker.checkApply(id, index, items);
+          env.checker.losses?.checkApplied(this.host.applyLoop.state, env.coverage);
           pageChecker.checkApplied(this.host);
           countResults(items, env.coverage);
           if (workload.hasJobs && index % entriesPerJobCheck === 0) this.checkJobs();

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { marksMax } from '../../../src/machines/journal/deletion-marks.ts';
 import { findLoss } from '../../../src/machines/journal/losses.ts';
-import { eraseJournalCopies } from '../../../src/machines/journal/trims.ts';
 import type { Client } from '../../../src/sdk/client/client.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { JournalFixture } from '../../host/journal/journal-fixture.ts';
+import { erasureCases } from './erasure-cases.ts';
 import { connectToFixture } from './journal-server.ts';
 import { selectionCases } from './selection-cases.ts';
 
@@ -52,6 +52,7 @@ const withStreams = (
 
 export const gapCases: readonly Case[] = [
   ...selectionCases,
+  ...erasureCases,
   withStreams(
     'the error of a prefix names the stream, and advises no later position',
     async (server, log) => {
@@ -122,16 +123,5 @@ export const gapCases: readonly Case[] = [
     for (const [at, stream] of names.entries())
       assert.ok(findLoss(journal, { stream, from: 7 + at }, 1), stream);
     assert.equal(findLoss(journal, { prefix: 'a/', from: 1 }, 1), undefined);
-  }),
-  withStreams('an erasure removes the names in marks, and keeps their losses', async server => {
-    append(server, 'a/secret');
-    trim(server, 'a/secret');
-    const journal = eraseJournalCopies(getJournalState(server.state));
-    assert.deepEqual(
-      journal.deletionMarks.values().map(({ key }) => key),
-      ['a/s'],
-    );
-    assert.ok(findLoss(journal, { stream: 'a/secret', from: 7 }, 1));
-    assert.equal(findLoss(journal, { stream: 'a/1', from: 1 }, 1), undefined);
   }),
 ];

@@ -229,6 +229,20 @@ export const overtakingCases: readonly Case[] = [
     },
   },
   {
+    title: 'a loss that a consumer has accepted stays so when a rule trims other streams',
+    async run() {
+      const server = await JournalFixture.create();
+      server.raiseLevel(undefined, featureLevels.sparedConsumers - 1);
+      for (const stream of ['ab', 'a/1', 'b/1', 'a/1', 'b/1']) server.run(put(stream));
+      server.run(setRule, open({ prefix: 'a', next: 1 }));
+      server.runAsLeader({ ...ruleStep(3), unread: [{ name: 'c', last: 2 }] });
+      server.run({ op: 'journal.acceptLoss', name: 'c' }, { ...setRule, prefix: 'b/' });
+      server.raiseLevel();
+      server.runAsLeader({ ...ruleStep(4), group: 'b/', ruleVersion: 2 });
+      assert.deepEqual(await consume(server, { prefix: 'a' }), [1, 4]);
+    },
+  },
+  {
     title: 'a consumer of the previous release stops at a later loss',
     async run() {
       const server = await createOldServer();

@@ -14,6 +14,7 @@ import { dropResult, type Sessions } from '../retries/sessions.ts';
 
 type ErasableState = {
   states: States;
+  readonly level: number;
   readonly sessions: Sessions;
   readonly idempotency: IdempotencyKeys;
   readonly calls: CallRecords;
@@ -31,7 +32,7 @@ export function eraseCopies(state: ErasableState): void {
   state.states = {
     ...states,
     [keysSlot.name]: compactToRevision(keys, newestRevision(keys)),
-    [journalSlot.name]: eraseJournalCopies(getState(states, journalSlot)),
+    [journalSlot.name]: eraseJournalCopies(getState(states, journalSlot), state.level),
     [bullmqSlot.name]: { ...bullmq, stream: emptyStream(bullmq.stream.events.end) },
   };
   // A session's results are objects that a snapshot may normalise, so their content cannot decide.
