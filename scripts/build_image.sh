@@ -32,8 +32,8 @@ if [ "$base" = local ]; then
   cp "$node" "$work/base/usr/bin/node"
   # The watchdog of the services runs in a shell.
   cp /bin/sh "$work/base/bin/sh"
-  # libsql, which writes raft.db, is a native addon and needs its shared libraries too.
-  ldd "$node" /bin/sh node_modules/@libsql/*/*.node 2> /dev/null | grep -o '[[:space:]]/[^ ]*' |
+  # koffi, which locks files, is a native addon and needs its shared libraries too.
+  ldd "$node" /bin/sh node_modules/@koromix/*/linux_*/*.node 2> /dev/null | grep -o '[[:space:]]/[^ ]*' |
     while read -r library; do
       # Some of the installed addons are built for other platforms.
       [ -f "$library" ] || continue

@@ -2,7 +2,7 @@
 
 import { appendFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
-import pc from 'picocolors';
+import { styleText } from 'node:util';
 import { createLogger, format, type Logger, transports } from 'winston';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { ClusterEvent } from '../common/events/cluster-event.ts';
@@ -152,9 +152,9 @@ export class EventLog {
   }
 }
 
-const colorByLevel: Readonly<Record<string, (text: string) => string>> = {
-  warn: pc.yellow,
-  error: pc.red,
+const colorByLevel: Readonly<Record<string, 'yellow' | 'red'>> = {
+  warn: 'yellow',
+  error: 'red',
 };
 
 type Line = { readonly timestamp?: unknown; readonly level: string; readonly message: unknown };
@@ -172,7 +172,8 @@ function createEventLogger(options: EventLogOptions, file: LogFile | undefined):
   const colors = options.format === 'json' ? {} : colorByLevel;
   const terminalFormat = format.printf(line => {
     const text = formatLine(options, line);
-    return colors[line.level]?.(text) ?? text;
+    const color = colors[line.level];
+    return color === undefined ? text : styleText(color, text);
   });
   const logger = createLogger({
     level: 'info',

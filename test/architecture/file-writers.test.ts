@@ -49,15 +49,15 @@ const creatorPattern = /^(?:writeFile|appendFile|createWriteStream|copyFile|cp|o
 
 /** Returns the text of each call that may create a file. */
 function listCreatingCalls({ path, text }: Source): string[] {
-  const imported = [...text.matchAll(/^import ([^;]*) from '(?:node:fs[^']*|libsql)'/gm)].flatMap(
-    ([, names = '']) => names.match(/\w+/g) ?? [],
-  );
+  const imported = [
+    ...text.matchAll(/^import ([^;]*) from '(?:node:fs[^']*|node:sqlite)'/gm),
+  ].flatMap(([, names = '']) => names.match(/\w+/g) ?? []);
   if (imported.length === 0) return [];
   const calls: string[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isCallExpression(node) || ts.isNewExpression(node)) {
       const [first = '', member = first] = node.expression.getText().split('.');
-      if (imported.includes(first) && (creatorPattern.test(member) || member === 'Database'))
+      if (imported.includes(first) && (creatorPattern.test(member) || member === 'DatabaseSync'))
         calls.push(node.getText());
     }
     ts.forEachChild(node, visit);

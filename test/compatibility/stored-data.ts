@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
@@ -80,10 +81,12 @@ export async function probeRelease(
 
 /** Reads the columns of every table in `raft.db`, and its jobs and queues. */
 export async function readDatabase(cluster: TestCluster): Promise<object> {
-  const { default: Database } = await import('libsql');
-  const database = new Database(join(dataDirectory(cluster), 'raft.db'), { readonly: true });
+  const database = new DatabaseSync(join(dataDirectory(cluster), 'raft.db'), {
+    readOnly: true,
+    returnArrays: true,
+  });
   try {
-    const select = (sql: string) => database.prepare(sql).raw().all() as [string, string][];
+    const select = (sql: string) => database.prepare(sql).all() as unknown as [string, string][];
     const columns = select(
       "SELECT t.name || '.' || c.name, c.type FROM sqlite_schema t, pragma_table_info(t.name) c",
     );

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
-import Database from 'libsql';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -12,9 +12,12 @@ const databasePath = (cluster: TestCluster, id: string): string =>
 
 /** Opens the database read-only, runs one query and closes it. */
 function query(cluster: TestCluster, id: string, sql: string): readonly unknown[] {
-  const database = new Database(databasePath(cluster, id), { readonly: true });
+  const database = new DatabaseSync(databasePath(cluster, id), {
+    readOnly: true,
+    returnArrays: true,
+  });
   try {
-    return database.prepare(sql).raw().all();
+    return database.prepare(sql).all();
   } finally {
     database.close();
   }

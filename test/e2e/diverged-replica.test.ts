@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import Database from 'libsql';
 import { runCli } from '../fixtures/cli-runner.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { plantDivergence } from '../fixtures/plant-divergence.ts';
@@ -137,7 +137,7 @@ test('a secured server repairs wrong values in its snapshot, log, journal and mi
   const textDirectory = join(cluster.folder, 'data', 'logs_node_2');
   t.true(containsWrong(textDirectory, /^logs\.diverged\.txt$/));
   t.false(containsWrong(textDirectory, /^logs\.txt$/));
-  const database = new Database(join(directory, 'raft.db'), { readonly: true });
+  const database = new DatabaseSync(join(directory, 'raft.db'), { readOnly: true });
   t.teardown(() => database.close());
   await until('raft.db to hold the repaired job', () =>
     JSON.stringify(database.prepare('SELECT payload FROM jobs').all()).includes(right),

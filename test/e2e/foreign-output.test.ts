@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
-import Database from 'libsql';
 import { DevProject } from '../fixtures/dev-project.ts';
 import { reservePortBlock } from '../fixtures/free-ports.ts';
 
@@ -37,7 +37,7 @@ for (const [path, flag] of [
 test.serial("a server refuses to replace another program's SQLite database", async t => {
   const project = createProject(t);
   mkdirSync(join(project.folder, 'data/n0'), { recursive: true });
-  const database = new Database(join(project.folder, 'data/n0/raft.db'));
+  const database = new DatabaseSync(join(project.folder, 'data/n0/raft.db'));
   database.exec('CREATE TABLE orders (id INTEGER)');
   database.close();
   await t.throwsAsync(project.cli('server', 'n0', '--sqlite'), { message: /does not replace it/ });

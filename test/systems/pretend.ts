@@ -28,7 +28,7 @@ export function pretendPlatform(platform: NodeJS.Platform): void {
     Error.captureStackTrace(trace, get);
     const caller = trace.stack?.[0]?.getFileName() ?? '';
     Object.assign(Error, { prepareStackTrace, stackTraceLimit });
-    return /^node:|\/node_modules\/(?!gossip-raft\/|prom-client\/)/.test(caller)
+    return /^node:|\/node_modules\/(?!gossip-raft\/|@prometheus-io\/)/.test(caller)
       ? 'linux'
       : platform;
   }

@@ -1,7 +1,6 @@
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
-import pc from 'picocolors';
+import { isDeepStrictEqual, styleText } from 'node:util';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import { formatHealth } from '../../client/cluster/health.ts';
 import { createGatewayListenError } from '../../common/errors/listen-errors.ts';
@@ -254,17 +253,17 @@ function printWelcome(
   const serverCountText = servers.length === 1 ? '1 server' : `${servers.length} servers`;
   const lines = [
     '',
-    `  ${pc.bold(clusterName)}  ${serverCountText}, ` +
-      `leader ${pc.bold(client.leader ?? '')}, ready in ${(tookMs / 1000).toFixed(1)} s`,
+    `  ${styleText('bold', clusterName)}  ${serverCountText}, ` +
+      `leader ${styleText('bold', client.leader ?? '')}, ready in ${(tookMs / 1000).toFixed(1)} s`,
     `  health ${formatHealth(health)}`,
-    `  HTTP   ${pc.cyan(url)}    cluster: ${url}/v1/cluster`,
+    `  HTTP   ${styleText('cyan', url)}    cluster: ${url}/v1/cluster`,
     `  gRPC   ${servers.join(', ')}`,
     ...(etcd === undefined
       ? []
       : [`  etcd   ${formatEtcdEndpoints(etcd, Object.keys(nodes).length)}`]),
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,
     '',
-    `  open   ${pc.cyan(`${url}/ui`)}    the web console`,
+    `  open   ${styleText('cyan', `${url}/ui`)}    the web console`,
     `  try    ${formatFirstWrite(url, isSecured ? security : undefined)}`,
     ...(isSecured ? [`  CLI    ${formatAccessFlags(path, security)}`] : []),
     '  stop   Ctrl-C',

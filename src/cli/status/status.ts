@@ -9,13 +9,13 @@ import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { Gateway } from '../support/gateway.ts';
 import { print, printJson } from '../support/print.ts';
-import { type Cell, colors, printTable } from '../support/table.ts';
+import { type Cell, printTable } from '../support/table.ts';
 import { withClient } from '../support/with-client.ts';
 
 type Status = ResponseBody<'GET /v1/cluster'>;
 type Member = Status['members'][number];
 
-const healthStyles = { GREEN: colors.green, YELLOW: colors.yellow, RED: colors.red };
+const healthStyles = { GREEN: 'green', YELLOW: 'yellow', RED: 'red' } as const;
 
 /** `gossip-raft status`: prints the cluster's health and one row per server. */
 export async function showStatus(options: ClientOptions): Promise<void> {
@@ -27,7 +27,7 @@ export async function showStatus(options: ClientOptions): Promise<void> {
   const header = ['SERVER', 'ADDRESS', 'ROLE', 'PULLS FROM', 'APPLIED', 'LAG', 'VERSION'];
   const hasZones = status.members.some(({ zone }) => zone);
   printTable([
-    [...header, ...(hasZones ? ['ZONE'] : [])].map(text => ({ text, style: colors.dim })),
+    [...header, ...(hasZones ? ['ZONE'] : [])].map(text => ({ text, style: 'dim' as const })),
     ...status.members.map(member => [
       ...toRow(member, status),
       ...(hasZones ? [member.zone || '-'] : []),
@@ -61,7 +61,7 @@ function printSummary(status: Status): void {
   const budgets = members.map(({ id, memory_budget_bytes: budgetBytes }) => ({ id, budgetBytes }));
   printTable([
     ['cluster', cluster],
-    ['health', { text: formatHealth(status), style: healthStyles[health] ?? String }],
+    ['health', { text: formatHealth(status), style: healthStyles[health] ?? 'reset' }],
     ['leader', `${leader ?? 'none'}, term ${term}, commit index ${commitIndex}`],
     ...(quota
       ? [
@@ -123,7 +123,7 @@ function toRow(member: Member, { commit_index: commitIndex }: Status): Cell[] {
 }
 
 function formatRole({ reachable, role, standing, leaving }: Member): Cell {
-  if (!reachable) return { text: 'unreachable', style: colors.red };
+  if (!reachable) return { text: 'unreachable', style: 'red' };
   const text = `${standing === 'voter' ? role : standing}${leaving ? ', leaving' : ''}`;
-  return role === 'leader' ? { text, style: colors.bold } : text;
+  return role === 'leader' ? { text, style: 'bold' } : text;
 }

@@ -1,15 +1,14 @@
-import { stripVTControlCharacters } from 'node:util';
-import pc from 'picocolors';
+import { stripVTControlCharacters, styleText } from 'node:util';
 import { escapeControls } from '../../common/events/control-characters.ts';
 
-/** Colors for a terminal. picocolors alone would also color the pipes of a CI job. */
-export const colors = pc.createColors(pc.isColorSupported && process.stdout.isTTY === true);
-
-/** Text that may come from users, and the function that colors it after it is escaped. */
-export type Cell = string | { readonly text: string; readonly style: (text: string) => string };
+/** Text that may come from users, and the style that a terminal gives it after it is escaped. */
+export type Cell =
+  string | { readonly text: string; readonly style: Parameters<typeof styleText>[0] };
 
 const render = (cell: Cell): string =>
-  typeof cell === 'string' ? escapeControls(cell) : cell.style(escapeControls(cell.text));
+  typeof cell === 'string'
+    ? escapeControls(cell)
+    : styleText(cell.style, escapeControls(cell.text));
 const measure = (text: string): number => stripVTControlCharacters(text).length;
 
 /** Prints rows as aligned columns, with control characters escaped. */

@@ -1,5 +1,5 @@
+import { styleText } from 'node:util';
 import { Presets, SingleBar } from 'cli-progress';
-import pc from 'picocolors';
 import { runSeed, shrinkFaultPlan } from '../../simulation/run-seed.ts';
 import { runSeeds, seedRange } from '../../simulation/run-seeds.ts';
 import { createTotals, type SimulationTotals } from '../../simulation/totals.ts';
@@ -59,7 +59,7 @@ function printSummary(totals: SimulationTotals, seconds: number): void {
 }
 
 async function printFailure(seed: number, violation: string): Promise<void> {
-  print(pc.red(`\nseed ${seed}: ${violation}`));
+  print(styleText('red', `\nseed ${seed}: ${violation}`));
   const { options, plan, planned, violation: shrunk } = await shrinkFaultPlan(seed, violation);
   print(`options ${JSON.stringify(options)}`);
   print(`${plan.length} of ${planned} faults reproduce the failure (${shrunk}):`);
@@ -74,6 +74,6 @@ async function replaySeed(seed: number): Promise<void> {
     print(`seed ${seed} passed: ${outcome.report.events} events`);
     return;
   }
-  print(pc.red(`seed ${seed}: ${outcome.violation}`));
+  print(styleText('red', `seed ${seed}: ${outcome.violation}`));
   process.exitCode = 1;
 }

@@ -1,4 +1,4 @@
-import { Counter, Gauge, Registry } from 'prom-client';
+import { Counter, Gauge, Registry } from '@prometheus-io/client';
 import { latencyBoundsMs } from '../../common/types.ts';
 import {
   RemoteHistogram,
@@ -71,7 +71,7 @@ export class EtcdMetrics {
 function register(registry: Registry, [type, name, help, value]: Family): void {
   const samples: readonly Sample[] = typeof value === 'number' ? [[{}, value]] : value;
   const labelNames = Object.keys(samples[0]?.[0] ?? {});
-  // prom-client would report 0 for a metric without labels.
+  // The library would report 0 for a metric without labels.
   if (samples.length === 0) return;
   const options = { name, help, labelNames, registers: [registry] };
   const metric = type === 'counter' ? new Counter(options) : new Gauge(options);

@@ -83,8 +83,10 @@ export class SqliteMirror {
       data: options.path,
       timeoutMs: threadTimeoutMs,
     });
-    await thread.request('open').catch((error: Error) => {
-      throw toStartupError(options.path, error);
+    await thread.request('open').catch(({ message }: Error) => {
+      throw new StartupError(
+        `${options.path} cannot be written (${message}); start without --sqlite, or remove it`,
+      );
     });
     return new SqliteMirror(options, thread);
   }
@@ -294,13 +296,4 @@ function toJobRow(job: JobRecord): JobRow {
     result: run.result,
     error: run.attempts.at(-1)?.error,
   };
-}
-
-function toStartupError(path: string, error: Error): StartupError {
-  const isMissing = (error as NodeJS.ErrnoException).code === 'ERR_MODULE_NOT_FOUND';
-  return new StartupError(
-    isMissing || /Cannot find module/.test(error.message)
-      ? '--sqlite needs the package libsql, which is not installed here: npm install libsql'
-      : `${path} cannot be written (${error.message}); start without --sqlite, or remove it`,
-  );
 }

@@ -1,5 +1,5 @@
 import { chmodSync, existsSync } from 'node:fs';
-import Database from 'libsql';
+import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { rmSync } from '../../common/platform/held-files.ts';
@@ -45,10 +45,10 @@ const files = [path, `${path}-wal`, `${path}-shm`];
 const busyTimeoutMs = 5000;
 
 /** Opens the database. Recreates it if it is corrupt or has a different schema version. */
-function openDatabase(): Database.Database {
+function openDatabase(): DatabaseSync {
   try {
     const database = connect();
-    const [version] = database.prepare('PRAGMA user_version').raw().get() as unknown as [number];
+    const version = database.prepare('PRAGMA user_version').get()?.['user_version'];
     if (version === schemaVersion) return database;
     database.close();
   } catch (error) {
@@ -60,11 +60,11 @@ function openDatabase(): Database.Database {
   return database;
 }
 
-function connect(): Database.Database {
+function connect(): DatabaseSync {
   // SQLite would create a file that every account can read. It gives the others the mode of this one.
   if (!existsSync(path)) createPrivateFile(path, '');
   for (const file of files.filter(existsSync)) chmodSync(file, privateFileMode);
-  const database = new Database(path, { timeout: busyTimeoutMs });
+  const database = new DatabaseSync(path, { timeout: busyTimeoutMs });
   database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
   return database;
 }
@@ -75,11 +75,11 @@ const isCorruptionError = (error: unknown): boolean =>
 const formatTime = (ms: number): string => new Date(ms).toISOString();
 
 class TableWriter {
-  readonly #database: Database.Database;
-  readonly #statements = new Map<string, Database.Statement>();
+  readonly #database: DatabaseSync;
+  readonly #statements = new Map<string, StatementSync>();
   #isInTransaction = false;
 
-  constructor(database: Database.Database) {
+  constructor(database: DatabaseSync) {
     this.#database = database;
   }
 

@@ -2,9 +2,9 @@ import { execFile, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import test from 'ava';
-import Database from 'libsql';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { stopChild } from '../../../src/launcher/stop-child.ts';
 import { connect } from '../../../src/sdk/client.ts';
@@ -48,9 +48,12 @@ test.serial(
 
     await cluster.put([{ greeting: 'hello' }]);
     await until('the SQLite thread to write', () => {
-      const database = new Database(join(cluster.folder, 'data/n0/raft.db'), { readonly: true });
+      const database = new DatabaseSync(join(cluster.folder, 'data/n0/raft.db'), {
+        readOnly: true,
+        returnArrays: true,
+      });
       try {
-        return Number(database.prepare('SELECT applied_index FROM raft_meta').raw().all()) > 0;
+        return Number(database.prepare('SELECT applied_index FROM raft_meta').all()) > 0;
       } finally {
         database.close();
       }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
+import { Registry } from '@prometheus-io/client';
 import test from 'ava';
-import { Registry } from 'prom-client';
 import { diagnose } from '../../../src/client/cluster/diagnosis/diagnose.ts';
 import { toActiveCondition } from '../../../src/common/conditions/condition.ts';
 import { ConditionLog } from '../../../src/common/conditions/condition-log.ts';

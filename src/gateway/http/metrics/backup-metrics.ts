@@ -1,10 +1,10 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
 import { recordedKinds } from '../../../common/backup-kinds.ts';
 
 /** The Prometheus metrics for the ages of backups. */
 export class BackupMetrics {
-  readonly #age: Gauge;
+  readonly #age: Gauge<string>;
   readonly #kindAge: Gauge<'kind'>;
   readonly #kindLimit: Gauge<'kind'>;
 

@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import {
   type HeldCertificates,
   listHeldCertificates,
@@ -9,7 +9,7 @@ import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 export class CertificateMetrics {
   /** Set once the gateway listens. Without a leader, no server reports its certificates. */
   describeOwnGateway: (() => HeldCertificates) | undefined;
-  readonly #validityGauge: Gauge;
+  readonly #validityGauge: Gauge<string>;
 
   constructor(registry: Registry) {
     this.#validityGauge = new Gauge({

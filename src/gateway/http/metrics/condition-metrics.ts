@@ -1,10 +1,10 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import { diagnose } from '../../../client/cluster/diagnosis/diagnose.ts';
 
 /** Exports the findings of `doctor` that need no probe. */
 export class ConditionMetrics {
-  readonly #gauge: Gauge;
+  readonly #gauge: Gauge<string>;
 
   constructor(registry: Registry) {
     this.#gauge = new Gauge({

@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { listConsumers } from '../../../requests/journal-reads.ts';
@@ -7,12 +7,12 @@ const readTimeoutMs = 1000;
 
 /** The Prometheus metrics of the journal's consumers. They are absent while there is no leader. */
 export class ConsumerMetrics {
-  readonly #lag: Gauge;
-  readonly #age: Gauge;
-  readonly #active: Gauge;
+  readonly #lag: Gauge<string>;
+  readonly #age: Gauge<string>;
+  readonly #active: Gauge<string>;
 
   constructor(registry: Registry) {
-    const gauge = (name: string, help: string): Gauge =>
+    const gauge = (name: string, help: string): Gauge<string> =>
       new Gauge({
         name: `gossip_raft_${name}`,
         help,

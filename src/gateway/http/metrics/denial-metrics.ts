@@ -1,9 +1,9 @@
-import { Counter, type Registry } from 'prom-client';
+import { Counter, type Registry } from '@prometheus-io/client';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
 
 /** Mirrors the servers' counts of denied requests. */
 export class DenialMetrics {
-  readonly #counter: Counter;
+  readonly #counter: Counter<string>;
 
   constructor(registry: Registry) {
     this.#counter = new Counter({

@@ -1,13 +1,13 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
 
 /** Prometheus metrics for the disk that holds the data directory, by server. */
 export class DiskMetrics {
-  readonly #gauges: Readonly<Record<'free' | 'total', Gauge>>;
+  readonly #gauges: Readonly<Record<'free' | 'total', Gauge<string>>>;
 
   constructor(registry: Registry) {
     const gaugeOptions = { labelNames: ['server'], registers: [registry] };
-    const gauge = (name: string, help: string): Gauge =>
+    const gauge = (name: string, help: string): Gauge<string> =>
       new Gauge({ name: `gossip_raft_server_disk_${name}`, help, ...gaugeOptions });
     this.#gauges = {
       free: gauge('free_bytes', 'Free space on the disk of the data directory'),

@@ -1,4 +1,4 @@
-import { type Metric, Registry } from 'prom-client';
+import { type Metric, Registry } from '@prometheus-io/client';
 import { scheduler } from '../../../common/scheduling/scheduler.ts';
 
 const samplesPerTurn = 1000;

@@ -1,4 +1,4 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import { Counter, Gauge, type Registry } from '@prometheus-io/client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import type { Steps } from '../../../common/steps.ts';
 import { jobDurationBoundsMs } from '../../../common/types.ts';
@@ -15,18 +15,18 @@ type QueueActivity = ClusterView['queues'][number];
  * another's for new jobs.
  */
 export class JobMetrics {
-  readonly #queueDepth: Gauge;
-  readonly #oldestReadyAge: Gauge;
-  readonly #eventCounter: Counter;
-  readonly #waitingWorkersGauge: Gauge;
-  readonly #staleTokenCounter: Counter;
-  readonly #omittedQueuesGauge: Gauge;
+  readonly #queueDepth: Gauge<string>;
+  readonly #oldestReadyAge: Gauge<string>;
+  readonly #eventCounter: Counter<string>;
+  readonly #waitingWorkersGauge: Gauge<string>;
+  readonly #staleTokenCounter: Counter<string>;
+  readonly #omittedQueuesGauge: Gauge<string>;
   readonly #durationHistograms: Readonly<Record<'toStart' | 'toDone', RemoteHistogram>>;
 
   constructor(registry: Registry) {
-    const gauge = (name: string, help: string, labelNames: string[] = []): Gauge =>
+    const gauge = (name: string, help: string, labelNames: string[] = []): Gauge<string> =>
       new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers: [registry] });
-    const counter = (name: string, help: string, labelNames: string[] = []): Counter =>
+    const counter = (name: string, help: string, labelNames: string[] = []): Counter<string> =>
       new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers: [registry] });
     const histogram = (name: string, help: string): RemoteHistogram =>
       new RemoteHistogram(

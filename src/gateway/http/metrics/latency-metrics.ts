@@ -1,4 +1,4 @@
-import { Counter, type Registry } from 'prom-client';
+import { Counter, type Registry } from '@prometheus-io/client';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
 import { latencyBoundsMs } from '../../../common/types.ts';
 import { RemoteHistogram } from './metric-types.ts';
@@ -11,7 +11,7 @@ export class LatencyMetrics {
   readonly #histograms: Readonly<
     Record<(typeof serverStages)[number] | 'replication', RemoteHistogram>
   >;
-  readonly #writeCounter: Counter;
+  readonly #writeCounter: Counter<string>;
 
   constructor(registry: Registry) {
     const histogram = (name: string, help: string, labelNames = ['server']): RemoteHistogram =>

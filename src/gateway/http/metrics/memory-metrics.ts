@@ -1,14 +1,14 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
 import { readMemoryStatus } from '../../../client/cluster/memory-status.ts';
 
 /** Prometheus metrics for the memory quota, by server. */
 export class MemoryMetrics {
-  readonly #gauges: Readonly<Record<'used' | 'quota' | 'budget' | 'warning', Gauge>>;
+  readonly #gauges: Readonly<Record<'used' | 'quota' | 'budget' | 'warning', Gauge<string>>>;
 
   constructor(registry: Registry) {
     const gaugeOptions = { labelNames: ['server'], registers: [registry] };
-    const gauge = (name: string, help: string): Gauge =>
+    const gauge = (name: string, help: string): Gauge<string> =>
       new Gauge({ name: `gossip_raft_server_memory_${name}`, help, ...gaugeOptions });
     this.#gauges = {
       used: gauge('used_bytes', 'Estimated memory of the replicated state'),

@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, type Metric, type Registry } from 'prom-client';
+import { collectDefaultMetrics, type Metric, type Registry } from '@prometheus-io/client';
 
 type Labels = Readonly<Record<string, string>>;
 type Definition = {
@@ -9,7 +9,7 @@ type Definition = {
 type Sample = { readonly metricName: string; readonly labels: Labels; readonly value: number };
 
 /**
- * A histogram built from bucket counts, such as those of a server. The Histogram of prom-client accepts
+ * A histogram built from bucket counts, such as those of a server. The library's Histogram accepts
  * only individual observations.
  */
 export class RemoteHistogram {
@@ -55,7 +55,11 @@ export class RemoteHistogram {
 
 /** Registers the `process_` and `nodejs_` metrics. */
 export function registerProcessMetrics(registry: Registry): void {
-  collectDefaultMetrics({ register: registry });
+  // The library would sample the event loop ten times a second, in a timer that nothing can stop.
+  const options = { register: registry, eventLoopUtilizationTimeout: 2 ** 31 - 1 };
+  collectDefaultMetrics(options);
+  for (const kind of ['summary', 'histogram'])
+    registry.removeSingleMetric(`nodejs_eventloop_utilization_${kind}`);
   // Prometheus forbids the suffix _total on gauges. These values can fall, so they are not
   // counters either, and dashboards rely on their names.
   for (const kind of ['handles', 'requests', 'resources']) {

@@ -1,4 +1,4 @@
-import { Counter, Gauge, Registry } from 'prom-client';
+import { Counter, Gauge, Registry } from '@prometheus-io/client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import type { Health } from '../../../client/cluster/health.ts';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
@@ -39,21 +39,21 @@ type MetricSources = {
 export class GatewayMetrics {
   readonly #registry = new Registry();
   readonly requests = new RequestMetrics(this.#registry);
-  readonly #healthGauge: Gauge;
-  readonly #faultTolerance: Gauge;
-  readonly #termGauge: Gauge;
-  readonly #serverUp: Gauge;
-  readonly #isLeaderGauge: Gauge;
-  readonly #indexGauge: Gauge;
-  readonly #leaseGauge: Gauge;
-  readonly #electionTimeoutGauge: Gauge;
-  readonly #readCounter: Counter;
-  readonly #readIndexRoundCounter: Counter;
-  readonly #peerMessageCounter: Counter;
-  readonly #logSyncCounter: Counter;
-  readonly #machineStats: Gauge;
+  readonly #healthGauge: Gauge<string>;
+  readonly #faultTolerance: Gauge<string>;
+  readonly #termGauge: Gauge<string>;
+  readonly #serverUp: Gauge<string>;
+  readonly #isLeaderGauge: Gauge<string>;
+  readonly #indexGauge: Gauge<string>;
+  readonly #leaseGauge: Gauge<string>;
+  readonly #electionTimeoutGauge: Gauge<string>;
+  readonly #readCounter: Counter<string>;
+  readonly #readIndexRoundCounter: Counter<string>;
+  readonly #peerMessageCounter: Counter<string>;
+  readonly #logSyncCounter: Counter<string>;
+  readonly #machineStats: Gauge<string>;
   /** The metrics that have a `server` label. */
-  readonly #perServerMetrics: (Gauge | Counter)[] = [];
+  readonly #perServerMetrics: (Gauge<string> | Counter<string>)[] = [];
   readonly #jobMetrics: JobMetrics;
   readonly services: ServiceMetrics;
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
@@ -65,7 +65,7 @@ export class GatewayMetrics {
   readonly #denialMetrics = new DenialMetrics(this.#registry);
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   readonly #latencyMetrics = new LatencyMetrics(this.#registry);
-  readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
+  readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge<string>>>;
   readonly #pageCacheReads = this.#createCounter(
     'server_page_cache_reads_total',
     'Journal pages that the cache held (hit), or could have held (miss)',
@@ -80,7 +80,7 @@ export class GatewayMetrics {
   constructor(sources: MetricSources) {
     const registers = [this.#registry];
     registerProcessMetrics(this.#registry);
-    const gauge = (name: string, help: string, labelNames: string[] = []): Gauge => {
+    const gauge = (name: string, help: string, labelNames: string[] = []): Gauge<string> => {
       const metric = new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers });
       if (labelNames.includes('server')) this.#perServerMetrics.push(metric);
       return metric;
@@ -142,7 +142,7 @@ export class GatewayMetrics {
   }
 
   /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
-  #createCounter(name: string, help: string, labelNames: string[]): Counter {
+  #createCounter(name: string, help: string, labelNames: string[]): Counter<string> {
     const registers = [this.#registry];
     const counter = new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers });
     this.#perServerMetrics.push(counter);
@@ -245,7 +245,11 @@ export class GatewayMetrics {
 }
 
 /** Creates a metric that is read at each scrape: a counter if its name ends in `_total`. */
-function createScrapedMetric(name: string, help: string, read: () => number): Gauge | Counter {
+function createScrapedMetric(
+  name: string,
+  help: string,
+  read: () => number,
+): Gauge<string> | Counter<string> {
   const collect = (): void => {
     metric.reset();
     metric.inc(read());

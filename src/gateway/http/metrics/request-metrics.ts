@@ -1,4 +1,4 @@
-import type { Registry } from 'prom-client';
+import type { Registry } from '@prometheus-io/client';
 import { HistogramRecorder } from '../../../common/collections/histogram.ts';
 import { RemoteHistogram } from './metric-types.ts';
 
@@ -17,7 +17,7 @@ type Series = {
 };
 
 /**
- * The histogram of request durations. It counts on its own, because prom-client validates and
+ * The histogram of request durations. It counts on its own, because the library validates and
  * serializes the labels of every observation.
  */
 export class RequestMetrics {

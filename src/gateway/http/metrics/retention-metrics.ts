@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { listRetention } from '../../../requests/journal-retention.ts';
@@ -7,11 +7,11 @@ const readTimeoutMs = 1000;
 
 /** The Prometheus metrics of the journal's groups. They are absent while the leader has no sizes. */
 export class RetentionMetrics {
-  readonly #size: Gauge;
-  readonly #oldest: Gauge;
+  readonly #size: Gauge<string>;
+  readonly #oldest: Gauge<string>;
 
   constructor(registry: Registry) {
-    const gauge = (name: string, help: string): Gauge =>
+    const gauge = (name: string, help: string): Gauge<string> =>
       new Gauge({ name: `gossip_raft_${name}`, help, labelNames: ['rule'], registers: [registry] });
     this.#size = gauge(
       'journal_group_bytes',

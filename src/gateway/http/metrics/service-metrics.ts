@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { createRowCounter, type Steps } from '../../../common/steps.ts';
@@ -22,12 +22,16 @@ export async function readServiceHealth(
 }
 
 export class ServiceMetrics {
-  readonly #wanted: Gauge;
-  readonly #healthy: Gauge;
-  readonly #omitted: Gauge;
+  readonly #wanted: Gauge<string>;
+  readonly #healthy: Gauge<string>;
+  readonly #omitted: Gauge<string>;
 
   constructor(registry: Registry) {
-    const gauge = (name: string, help: string, labelNames = ['deployment', 'service']): Gauge =>
+    const gauge = (
+      name: string,
+      help: string,
+      labelNames = ['deployment', 'service'],
+    ): Gauge<string> =>
       new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers: [registry] });
     this.#wanted = gauge('service_replicas', 'Replicas that the service should have');
     this.#healthy = gauge(

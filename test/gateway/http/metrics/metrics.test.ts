@@ -1,5 +1,5 @@
+import { Gauge, Histogram, Registry } from '@prometheus-io/client';
 import test from 'ava';
-import { Gauge, Histogram, Registry } from 'prom-client';
 import type { ClusterView } from '../../../../src/client/cluster/cluster-view.ts';
 import { runToEnd } from '../../../../src/common/steps.ts';
 import { formatMetrics } from '../../../../src/gateway/http/metrics/format-metrics.ts';
@@ -55,7 +55,7 @@ test('no counter or histogram moves when the leader changes in an idle cluster',
   );
 });
 
-test('formatting in turns gives the text of prom-client', async t => {
+test('formatting in turns gives the text of the library', async t => {
   const registry = new Registry();
   const options = { help: 'a\nb', labelNames: ['queue'], registers: [registry] };
   const gauge = new Gauge({ name: 'depth', ...options });
