@@ -1,8 +1,7 @@
 #!/bin/sh
 # Starts one server of the cluster: ./start-server.sh n0 [--config FILE] [--data-dir DIR]
 root=$(cd "$(dirname "$0")" && pwd) || exit 1
-main="$root/dist/main.js"
-[ -f "$main" ] || (cd "$root" && npm run --silent build) || exit 1
+node "$root/scripts/prepare-checkout.js" || exit 1
 # Default to the configuration next to this script, regardless of the working directory.
 export GOSSIP_RAFT_CONFIG="${GOSSIP_RAFT_CONFIG:-$root/cluster-configuration.json}"
-exec node --initial-old-space-size=80 "$main" server "$@"
+exec node --initial-old-space-size=80 "$root/dist/main.js" server "$@"

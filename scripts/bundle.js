@@ -86,3 +86,6 @@ writeFileSync(
 
 // This comes last, because it includes the thread's text.
 await import('./bundle-library.js');
+
+// `prepare-checkout.js` compares this file's time with that of the sources.
+writeFileSync(`${folder}/.built`, new Date().toISOString());

@@ -137,7 +137,11 @@ function readText(path: string): string {
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;
-    throw loadError(code === 'ENOENT' ? 'no such file' : `it cannot be read (${code})`);
+    if (code !== 'ENOENT') throw loadError(`it cannot be read (${code})`);
+    throw new StartupError(
+      `${loadError('no such file').message}. To create one, run "gossip-raft dev" for a cluster on ` +
+        'this machine, or "gossip-raft init NAME=HOST:PORT..." for one on several',
+    );
   }
 }
 

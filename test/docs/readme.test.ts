@@ -40,7 +40,7 @@ testUnless(missingProgram('curl'))(
     const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-readme-'));
     t.teardown(() => rmSync(cwd, { recursive: true }));
     for (const script of ['start-server.sh', 'start-client.sh']) cpSync(script, join(cwd, script));
-    symlinkSync(resolve('dist'), join(cwd, 'dist'));
+    for (const folder of ['dist', 'scripts']) symlinkSync(resolve(folder), join(cwd, folder));
     // A reader who has followed the example has n3 in the file already.
     const { n3: _, ...nodes } = JSON.parse(useFreePorts(readPage(configuration))).nodes;
     writeFileSync(join(cwd, configuration), JSON.stringify({ nodes }));
