@@ -13,10 +13,10 @@ import {
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
 import ledger from '../ledger-machine.ts';
 
-const logCodec = list(fields({ term: count(), wallMs: count(), payload: bytes() }), {
+export const logCodec = list(fields({ term: count(), wallMs: count(), payload: bytes() }), {
   max: 10_000,
 });
-type RecordedLog = ReturnType<typeof logCodec.read>;
+export type RecordedLog = ReturnType<typeof logCodec.read>;
 
 export const toRecordedPath = (level: number, extension: 'gz' | 'txt'): string =>
   `test/compatibility/old-logs/recorded/level-${level}.${extension}`;
