@@ -88,8 +88,7 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
     ...filter,
     order: reverse ? 'descend' : undefined,
     limit: Math.min(pageLimit, limit),
-    // A gateway that knows histories also knows this parameter.
-    grouped: bounds.history === undefined ? undefined : true,
+    grouped: true,
   };
   // With --follow, the existing entries outlast an outage too.
   const patience = follow ? { timeoutMs: timerMaxMs } : {};
@@ -154,16 +153,13 @@ function checkStart(
 async function findStart(
   api: Api,
   filter: QueryParameters,
-  { last, history }: TextPage,
+  { last }: TextPage,
   { from, tail, reverse }: LogOptions,
 ): Promise<number> {
   if (from !== undefined && from > last + 1)
     throw new StartupError(`entry ${from} does not exist; the next entry will be ${last + 1}`);
   if (reverse) return Math.min(from ?? last, last);
   if (tail === undefined) return from ?? 1;
-  // A cluster without histories cannot read backwards, but has no holes either.
-  if (history === undefined && Object.values(filter).every(value => value === undefined))
-    return Math.max(1, last + 1 - tail);
   let start = last + 1;
   for (let count = 0; count < tail && start > 1;) {
     const limit = Math.min(pageLimit, tail - count);
