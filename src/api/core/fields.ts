@@ -1,11 +1,11 @@
 import { z } from 'zod';
+import { parseInteger } from '../../common/parse-integer.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { jsonSchemaKeywords } from './json-schema.ts';
 
 /* Schemas for parameters and headers. Parsing is strict, so that typos are rejected. */
 
-const integerPattern = /^(?:0|-?[1-9]\d{0,15})$/;
 const secondsPattern = /^(?:0|[1-9]\d*)(?:\.\d+)?$/;
 
 /** Creates a string schema that fails with "expected …" when `parse` returns undefined. */
@@ -20,13 +20,11 @@ const parsedStringSchema = <Value>(
     return z.NEVER;
   });
 
-/** An integer in canonical decimal form. Rejects `+5`, ` 5`, `5e3`, `05` and `5.0`. */
 export const integerParam = ({ min, max }: { readonly min: number; readonly max: number }) =>
-  parsedStringSchema(text => {
-    if (!integerPattern.test(text)) return undefined;
-    const number = Number(text);
-    return Number.isSafeInteger(number) && number >= min && number <= max ? number : undefined;
-  }, `an integer from ${min} to ${max}, in digits`).register(jsonSchemaKeywords, {
+  parsedStringSchema(
+    text => parseInteger(text, min, max),
+    `an integer from ${min} to ${max}, in digits`,
+  ).register(jsonSchemaKeywords, {
     type: 'integer',
     minimum: min,
     maximum: max,

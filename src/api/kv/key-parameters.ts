@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
+import { parseInteger } from '../../common/parse-integer.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
 import { isReservedKey } from '../../machines/kv/reserved.ts';
@@ -95,14 +96,14 @@ export const readQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
     .strictObject({ ...shape, ...readOptionFields })
     .superRefine((query, context) => checkReadOptions(query as ReadOptions, context));
 
-const quotedNumber = /^(?:W\/)?"?(\d{1,15})"?$/;
+const quotedNumber = /^(?:W\/)?"?(\d+)"?$/;
 
 /** Parses `*` or the revision in an ETag. */
 const etagField = () =>
   customParam(text => {
     if (text === '*') return '*' as const;
-    const [, digits] = quotedNumber.exec(text.trim()) ?? [];
-    return digits === undefined ? undefined : Number(digits);
+    const [, digits = ''] = quotedNumber.exec(text.trim()) ?? [];
+    return parseInteger(digits, 0);
   }, 'an ETag of this key, such as "17", or *');
 
 export const lockName = z

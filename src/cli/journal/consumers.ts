@@ -2,6 +2,7 @@ import { exactLagMax } from '../../common/consumer-limits.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatDuration } from '../../common/format-duration.ts';
 import { describeStreamFilter } from '../../common/journal-filter.ts';
+import { parseInteger } from '../../common/parse-integer.ts';
 import { decodeHolder } from '../../sdk/client/leases/lock-holders.ts';
 import type { ConsumerStatus } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -49,14 +50,14 @@ export function moveConsumer(
   position: string,
   options: ClientOptions,
 ): Promise<void> {
-  if (!/^(oldest|end|[1-9]\d{0,14})$/.test(position))
+  const seq = position === 'oldest' ? 0 : parseInteger(position, 1);
+  if (seq === undefined && position !== 'end')
     throw new StartupError(
       `the position is "${position}", expected a sequence number, "oldest" or "end"`,
     );
   return withJournal(options, async api => {
     const [consumer] = await readConsumers(api, name);
-    const next =
-      position === 'end' ? (await readBounds(api, consumer ?? {})).last + 1 : Number(position) || 0;
+    const next = seq ?? (await readBounds(api, consumer ?? {})).last + 1;
     await runOperations(api, [JSON.stringify({ op: 'move_consumer', name, next })]);
     const previous = consumer?.next;
     printResult(

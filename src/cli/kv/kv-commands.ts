@@ -1,5 +1,6 @@
 import { parseKey, parseStoredKey } from '../../client/kv/text-keys.ts';
 import { hasControlCharacters } from '../../common/events/control-characters.ts';
+import { parseInteger } from '../../common/parse-integer.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import type { ItemBody } from '../../sdk/client/transport/transport.ts';
@@ -142,10 +143,13 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     argCount: { min: 1, max: 2 },
     flags: {},
     async run(api, [key = '', amount = '1']) {
-      if (!/^-?\d{1,15}$/.test(amount))
-        throw new UsageError('the INCR amount must be an integer of at most 15 digits');
+      const by = parseInteger(amount);
+      if (by === undefined)
+        throw new UsageError(
+          `the INCR amount must be an integer within ±${Number.MAX_SAFE_INTEGER}`,
+        );
       parseKey(key);
-      const increment = { op: 'incr', key, by: Number(amount) };
+      const increment = { op: 'incr', key, by };
       const { value } = await writeKeys<{ readonly value: string }>(api, increment);
       return { text: value, body: { key, value } };
     },
@@ -155,11 +159,12 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'discard history before a revision and print the oldest remaining revision',
     argCount: { min: 1, max: 1 },
     flags: {},
-    async run(api, [revision = '']) {
-      if (!/^[1-9]\d{0,14}$/.test(revision))
+    async run(api, [text = '']) {
+      const revision = parseInteger(text, 1);
+      if (revision === undefined)
         throw new UsageError('the COMPACT revision must be a positive integer');
       const { oldest_revision: oldest } = await api.call('POST /v1/kv/compact', {
-        body: { revision: Number(revision) },
+        body: { revision },
         expects: 'oldest_revision',
       });
       return toNumberResult('oldest_revision', oldest);

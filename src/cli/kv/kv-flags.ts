@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
 import { didYouMean } from '../../common/errors/did-you-mean.ts';
+import { parseInteger } from '../../common/parse-integer.ts';
 
 /** An invalid kv command line. The message describes the correct usage. */
 export class UsageError extends Error {
@@ -74,7 +75,8 @@ function parseFlagValue(name: string, kind: FlagKind, text: string | undefined) 
   if (text === undefined) throw new UsageError(`the value of --${name} is missing`);
   if (kind === 'text') return text;
   if (kind === 'number') {
-    if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+    const number = parseInteger(text, 1);
+    if (number !== undefined) return number;
     throw new UsageError(`--${name} is "${text}", expected a positive integer`);
   }
   if (kind === 'seconds') {
