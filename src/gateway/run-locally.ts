@@ -6,6 +6,7 @@ import {
   type QueryParameters,
   type RouteRequest,
 } from '../api/calls/route-request.ts';
+import { type ValidationErrorFormat, validateInput } from '../api/core/validate.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
 import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
@@ -18,6 +19,13 @@ import { FastExchange } from './http/fast-exchange.ts';
 import type { Route } from './http/route.ts';
 
 /* Runs route handlers without a gateway, on the caller's own cluster client. */
+
+const queryFormat: ValidationErrorFormat = {
+  code: 'badParameter',
+  describePath: name => `the parameter "${name}"`,
+  noun: 'parameter',
+  hint: 'Correct or omit the parameter.',
+};
 
 export const createLocalContext = (
   client: ClusterClient,
@@ -57,16 +65,16 @@ export async function runLocally(
   const sent = Buffer.from(request.body ?? '');
   const parsing = route.body?.parse?.(sent, 'application/json');
   const { value: body, bytes } = parsing ? runToEnd(parsing) : { value: sent, bytes: sent };
-  const params = parseFields(route.params, request.params);
-  const query = parseFields(route.query, request.query);
+  const params = parsePathFields(route.params, request.params);
+  const query = validateInput(route.query, formatParameters(request.query), queryFormat);
   const inputs = { params, query, headers: {}, body, bytes };
   await route.handle(ctx, context, { ...inputs, deadlineMs, idempotency: undefined });
   const isSerialized = typeof ctx.body === 'string' || Buffer.isBuffer(ctx.body);
   return isSerialized ? String(ctx.body) : JSON.stringify(ctx.body);
 }
 
-/** A name that a URL cannot carry, such as `..`, may still exist. The servers judge such values. */
-function parseFields({ shape }: z.ZodObject, values: QueryParameters): object {
+/** A name that a path cannot carry, such as `..`, may still exist. The servers judge such values. */
+function parsePathFields({ shape }: z.ZodObject, values: QueryParameters): object {
   const texts = formatParameters(values);
   return Object.fromEntries(
     Object.entries(shape).map(([name, schema]) => [
