@@ -89,7 +89,8 @@ export const describeStreamFilter = ({ stream, prefix }: StreamFilter): string =
 /** Whether a prefix is meant as a pattern, and so would select nothing. Other uses of `*` pass. */
 export const isPattern = (prefix: string): boolean => /(^|\/)\*+\/|\*$/.test(prefix);
 
-export const wildcardWarning = '* is not a wildcard; a prefix such as logs/ needs none';
+/** Follows the prefix in an error. */
+export const patternProblem = 'but * is not a wildcard; a prefix such as logs/ needs none';
 
 /** The limits of a query that reads several small pages. A page must stay below `pageBytes`. */
 export const mergedReadLimits = { ranges: 16, pageEntries: 32, pageBytes: 8 * 1024 } as const;

@@ -28,6 +28,13 @@ export class RecordingClient {
   /** `request` is the method and the path. Throws unless the status is 2xx. */
   async send<Body>(request: string, input?: unknown, headers = {}): Promise<Body> {
     const { status, body } = await this.attempt(request, input, headers);
+    // The scenarios mean their losses, but also run against releases that refuse "confirm".
+    if (Object(body).code === 'unconfirmedLoss') {
+      this.exchanges.pop();
+      return await (input === undefined
+        ? this.send(`${request}&confirm=true`, input, headers)
+        : this.send(request, { ...Object(input), confirm: true }, headers));
+    }
     if (status >= 300) throw new Error(`${request}: ${status} ${JSON.stringify(body)}`);
     return body as Body;
   }

@@ -20,6 +20,7 @@ export const requestErrorActions: Readonly<Record<RequestProblemCode, string>> =
   batchNotFound: "Check again after the write's deadline, or retry it with its `Idempotency-Key`.",
   streamConflict: 'Read the stream again, and pass the number of its last entry as `after`.',
   consumerBehind: 'Let the consumer catch up, remove it, or trim with `force`.',
+  unconfirmedLoss: 'Narrow it, or accept the loss with `confirm`, which `--yes` sends.',
   notLost: 'Start every member, and name a range that `doctor` reports, or use `force`.',
   consumerConflict: 'Read its position again. To change its streams, remove the consumer first.',
   consumerNotFound: 'List the consumers with `GET /v1/consumers`.',

@@ -1,7 +1,6 @@
 import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { createClient } from '../../src/sdk/client.ts';
 import { DevProject } from '../fixtures/dev-project.ts';
 import { freePorts, reservePortBlock } from '../fixtures/free-ports.ts';
 import { testOnPosix } from '../fixtures/prerequisites.ts';
@@ -32,62 +31,6 @@ async function start(t: ExecutionContext, settings: object = {}) {
     });
   return { project, url, run, refuses };
 }
-
-test.serial('trim and retention keep the entries that they do not name', async t => {
-  const { url, run, refuses } = await start(t);
-  const client = createClient({ endpoints: [url] });
-  t.teardown(() => client.close());
-  const { log } = client;
-  const count = async () => (await log.read()).entries.length;
-  for (const stream of [
-    'customers/17',
-    'customers/17/a',
-    'customers/170',
-    'eu/orders/1',
-    'eu/orders-old',
-    'logs/web',
-  ])
-    await log.append([{}], { stream });
-  await refuses('trim --prefix customers/17', /such as "customers\/170"/);
-  await refuses('retention set eu/orders 3650d', /such as "eu\/orders-old"/);
-  await run('retention set eu/orders/ 3650d');
-  for (const flags of ['--older-than 1s', '--before 5', '--prefix eu/'])
-    await refuses(`trim ${flags}`, /the rule for "eu\/orders\/" keeps/);
-  t.is(await count(), 6);
-
-  await run('trim --before 2');
-  await run('trim --prefix customers/17 --yes');
-  await run('trim --prefix eu/orders/');
-  t.is(await count(), 2);
-
-  const consumer = new AbortController();
-  await t.throwsAsync(
-    log.consume(
-      'index',
-      (_, { commit }) => commit().then(() => consumer.abort(new Error('done'))),
-      { prefix: 'logs/', signal: consumer.signal },
-    ),
-    { message: 'done' },
-  );
-  await log.append([{}], { stream: 'logs/web' });
-  t.regex(await run('trim --prefix logs/ --dry-run --json'), /"consumers":\s*\[\s*"index"/);
-});
-
-test.serial(
-  'retention remove keeps a rule if the limit behind it would delete entries',
-  async t => {
-    const { url, run, refuses } = await start(t);
-    const client = createClient({ endpoints: [url] });
-    t.teardown(() => client.close());
-    await run('retention set mail/ 9d --max-size 1M');
-    await run('retention set mail/legal/ 9d');
-    const entries = Array.from({ length: 1500 }, () => ({ text: 'x'.repeat(1000) }));
-    await client.log.append(entries, { stream: 'mail/legal/1' });
-    await until('the size', async () => /mail\/legal\/.*MiB/.test(await run('retention list')));
-    await refuses('retention remove mail/legal/', /its size would trim up to/);
-    t.regex(await run('retention remove mail/legal/ --yes'), /removed the rule/);
-  },
-);
 
 testOnPosix('services')(
   'deploy keeps the services of another project and of an inactive profile',

@@ -22,6 +22,7 @@ import { etcdAuthMutants } from './etcd-auth-mutants.ts';
 import { etcdMutants } from './etcd-mutants.ts';
 import { exactRestoreMutants } from './exact-restore-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
+import { guardMutants } from './guard-mutants.ts';
 import { handOverMutants } from './hand-over-mutants.ts';
 import { hashMutants } from './hash-mutants.ts';
 import { historyMutants } from './history-mutants.ts';
@@ -136,6 +137,7 @@ export const mutants: readonly Mutant[] = [
   ...handOverMutants,
   ...retentionMutants,
   ...deletionMutants,
+  ...guardMutants,
   ...holeMutants,
   ...archiveMutants,
   ...relayMutants,

@@ -64,7 +64,8 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
   'GET /v1/consumers': constant,
   'POST /v1/entries/trim': coveredBy('query journal.planTrim'),
   'POST /v1/entries/lost': coveredBy('operation journal.declareLost'),
-  ...each('GET /v1/retention, PUT /v1/retention, DELETE /v1/retention', constant),
+  'GET /v1/retention': constant,
+  ...each('PUT /v1/retention, DELETE /v1/retention', coveredBy('query journal.planTrim')),
 
   'PUT /v1/kv/*key': load('empty', () => ['/v1/kv/new/0', jsonText(bodyMaxBytes)], consumes),
   'GET /v1/kv/*key': load('largeValue', ['/v1/kv/large']),

@@ -23,6 +23,7 @@ export const requestProblems = {
   batchNotFound: { status: 404, title: 'No such batch' },
   streamConflict: { status: 409, title: 'The stream has changed' },
   consumerBehind: { status: 409, title: 'A consumer still needs the entries' },
+  unconfirmedLoss: { status: 409, title: 'The request would delete more than it names' },
   notLost: { status: 409, title: 'A member may still have the entries' },
   consumerConflict: { status: 409, title: 'Consumer conflict' },
   consumerNotFound: { status: 404, title: 'No such consumer' },

@@ -4,9 +4,11 @@ import { awaitedConsumersMax, consumerWaitMaxMs } from '../../common/consumer-li
 import {
   consumerNameRule,
   isConsumerName,
+  isPattern,
   isStreamName,
   mergedReadLimits,
   pageMaxEntries,
+  patternProblem,
   type StreamFilter,
   streamNameRule,
 } from '../../common/journal-filter.ts';
@@ -18,11 +20,15 @@ import { checkReadOptions, readOptionFields, stalenessMaxMs } from '../kv/key-pa
 
 const defaultPageEntries = 100;
 
+const isNoPattern = z.refine<string>(prefix => !isPattern(prefix), { error: patternProblem });
+
 const text = z.string({ error: 'expected a string' });
 export const streamName = text.refine(isStreamName, { error: `expected ${streamNameRule}` });
-export const streamPrefix = text.refine(prefix => prefix === '' || isStreamName(prefix), {
+const nameStart = text.refine(start => start === '' || isStreamName(start), {
   error: `expected the start of a name, which has ${streamNameRule}`,
 });
+const streamPrefix = nameStart.check(isNoPattern);
+export const nonEmptyPrefix = streamName.check(isNoPattern);
 export const consumerName = text.refine(isConsumerName, { error: `expected ${consumerNameRule}` });
 export const historyName = text.regex(/^[\w-]{1,16}$/, {
   error: 'expected the "history" of an earlier response',
@@ -171,7 +177,7 @@ export const pageRangesSchema = z.strictObject({
 
 export const streamsQuery = z.strictObject({
   prefix: streamPrefix.default(''),
-  start: streamPrefix.default(''),
+  start: nameStart.default(''),
   limit: pageLimitParam(),
 });
 export const consumersQuery = z.strictObject({ name: consumerName.optional() });

@@ -1,18 +1,21 @@
 import { z } from 'zod';
 import { counterMax, mebibyte } from '../../common/types.ts';
-import { checkStreamFilter, streamName } from './fields.ts';
+import { booleanParam } from '../core/fields.ts';
+import { checkStreamFilter, nonEmptyPrefix, streamName } from './fields.ts';
 
 const positiveInteger = z.int().min(1).max(counterMax);
 
-/** A prefix follows the rule for names, so it cannot be empty. */
+export const endsInsideName = (prefix: string): boolean => /[\p{L}\p{N}]$/u.test(prefix);
+
 export const trimSchema = z
   .strictObject({
     stream: streamName.optional(),
-    prefix: streamName.optional(),
+    prefix: nonEmptyPrefix.optional(),
     before: positiveInteger.optional(),
     olderThanMs: positiveInteger.optional(),
     dryRun: z.boolean().optional(),
     force: z.boolean().optional(),
+    confirm: z.boolean().optional(),
   })
   .superRefine(checkStreamFilter);
 export type TrimRequest = z.output<typeof trimSchema>;
@@ -22,6 +25,7 @@ export type TrimBody = {
   readonly streams?: number | undefined;
   readonly more?: boolean | undefined;
   readonly consumers?: readonly string[] | undefined;
+  readonly losses?: readonly string[] | undefined;
   readonly first_kept: number;
   readonly last: number;
 };
@@ -29,7 +33,15 @@ export type TrimBody = {
 export const ruleMinBytes = mebibyte;
 
 export const retentionRuleSchema = z.strictObject({
-  prefix: streamName,
+  prefix: nonEmptyPrefix,
   maxAgeMs: positiveInteger.min(1000),
   maxBytes: positiveInteger.min(ruleMinBytes).optional(),
+  confirm: z.boolean().optional(),
+});
+export type RetentionRule = z.output<typeof retentionRuleSchema>;
+
+/** A stored rule can have a prefix that looks like a pattern, and must stay removable. */
+export const ruleRemovalQuery = z.strictObject({
+  prefix: streamName,
+  confirm: booleanParam().optional(),
 });

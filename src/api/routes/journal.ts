@@ -12,7 +12,7 @@ import {
 } from '../journal/fields.ts';
 import { lostRangeSchema } from '../journal/lost-range.ts';
 import { entriesBody } from '../journal/ndjson.ts';
-import { retentionRuleSchema, trimSchema } from '../journal/trim.ts';
+import { retentionRuleSchema, ruleRemovalQuery, trimSchema } from '../journal/trim.ts';
 import { eventStream, integer, leader } from '../schemas/fields.ts';
 import type { RouteGroup } from './definition.ts';
 
@@ -55,6 +55,7 @@ const ruleChange = {
   permission: 'cluster:admin',
   isWrite: true,
   retryHint: 'The request is safe to retry.',
+  errors: ['unconfirmedLoss'],
   responses: () => ({
     200: z.object({ existed: z.boolean().describe('Whether the prefix had a rule.'), leader }),
   }),
@@ -185,9 +186,11 @@ export const journalGroup = {
       retryHint: 'A trim is safe to retry.',
       description:
         "With `stream` and no bound, it deletes that stream whole. Any other trim needs `cluster:admin`. If a consumer has not processed one of the entries, the trim waits for it until the request's deadline.",
-      errors: ['consumerBehind'],
+      errors: ['consumerBehind', 'unconfirmedLoss'],
       inputs: {
         force: 'Do not wait for consumers. One that loses an entry is overtaken.',
+        confirm:
+          'Accept that the prefix covers other names, or that the trim deletes entries that a rule keeps.',
         dryRun: 'Report what would be trimmed, and change nothing.',
         before: 'Trim the entries before this sequence number.',
         olderThanMs: 'Instead of `before`: trim the entries of at least this age.',
@@ -206,6 +209,10 @@ export const journalGroup = {
             .array(z.string())
             .optional()
             .describe('The consumers that had not processed all of them, if any.'),
+          losses: z
+            .array(z.string())
+            .optional()
+            .describe('With `dryRun`, the reasons for which the trim needs `confirm`, if any.'),
           first_kept: integer.describe('The oldest sequence number that is not trimmed.'),
           last: integer.describe('The newest sequence number.'),
           leader,
@@ -251,13 +258,15 @@ export const journalGroup = {
       inputs: {
         maxAgeMs: 'The age at which an entry is trimmed.',
         maxBytes: 'The size beyond which the oldest entries are trimmed.',
+        confirm: 'Accept that the prefix covers other names, or that entries are deleted at once.',
       },
     },
     'DELETE /v1/retention': {
       id: 'removeRetentionRule',
       summary: 'Remove the retention rule of a prefix',
       ...ruleChange,
-      query: retentionRuleSchema.pick({ prefix: true }),
+      query: ruleRemovalQuery,
+      inputs: { confirm: 'Accept that the limit that then applies deletes entries at once.' },
     },
     'GET /v1/batches/{uuid}': {
       id: 'getBatch',

@@ -1,7 +1,7 @@
+import { describeLimits } from '../../api/journal/retention-text.ts';
 import { getJournal, getJournalState } from '../../host/journal/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { describeData } from '../../machines/runtime/restored-state.ts';
-import { describeLimits } from '../journal/retention-text.ts';
 
 /** Describes a new cluster's data, and the effect on the readers of its journal. */
 export function describeRestored(state: ReplicatedState): string {

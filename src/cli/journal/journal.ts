@@ -61,6 +61,14 @@ function ungroup(item: Buffer): string[] {
 export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<TextPage> =>
   readPage(api, { stream, prefix, from: Number.MAX_SAFE_INTEGER, limit: 1 });
 
+/** For a command that has found no entry: explains a `--stream` that seems meant as a prefix. */
+export function suggestPrefix({ stream = '' }: StreamFilter): void {
+  const prefix = stream.replace(/\*.*/s, '');
+  if (prefix === stream && !stream.endsWith('/')) return;
+  const reason = prefix === stream ? 'no entry matches' : '* is not a wildcard';
+  printNotice(`${reason}; for all streams that start with "${prefix}", pass --prefix`);
+}
+
 /** The gateway sends `data` as the last member of an entry. */
 export const getData = (entry: string): string =>
   entry.slice(entry.indexOf(dataName) + dataName.length, -1);

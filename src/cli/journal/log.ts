@@ -10,16 +10,16 @@ import { getSeq } from '../../sdk/client/journal/journal-entries.ts';
 import type { QueryParameters } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
-import { printNotice, toJsonLine } from '../support/print.ts';
+import { toJsonLine } from '../support/print.ts';
 import {
   getData,
   readBounds,
   readPage,
+  suggestPrefix,
   type TextPage,
   tailEntries,
   withJournal,
 } from './journal.ts';
-import { checkWildcard } from './wildcard.ts';
 
 type LogOptions = ClientOptions &
   StreamFilter & {
@@ -65,10 +65,7 @@ async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<str
     remaining -= entries.length;
     if (remaining <= 0) return;
   }
-  if (isEmpty && options.stream?.endsWith('/') === true)
-    printNotice(
-      `no entry matches; for all streams that start with "${options.stream}", pass --prefix`,
-    );
+  if (isEmpty) suggestPrefix(options);
 }
 
 /** Yields the entries that exist now and then, with `follow`, the new ones. */
@@ -81,7 +78,6 @@ async function* readEntries(api: Api, options: LogOptions): AsyncGenerator<reado
     until: parseTime(options, 'until'),
     allowTruncated,
   };
-  checkWildcard(options);
   if (options.after !== undefined) return yield* readAfter(api, filter, options.after, options);
   const bounds = await readBounds(api, options);
   const query = {

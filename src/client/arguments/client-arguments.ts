@@ -7,6 +7,7 @@ import {
   stringSchema,
 } from '../../common/errors/arguments.ts';
 import { assertSecrets } from '../../common/errors/invalid-argument.ts';
+import { isPattern, patternProblem } from '../../common/journal-filter.ts';
 import { findAfterConflict } from '../../common/journal-position.ts';
 import { historyCodec } from '../../machines/journal/state.ts';
 import { streamFilterFields } from '../../machines/journal/streams.ts';
@@ -40,7 +41,9 @@ const journalRangeFields = {
   from: integerSchema(0),
   limit: integerSchema(0),
   stream: codecSchema(streamFilterFields.stream).exactOptional(),
-  prefix: codecSchema(streamFilterFields.prefix).exactOptional(),
+  prefix: codecSchema(streamFilterFields.prefix)
+    .refine(prefix => !isPattern(String(prefix)), { error: patternProblem })
+    .exactOptional(),
   sinceMs: z.int().exactOptional(),
   untilMs: z.int().exactOptional(),
   isDescending: z.boolean().optional(),

@@ -180,7 +180,7 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
       const { first } = await api<{ first: number }>('POST /put_all?stream=brief/1', [{}, {}, {}]);
       const open = `{"op":"open_consumer","name":"late","prefix":"brief/","next":${first}}`;
       await api('POST /v1/txn', `{"then":[${open}]}`);
-      await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000 });
+      await api('PUT /v1/retention', { prefix: 'brief/', maxAgeMs: 1000, confirm: true });
       await api('POST /v1/locks/consumers:late/acquire', { holder: 'worker', ttl: 600 });
       await tab.follow('Journal', 'Consumers');
       await tab
@@ -211,7 +211,12 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.review('consumers');
     await tab.page.goto(tab.page.url().replace(/#.*/, '#/journal/streams'));
     await tab.row('Streams', markup).waitFor();
-    await api('PUT /v1/retention', { prefix: 'orders/', maxAgeMs: 86_400_000, maxBytes: 2 ** 30 });
+    await api('PUT /v1/retention', {
+      prefix: 'orders/',
+      maxAgeMs: 86_400_000,
+      maxBytes: 2 ** 30,
+      confirm: true,
+    });
     await tab.row('Retention', /orders\/.*1 GiB/).waitFor();
     await tab.row('Retention', 'Without a rule').waitFor();
     await tab.review('streams');

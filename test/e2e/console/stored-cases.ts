@@ -34,7 +34,7 @@ export function addStoredTests({ consoleTest, api }: ConsoleSuite): void {
       {},
       {},
     ]);
-    await api('POST /v1/entries/trim', { before: last });
+    await api('POST /v1/entries/trim', { before: last, confirm: true });
     for (const order of ['ascend', 'descend']) {
       await tab.visit(`/journal?from=${first}&order=${order}`);
       await tab.see(order === 'ascend' ? 'Sequence' : 'No entries match', tab.panel('Entries'));
@@ -47,6 +47,7 @@ export function addStoredTests({ consoleTest, api }: ConsoleSuite): void {
       prefix: 'a/',
       maxAgeMs: 252 * 3_600_000,
       maxBytes: 1_500_000,
+      confirm: true,
     });
     await api('PUT /v1/schedules/often', { everyMs: 6_000_000, queue: 'timed', payload: 1 });
     await tab.page.setViewportSize({ width: 390, height: 844 });

@@ -131,6 +131,10 @@ export const checkers: readonly Checker[] = [
     async () => (await import('../../gateway/watch/replay-buffer-cases.ts')).replayBufferCases,
   ),
   fromCases(
+    'guards of the journal',
+    async () => (await import('../../gateway/journal/guard-cases.ts')).guardCases,
+  ),
+  fromCases(
     'key selectors',
     async () => (await import('../../client/kv/key-selector-cases.ts')).keySelectorCases,
   ),

@@ -7,6 +7,7 @@ import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { ConsumerMonitor } from '../../../src/host/consumers/consumer-monitor.ts';
 import { getJournalEpoch } from '../../../src/host/journal/journal-epoch.ts';
 import { startRead } from '../../../src/host/journal/journal-queries.ts';
+import { getJournalState } from '../../../src/host/journal/journal-reader.ts';
 import { planTrim } from '../../../src/host/retention/trim-plan.ts';
 import { executeQuery } from '../../../src/machines/runtime/query.ts';
 import {
@@ -31,6 +32,15 @@ export function connectToFixture(server: JournalFixture): Client {
   const queries: Readonly<Record<string, (fields: never) => unknown>> = {
     'journal.read': fields => startRead(server.sources, server.pages, fields)(),
     'journal.planTrim': fields => planTrim(server.sources, dates, fields),
+    'journal.streams': fields => executeQuery(server.state.states, 'journal.streams', fields, view),
+    'journal.usage': () => {
+      const groups = [{ prefix: '' }, ...getJournalState(server.state).rules.values()];
+      return {
+        groups: groups.map(group => ({ ...group, sizeBytes: 0 })),
+        largest: [],
+        isComplete: false,
+      };
+    },
     'journal.consumerLosses': fields =>
       executeQuery(server.state.states, 'journal.consumerLosses', fields, view),
     'journal.consumerProgress': fields => monitor.startList(fields)(),

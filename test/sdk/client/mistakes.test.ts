@@ -102,7 +102,10 @@ test.serial(
   async t => {
     const { log } = await open(t);
     for (const prefix of ['logs*', 'logs/*', 'a/*/b'])
-      await t.throwsAsync(log.read({ prefix }), invalid(/not a wildcard/));
+      await t.throwsAsync(log.read({ prefix }), {
+        code: 'badParameter',
+        message: /not a wildcard/,
+      });
     await log.append([{}], { stream: 'routes/*' });
     t.is((await log.read({ stream: 'routes/*' })).entries.length, 1);
     await log.append([{}], { stream: 'sums/2*3' });

@@ -95,10 +95,12 @@ export async function runOvertaking(seed: number): Promise<ReadonlySet<string>> 
     const filter = random.pick<StreamSelection>([{}, ...filters, { stream: 'a/2' }]);
     const [before, force, earlier] = [pickEnd(), random.chance(0.3), await listOvertaken()];
     const isBehind = readers.some(({ due }) => (due?.[0]?.seq ?? before) < before);
-    const result = await client.log.trim({ ...filter, before, force, ...atOnce }).catch(error => {
-      assert.equal(error.code, 'consumerBehind');
-      assert.ok(!force && isBehind, 'a trim has waited for no entry');
-    });
+    const result = await client.log
+      .trim({ ...filter, before, force, confirm: true, ...atOnce })
+      .catch(error => {
+        assert.equal(error.code, 'consumerBehind');
+        assert.ok(!force && isBehind, 'a trim has waited for no entry');
+      });
     outcomes.add(`trim: ${result ? 'done' : 'refused'}`);
     if (!result) return;
     const added = (await listOvertaken()).filter(name => !earlier.includes(name));

@@ -73,9 +73,10 @@ class Run {
       return homeClient.transact({ compare: [], success, failure: [] }, { timeoutMs: 10_000 });
     }
     const prefix = random.pick(prefixes);
-    return home.log.trim(
-      random.pick([{ stream }, { stream }, { stream, before }, { prefix, before }, { before }]),
-    );
+    return home.log.trim({
+      ...random.pick([{ stream }, { stream }, { stream, before }, { prefix, before }, { before }]),
+      confirm: true,
+    });
   }
 
   #injectFault(): void {

@@ -1,18 +1,15 @@
-import { describeValue, InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import type { ExactOptional } from '../../../common/field-name.ts';
 import {
   consumerNameRule,
   isConsumerName,
-  isPattern,
   isStreamName,
   type StreamFilter,
   streamNameRule,
-  wildcardWarning,
 } from '../../../common/journal-filter.ts';
 import { findAfterConflict } from '../../../common/journal-position.ts';
 import { isTrace, traceMaxBytes } from '../../../common/trace.ts';
 import {
-  all,
   type Check,
   exactOptional,
   exclusive,
@@ -26,11 +23,6 @@ import {
 
 /** Selects one stream, the streams with a prefix, or without either, all entries. */
 export type StreamSelection = ExactOptional<StreamFilter>;
-
-const notPattern: Check = (prefix, path) => {
-  if (isPattern(prefix as string))
-    throw new InvalidArgumentError(`${path} is ${describeValue(prefix)}, but ${wildcardWarning}`);
-};
 
 export const checkStreamName = expect(
   streamNameRule,
@@ -58,7 +50,7 @@ export const appendTargetFields = {
   ),
 };
 
-export const checkStreamPrefix = exactOptional(all(text, notPattern));
+export const checkStreamPrefix = exactOptional(text);
 export const streamFilterFields: FieldChecks<StreamSelection> = {
   stream,
   prefix: checkStreamPrefix,

@@ -20,6 +20,11 @@ export type TrimOptions = WriteOptions &
      * trim waits for it within `timeoutMs`, and then fails with `consumerBehind`.
      */
     readonly force?: boolean | undefined;
+    /**
+     * Accepts that `prefix` covers other names, as `customers/17` covers `customers/170`, or that the
+     * trim deletes entries that a retention rule keeps. By default, it fails with `unconfirmedLoss`.
+     */
+    readonly confirm?: boolean | undefined;
   };
 
 export type TrimResult = {
@@ -29,6 +34,8 @@ export type TrimResult = {
   readonly more: boolean;
   /** With `dryRun` or `force`, the consumers that had not processed all of them. */
   readonly consumers: readonly string[];
+  /** With `dryRun`, the reasons for which the trim needs `confirm`, if any. */
+  readonly losses?: readonly string[];
 };
 
 const checkTrim = all(
@@ -38,6 +45,7 @@ const checkTrim = all(
     olderThanMs: exactOptional(integer(1)),
     dryRun: exactOptional(boolean),
     force: optional(boolean),
+    confirm: optional(boolean),
     ...writeFields,
   }),
   hasOneStreamFilter,
@@ -48,8 +56,8 @@ export async function trimEntries(
   options: TrimOptions,
 ): Promise<TrimResult> {
   checkTrim(options, 'log.trim: options');
-  const { stream, prefix, before, olderThanMs, dryRun, force } = options;
-  const request = { stream, prefix, before, olderThanMs, dryRun, force };
+  const { stream, prefix, before, olderThanMs, dryRun, force, confirm } = options;
+  const request = { stream, prefix, before, olderThanMs, dryRun, force, confirm };
   const timeLeftMs = startTimeLimit(options.timeoutMs ?? session.timeoutMs);
   for (;;) {
     try {
@@ -57,8 +65,8 @@ export async function trimEntries(
         { ...options, timeoutMs: timeLeftMs() },
         (transport, attempt) => transport.trimEntries(request, attempt),
       );
-      const { trimmed, more = false, consumers = [] } = body;
-      return { trimmed, more, consumers };
+      const { trimmed, more = false, consumers = [], losses } = body;
+      return { trimmed, more, consumers, ...(losses && { losses }) };
     } catch (error) {
       // A gateway waits only for the time of one attempt, which can be less than that of the call.
       const isBehind = error instanceof RequestProblem && error.code === 'consumerBehind';

@@ -18,3 +18,10 @@ export function describeLimits({ maxAgeMs, maxBytes }: JournalLimits): string {
   const size = maxBytes && `as long as they fit into ${formatBytes(maxBytes)}`;
   return [maxAgeMs && formatAge(maxAgeMs), size].filter(Boolean).join(', and ');
 }
+
+export const formatEntryCount = (count: number, hasMore = false): string =>
+  `${hasMore ? 'more than ' : ''}${count} ${count === 1 ? 'entry' : 'entries'}`;
+
+/** Follows a number of entries. */
+export const describeStreams = (count: number, prefix: string): string =>
+  `of ${count} ${count === 1 ? 'stream' : 'streams'} with the prefix "${prefix}"`;
