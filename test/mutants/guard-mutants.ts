@@ -15,6 +15,12 @@ const edits: readonly (readonly [name: string, file: string, from: string, to: s
   ['a rule may delete by age at once', guards, '(isShorter ?', '(false ?'],
   ['a rule may delete by size at once', guards, '(isSmaller ?', '(false ?'],
   ['the removal of a rule may delete at once', guards, 'next.excessBytes > 0', 'false'],
+  [
+    'a deploy needs no confirmation',
+    'requests/services/prepare-deployment.ts',
+    'if (!acceptsLoss)',
+    'if (false)',
+  ],
   ['a prefix may be a pattern', 'api/journal/fields.ts', '!isPattern(prefix)', 'true'],
 ];
 

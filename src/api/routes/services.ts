@@ -79,17 +79,22 @@ export const servicesGroup = {
       permission: 'services:deploy',
       query: authorQuery.extend({
         plan: booleanParam().default(false),
+        confirm: booleanParam().default(false),
         name: z.string().optional(),
       }),
       body: composeBody,
       isWrite: true,
       retryHint,
-      inputs: { plan: 'Only preview the changes.' },
+      inputs: {
+        plan: 'Only preview the changes.',
+        confirm:
+          'Accept that it replaces all services of the deployment, or removes those of an inactive profile.',
+      },
       rawBody: { 'application/json': z.looseObject({}), 'application/yaml': text },
       responses: ({ deployResult, plan }) => ({
         200: json('The result, or the plan.', z.union([deployResult, plan])),
       }),
-      errors: ['portTaken', 'cannotRun'],
+      errors: ['portTaken', 'cannotRun', 'unconfirmedLoss'],
     },
     'GET /v1/deployments': {
       id: 'listDeployments',

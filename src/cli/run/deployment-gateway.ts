@@ -63,7 +63,11 @@ async function deploy(text: Uint8Array, sender: DeployContext): Promise<readonly
   const request = await parseDeploymentInTurn(text, { ...sender, deriveName }, commandTimeoutMs);
   const { desired } = request;
   if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
-  const warnings = await prepareDeployment(client, request, workloads, commandTimeoutMs);
+  const warnings = await prepareDeployment(client, request, {
+    workloads,
+    acceptsLoss: false,
+    timeoutMs: commandTimeoutMs,
+  });
   const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
   const services = listPlacedServices(desired.units, placed);
   const unplacedServices = desired.units

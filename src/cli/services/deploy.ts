@@ -4,7 +4,7 @@ import { formatPlacement } from '../../api/services/placed-services.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatDiagnostic } from '../../orchestrator/compose/bad-deployment.ts';
 import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
-import { type LossOptions, requireAcceptance } from '../support/accept-loss.ts';
+import { type LossOptions, requireAcceptance, sendConfirmable } from '../support/accept-loss.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
@@ -63,10 +63,10 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
     const source = addOrigin(deployment.source, origin);
     const asWritten = toDeploymentRequest({ ...deployment, source }, { by: getUserName() });
     const request = { ...withOverwrites(asWritten, options.overwrite), input };
-    const losses = await listDeployLosses(api, request, deployment, origin);
+    const losses = await listDeployLosses(api, request, origin);
     if (options.plan !== true) requireAcceptance(losses, options);
     const output = await submit(api, request, options);
-    const clusterWarnings = [...losses, ...output.warnings];
+    const clusterWarnings = [...new Set([...losses, ...output.warnings])];
     for (const warning of clusterWarnings) printNotice(`warning: ${warning}`);
     const allWarnings = [...warnings.map(({ message }) => message), ...clusterWarnings];
     printResult(options, { ...output.result, warnings: allWarnings }, output.lines);
@@ -74,12 +74,15 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
   });
 }
 
-async function submit(api: Api, request: ProjectRequest, { plan }: DeployOptions): Promise<Output> {
-  if (plan === true) {
+async function submit(api: Api, request: ProjectRequest, options: DeployOptions): Promise<Output> {
+  if (options.plan === true) {
     const preview = await planProject(api, request);
     return { ...preview, lines: formatPlan(preview.result) };
   }
-  const deployed = await deployProject(api, request);
+  // The command has checked the project, so a gateway without guards may run it too.
+  const deployed = await sendConfirmable(options, confirm =>
+    deployProject(api, { ...request, confirm: confirm || undefined }),
+  );
   return { ...deployed, lines: formatInstances(deployed.result) };
 }
 

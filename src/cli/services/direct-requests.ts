@@ -10,7 +10,7 @@ import { commandTimeoutMs } from '../support/command-timeout.ts';
 import type { Connected } from '../support/discover-cluster.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { runQuery } from '../support/run-query.ts';
-import type { ListedNode, Placement, Plan, Submitted } from './service-types.ts';
+import type { ListedNode, Placement, Plan, ProjectRequest, Submitted } from './service-types.ts';
 
 /*
  * The requests that go to the servers' gRPC ports without a route. No route accepts a project with
@@ -21,27 +21,25 @@ export async function plan(
   { client, configuration }: Connected,
   request: DeploymentRequest,
 ): Promise<Submitted<Plan>> {
-  const warnings = await prepareDeployment(
-    client,
-    request,
-    configuration.workloads,
-    commandTimeoutMs,
-  );
+  const warnings = await prepareDeployment(client, request, {
+    workloads: configuration.workloads,
+    acceptsLoss: true,
+    timeoutMs: commandTimeoutMs,
+  });
   const result = toPlanBody(await planDeployment(client, request.desired, commandTimeoutMs));
   return { result, warnings };
 }
 
 export async function deploy(
   { client, configuration }: Connected,
-  request: DeploymentRequest,
+  request: ProjectRequest,
 ): Promise<Submitted<Placement>> {
   const { desired } = request;
-  const warnings = await prepareDeployment(
-    client,
-    request,
-    configuration.workloads,
-    commandTimeoutMs,
-  );
+  const warnings = await prepareDeployment(client, request, {
+    workloads: configuration.workloads,
+    acceptsLoss: request.confirm === true,
+    timeoutMs: commandTimeoutMs,
+  });
   const answer = await runOperation(client, { op: 'services.deploy', ...desired });
   const instances = listPlacedServices(desired.units, answer.placed);
   return { result: { name: desired.name, changed: answer.isChanged, instances }, warnings };

@@ -76,7 +76,7 @@ async function sendProject<Result>(
   }
   const { name, by } = request.desired;
   const call = {
-    query: { name, plan, by },
+    query: { name, plan, by, confirm: request.confirm },
     text: document.text,
     expects: plan ? 'whole' : 'changed',
   } as const;

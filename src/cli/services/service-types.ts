@@ -29,7 +29,10 @@ export type Logs = {
 };
 
 /** A deployment, and the project that it was read from. */
-export type ProjectRequest = DeploymentRequest & { readonly input: ProjectInput };
+export type ProjectRequest = DeploymentRequest & {
+  readonly input: ProjectInput;
+  readonly confirm?: boolean | undefined;
+};
 export type Plan = Omit<Extract<DeployResponse, { whole: boolean }>, 'warnings'>;
 export type Placement = Omit<Extract<DeployResponse, { name: string }>, 'warnings' | 'leader'>;
 /** `warnings` has only those of the cluster, not those about the Compose file. */

@@ -30,7 +30,7 @@ export const deploymentRoutes: readonly Route[] = [
       async (
         ctx,
         context,
-        { query: { plan, name, by = ctx.ip }, body, deadlineMs, idempotency },
+        { query: { plan, confirm, name, by = ctx.ip }, body, deadlineMs, idempotency },
       ) => {
         const { client, workloads } = context;
         // Most gateways never need the Compose and YAML parsers.
@@ -42,7 +42,11 @@ export const deploymentRoutes: readonly Route[] = [
         );
         const options = { deadlineMs: requireTimeLeftMs(ctx), idempotency };
         const { desired } = request;
-        const warnings = await prepareDeployment(client, request, workloads, options.deadlineMs);
+        const warnings = await prepareDeployment(client, request, {
+          workloads,
+          acceptsLoss: plan || confirm,
+          timeoutMs: options.deadlineMs,
+        });
         if (plan) {
           const planned = await planDeployment(client, desired, options.deadlineMs);
           ctx.body = { ...toPlanBody(planned), warnings };

@@ -23,6 +23,11 @@ import type { ClientSession, DeploymentBody, DeploymentChange } from './transpor
 export type DeployOptions = WriteOptions & {
   /** The name of the deployment. In a file with `ServiceType`, the file's own `name` wins. */
   readonly name?: string;
+  /**
+   * Accepts that it replaces all services of the deployment, or removes those of an inactive profile.
+   * By default, it fails with `unconfirmedLoss`.
+   */
+  readonly confirm?: boolean | undefined;
 };
 
 export type DeployResult = {
@@ -71,7 +76,11 @@ export type RemoveOptions = WriteOptions & {
 };
 
 const checkRemove = object<RemoveOptions>({ volumes: optional(boolean), ...writeFields });
-const checkDeploy = object<DeployOptions>({ name: exactOptional(nonEmptyText), ...writeFields });
+const checkDeploy = object<DeployOptions>({
+  name: exactOptional(nonEmptyText),
+  confirm: optional(boolean),
+  ...writeFields,
+});
 const checkRestart = object<RestartOptions>({
   service: exactOptional(nonEmptyText),
   updateImages: optional(boolean),
@@ -92,7 +101,7 @@ export class Services {
     (isRecord(compose) ? json : nonEmptyText)(compose, 'services.deploy: compose');
     checkDeploy(options, 'services.deploy: options');
     const document = typeof compose === 'string' ? compose : JSON.stringify(compose);
-    const request = { document, name: options.name };
+    const request = { document, name: options.name, confirm: options.confirm };
     const { name, changed, warnings } = await this.#session.write(options, (transport, attempt) =>
       transport.deploy(request, attempt),
     );

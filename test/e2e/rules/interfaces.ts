@@ -71,7 +71,7 @@ export const interfaces: readonly Interface[] = [
   sdkOverHttp,
   sdkOverGrpc,
   cli('--url', ({ url }) => url),
-  cli('--config', ({ etcdApi }) => join(etcdApi.cluster.folder, 'client.json')),
+  cli('--config', ({ folder }) => join(folder, 'client.json')),
   bullmq('HTTP', ({ url }) => url),
   bullmq('gRPC', ({ servers }) => servers),
   etcd,

@@ -10,6 +10,8 @@ export type Scene = {
   /** A name that no other run uses, for its queue and the IDs of its jobs. */
   readonly name: string;
   readonly url: string;
+  /** A temporary folder. */
+  readonly folder: string;
   readonly client: Client;
   readonly queue: Queue;
   /** Writes what the interfaces refuse, as a gateway of an earlier release may have done. */

@@ -4,28 +4,32 @@ import { connect, createClient } from '../../../src/sdk/client.ts';
 import { Queue } from '../../../src/sdk/jobs/queue/queue.ts';
 import { call } from '../../fixtures/cluster-operations.ts';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { interfaces, type Target } from './interfaces.ts';
 import { jobRows } from './job-rows.ts';
 import { clearJournal, journalRows } from './journal-rows.ts';
 import { keyRows } from './key-rows.ts';
+import { serviceRows } from './service-rows.ts';
 
 /* Runs each refusal and each destructive call through every interface that offers it. */
 
-const rows = [...journalRows, ...keyRows, ...jobRows];
+const rows = [...journalRows, ...keyRows, ...jobRows, ...serviceRows];
 
 const scope = new TeardownScope();
 let shared: Omit<Target, 'name' | 'queue'>;
 let runCount = 0;
 
 test.before(async () => {
-  const etcdApi = await EtcdApiCluster.start(scope, { count: 1 });
+  const [agentPort, gatewayPort] = await freePorts(2);
+  const workloads = { drivers: ['mock'], agentPort, gatewayPort };
+  const etcdApi = await EtcdApiCluster.start(scope, { count: 1, workloads });
   const { cluster } = etcdApi;
   const client = createClient({ endpoints: [cluster.url], timeoutMs: 60_000 });
   const servers = connect({ config: join(cluster.folder, 'client.json') });
   scope.teardown(() => client.close().then(() => servers.close()));
   const send: Target['send'] = (...request) => call(cluster, ...request);
-  shared = { etcdApi, url: cluster.url, client, servers, send };
+  shared = { etcdApi, url: cluster.url, folder: cluster.folder, client, servers, send };
 });
 test.after.always(() => scope.end());
 

@@ -63,7 +63,7 @@ export async function tourServices(api: CheckedGateway): Promise<void> {
     path,
     body: { services: { web: { replicas: 0 } } },
   });
-  await api.call('POST /v1/deployments', { body: otherFile });
+  await api.call('POST /v1/deployments', { query: 'confirm=true', body: otherFile });
   for (const action of ['restart', 'rollback'])
     await api.call(`POST /v1/deployments/{name}/${action}`, { path });
   for (const name of ['deployments', 'placements', 'placement']) await api.call(`GET /v1/${name}`);

@@ -135,6 +135,10 @@ export const checkers: readonly Checker[] = [
     async () => (await import('../../gateway/journal/guard-cases.ts')).guardCases,
   ),
   fromCases(
+    'guards of deployments',
+    async () => (await import('../../gateway/services/replacement-cases.ts')).replacementCases,
+  ),
+  fromCases(
     'key selectors',
     async () => (await import('../../client/kv/key-selector-cases.ts')).keySelectorCases,
   ),
