@@ -125,6 +125,8 @@ const activation: Operation = {
 function toLoggable(operation: Operation): Operation {
   // Do not test extreme append counts: every release checked the count against the data, so no log
   // contains one.
+  if (operation.op === 'journal.appendBatches')
+    return { ...operation, batches: operation.batches.map(batch => ({ ...batch, count: 1 })) };
   if (isAppend(operation)) return { ...operation, count: 1 };
   // A server stops, by design, at the activation of code that it has not loaded.
   if (operation.op === 'custom.activate') return { ...operation, machine: 'ledger', version: 2 };

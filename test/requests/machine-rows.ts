@@ -1,4 +1,5 @@
 import { mebibyte } from '../../src/common/types.ts';
+import { listedBatchesMax } from '../../src/machines/journal/appends.ts';
 import type { Condition, Operation } from '../../src/machines/runtime/registry.ts';
 import type { Outline } from './fill.ts';
 import { constant, consumes, coveredBy, type Load, load, serversOnly } from './row.ts';
@@ -8,6 +9,7 @@ import {
   bullWorker,
   cron,
   dayMs,
+  emptyAppend,
   emptyObjects,
   type Facts,
   farFutureMs,
@@ -277,18 +279,17 @@ export const operationRows: OperationRows = {
   'jobs.releaseDeduplication': load('readyJobs', { queue: 'ready' }, constant),
   'jobs.limit': load('readyJobs', {}, serversOnly),
 
-  'journal.append': load('empty', ({ scaled }) => {
-    const count = scaled(10_000_000);
-    return { batchId: `batch-${Date.now()}`, count, data: Buffer.from(emptyObjects(count)) };
-  }),
-  'journal.appendToStream': load('streams', ({ scaled }) => {
-    const count = scaled(10_000_000);
-    return { batchId: 'b', stream: 'large', count, data: Buffer.from(emptyObjects(count)) };
-  }),
+  'journal.append': load('empty', ({ scaled }) => emptyAppend(scaled(10_000_000))),
+  'journal.appendToStream': load('streams', ({ scaled }) =>
+    emptyAppend(scaled(10_000_000), 'large'),
+  ),
   'journal.appendTraced': load('streams', ({ scaled }) => {
-    const count = scaled(10_000_000);
     const trace = JSON.stringify({ baggage: 'x'.repeat(1000) });
-    return { batchId: 'b', stream: 'large', count, data: Buffer.from(emptyObjects(count)), trace };
+    return { ...emptyAppend(scaled(10_000_000), 'large'), trace };
+  }),
+  'journal.appendBatches': load('streams', ({ scaled }) => {
+    const { count, data, ...target } = emptyAppend(scaled(10_000), 'large');
+    return { ...target, batches: Array(listedBatchesMax).fill({ count, data, trace: '' }) };
   }),
   'journal.trim': load('streams', { before: 2 }),
   'journal.trimStreams': load('streams', { name: 'large', isPrefix: false, before: 2 }),

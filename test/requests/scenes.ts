@@ -58,6 +58,12 @@ export const bullJob = (queue: string, id?: string) => ({
 export const bullWorker = { token: 'mine', lockMs: dayMs, graceMs: dayMs };
 export const cron = { type: 'cron', pattern: '0 23 29 2 *', timezone: 'Europe/Rome' } as const;
 export const emptyObjects = (count: number): string => `[${'{},'.repeat(count - 1)}{}]`;
+export const emptyAppend = (count: number, stream?: string) => ({
+  batchId: `batch-${Date.now()}`,
+  count,
+  data: Buffer.from(emptyObjects(count)),
+  ...(stream !== undefined && { stream }),
+});
 export const unit = (name: string, replicas: number) => ({
   name,
   services: [name],

@@ -27,7 +27,7 @@ export function withAppendOrder(
   if (first === undefined || !isAppend(first) || compare.length > 0 || !hasRoom) {
     throw new RequestProblem(
       'badParameter',
-      `"batch" and "follows" need a transaction that begins with "put_all", and has no comparisons and fewer than ${operationsMax} operations`,
+      `"batch" and "follows" need a transaction that begins with an append, and has no comparisons and fewer than ${operationsMax} operations`,
       'Omit the parameters, or send the appends in a transaction of their own.',
     );
   }

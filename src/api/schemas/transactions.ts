@@ -18,6 +18,7 @@ const resultFields: Readonly<Record<string, z.ZodRawShape>> = {
   range: { count: integer, keys: z.array(item) },
   incr: { value: text, ...metadata.shape },
   put_all: { batch: text, first: integer, last: integer },
+  put_batches: { batch: text, first: integer, last: integer },
   delete_stream: { deleted: flag },
   open_consumer: { next: integer },
   move_consumer: {},

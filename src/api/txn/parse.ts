@@ -17,6 +17,7 @@ import { toAddOperation } from '../jobs/add-operation.ts';
 import { toNewJob } from '../jobs/new-jobs.ts';
 import { toSendOperation, toValueLimit } from '../jobs/steps.ts';
 import { toAppendOperation, withTrace } from '../journal/append-operation.ts';
+import { checkBatchCount, parseBatchList } from '../journal/batch-list.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
 import { secondsToMs } from '../kv/lease-fields.ts';
@@ -46,6 +47,7 @@ export function* parseTransaction(
 /** Operations that embed user JSON. */
 const rawJsonOperations = [
   'put_all',
+  'put_batches',
   'add_jobs',
   'complete_job',
   'complete_step',
@@ -64,18 +66,17 @@ function* parseBranch(
 ): Steps<Operation[]> {
   const texts = body[branch].some(hasRawJson) ? yield* splitJsonMember(bytes, branch) : [];
   const operations: Operation[] = [];
+  let listedCount = 0;
   for (const [index, operation] of body[branch].entries()) {
     yield;
-    operations.push(
-      hasRawJson(operation)
-        ? yield* parseRawOperation(
-            operation,
-            texts[index] ?? bytes,
-            `${branch}.${index}`,
-            findBatch,
-          )
-        : parseOperation(operation),
-    );
+    const parsed = hasRawJson(operation)
+      ? yield* parseRawOperation(operation, texts[index] ?? bytes, `${branch}.${index}`, findBatch)
+      : parseOperation(operation);
+    operations.push(parsed);
+    if (parsed.op !== 'journal.appendBatches') continue;
+    // The leader would refuse them too, but only after this process has held a million batches.
+    listedCount += parsed.batches.length;
+    checkBatchCount(listedCount, branch);
   }
   return operations;
 }
@@ -94,6 +95,13 @@ function* parseRawOperation(
         data: array,
       };
       return withTrace(toAppendOperation(batch, body), body.trace && JSON.stringify(body.trace));
+    }
+    case 'put_batches': {
+      const array = (yield* findJsonMemberInSteps(text, 'batches')) ?? text;
+      const { data = array, count = body.batches.length } = findBatch?.(array) ?? {};
+      const list = { text: data, count, path: `${path}.batches` };
+      const operation = yield* parseBatchList(list, body.stream);
+      return withTrace(operation, body.trace && JSON.stringify(body.trace));
     }
     case 'add_jobs': {
       const texts = yield* splitJsonMember(text, 'jobs');

@@ -9,7 +9,7 @@ import { validateInput } from '../core/validate.ts';
 import { parseTransaction, type ScannedBatch } from './parse.ts';
 import { type TransactionBody, transactionSchema, validateTransactionBody } from './schema.ts';
 
-/** The `entries` of an append may be empty in `body`. The transaction has them. */
+/** The `entries` or `batches` of an append may be empty in `body`. The transaction has them. */
 type TransactionRequest = { readonly body: TransactionBody; readonly transaction: Transaction };
 
 /** Validates and converts the body of `POST /v1/txn`. Journal entries are scanned, but not parsed. */
@@ -26,22 +26,20 @@ export function* readTransaction(sent: Buffer): Steps<ReceivedBody<TransactionRe
   return { value: { body, transaction }, bytes: batches.size > 0 ? sent : bytes };
 }
 
-const batchPrefix = Buffer.from('"entries":');
+const [batchPrefix, listPrefix] = [Buffer.from('"entries":'), Buffer.from('"batches":')];
 /** The body, a branch, an operation and its array. */
 const batchDepth = 4;
 
-/** Finds valid batches. The parser handles all others, and explains what is wrong with them. */
+/** Finds valid batches, and lists of batches. The parser explains what is wrong with any others. */
 function* findBatches(text: Buffer): Steps<readonly JsonContainer[]> {
-  if (!text.includes(batchPrefix)) return [];
+  if (!text.includes(batchPrefix) && !text.includes(listPrefix)) return [];
   const found: JsonContainer[] = [];
   const onContainer = (container: JsonContainer): void => {
     const { isArray, elementCount, firstNonObject, memberStart } = container;
-    const isBatch = isArray && elementCount > 0 && firstNonObject === undefined;
-    if (
-      isBatch &&
-      found.length < operationsMax &&
-      batchPrefix.every((byte, index) => text[memberStart + index] === byte)
-    )
+    if (!isArray || elementCount === 0 || found.length >= operationsMax) return;
+    const isNamed = (prefix: Buffer): boolean =>
+      prefix.every((byte, index) => text[memberStart + index] === byte);
+    if (isNamed(batchPrefix) ? firstNonObject === undefined : isNamed(listPrefix))
       found.push(container);
   };
   const scan = yield* scanJsonInSteps(text, { depth: batchDepth, onContainer });

@@ -62,7 +62,8 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
       const { item } = expectResult('keys.add', result);
       return { value: item.value ?? '', ...toItemMetadata(item) };
     }
-    case 'put_all': {
+    case 'put_all':
+    case 'put_batches': {
       const { batchId: batch, first, last } = expectAppendResult(result);
       return { batch, first, last };
     }

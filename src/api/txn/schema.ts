@@ -167,6 +167,12 @@ const operationSchema = z.discriminatedUnion('op', [
       trace: traceSchema.optional(),
     })
     .superRefine(checkAppendTarget),
+  z.strictObject({
+    op: z.literal('put_batches'),
+    batches: z.array(z.unknown()).describe('Arrays of entries, each of which is one append.'),
+    stream: streamName.optional(),
+    trace: traceSchema.optional(),
+  }),
   z
     .strictObject({
       op: z.literal('delete_stream'),

@@ -7,7 +7,7 @@ import {
   unknownPosition,
 } from '../../formats/journal-batch.ts';
 import { getState } from '../../machines/contract/draft.ts';
-import { isAppend } from '../../machines/journal/appends.ts';
+import { isAppend, listBatches } from '../../machines/journal/appends.ts';
 import { findSkipped } from '../../machines/journal/histories.ts';
 import { listLostParts } from '../../machines/journal/lost-ranges.ts';
 import type { AppendPosition } from '../../machines/journal/position-table.ts';
@@ -305,8 +305,8 @@ function createAppendLookup(
     return ({ isOfFailure }) => decodeLegacyAppend(payload, isOfFailure);
   const command: Command = decodeCommand(payload);
   const appends = (command.type === 'transact' ? command.items : []).map(({ transaction }) => ({
-    success: transaction.success.filter(isAppend),
-    failure: transaction.failure.filter(isAppend),
+    success: transaction.success.filter(isAppend).flatMap(listBatches),
+    failure: transaction.failure.filter(isAppend).flatMap(listBatches),
   }));
   return ({ item, isOfFailure, ordinal }) =>
     appends[item]?.[isOfFailure ? 'failure' : 'success'][ordinal];

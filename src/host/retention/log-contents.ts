@@ -1,6 +1,6 @@
 import type { Entry } from '../../consensus/state/types.ts';
 import { type ArchivedBatch, isHole } from '../../formats/journal-batch.ts';
-import { isAppend } from '../../machines/journal/appends.ts';
+import { isAppend, listBatches } from '../../machines/journal/appends.ts';
 import { skipUnused } from '../../machines/journal/histories.ts';
 import { decodeCommand } from '../../machines/runtime/command.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
@@ -61,5 +61,7 @@ function countAppendedEntries({ kind, payload }: Entry): number {
   if (command.type !== 'transact') return 0;
   return command.items
     .flatMap(({ transaction }) => [...transaction.success, ...transaction.failure])
-    .reduce((sum, operation) => sum + (isAppend(operation) ? operation.count : 0), 0);
+    .filter(isAppend)
+    .flatMap(listBatches)
+    .reduce((sum, { count }) => sum + count, 0);
 }

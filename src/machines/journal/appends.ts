@@ -1,14 +1,23 @@
 import { encode, type ValuesOf } from '../../common/codec/codec.ts';
-import { bytes, count, identifier, optional } from '../../common/codec/codecs.ts';
+import {
+  bytes,
+  count,
+  fields,
+  identifier,
+  list,
+  optional,
+  text,
+} from '../../common/codec/codecs.ts';
 import { storedBatchText } from '../../common/codec/stored-json.ts';
 import { traceCodec } from '../../common/codec/trace-codec.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { traceMaxBytes } from '../../common/trace.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
-import { needs } from '../contract/permission.ts';
+import { needs, type Permission } from '../contract/permission.ts';
 import { refused, unlimitedQuota } from '../contract/when-full.ts';
 import type { JournalBatch } from './batch-table.ts';
 import { extendChecksum, extendChecksumByWords } from './checksum.ts';
@@ -18,14 +27,21 @@ import { historyCodec, type JournalState, journalSlot } from './state.ts';
 import { streamNameCodec } from './streams.ts';
 
 export const batchIdMaxBytes = 256;
+/** The most batches in all `appendBatches` of one transaction. */
+export const listedBatchesMax = 1000;
+/** Storing this many batches of a list takes about as long as writing one key. */
+const batchesPerRow = 16;
 const checksumStepBytes = 256 * 1024;
 
 export const batchId = identifier({ max: batchIdMaxBytes });
-const batchInput = { batchId, count: count({ min: 1 }), data: bytes() };
+const entriesInput = { count: count({ min: 1 }), data: bytes() };
+const batchInput = { batchId, ...entriesInput };
 export const conditionInput = { after: optional(count()), history: optional(historyCodec) };
 const output = { batchId, first: count(), last: count() };
 
-type Batch = ValuesOf<typeof batchInput> & { readonly trace?: string };
+/** An empty `trace` means none. */
+type Batch = ValuesOf<typeof entriesInput> & { readonly trace?: string };
+type Target = { readonly batchId: string; readonly stream?: string | undefined };
 type Condition = ValuesOf<typeof conditionInput>;
 
 const commonRules = {
@@ -48,7 +64,7 @@ export const append = stepwiseOperation({
     // The journal is on disk. Memory holds only a table of bounded size.
     quotaFactor: () => unlimitedQuota,
   },
-  apply: (draft, batch) => appendBatch(draft, batch, undefined),
+  apply: (draft, input) => store(draft, input, [input]),
   text: formatAppend,
 });
 
@@ -60,7 +76,7 @@ export const appendToStream = stepwiseOperation({
   input: { ...batchInput, stream: streamNameCodec, ...conditionInput },
   permission: ({ stream }) => needs.stream('write', stream),
   whenFull: { ...refused, quotaFactor: getQuotaFactor },
-  apply: (draft, input) => appendIfCurrent(draft, input, input.stream),
+  apply: (draft, input) => store(draft, input, [input]),
   text: formatAppend,
 });
 
@@ -71,14 +87,37 @@ export const appendTraced = stepwiseOperation({
   since: featureLevels.entryTraces,
   // The trace follows the data, so that a read fetches both as one part of the log entry.
   input: { ...batchInput, trace: traceCodec, stream: optional(streamNameCodec), ...conditionInput },
-  permission: ({ stream }) =>
-    stream === undefined ? needs.writeJournal() : needs.stream('write', stream),
+  permission: getPermission,
   whenFull: { ...refused, quotaFactor: getQuotaFactor },
-  apply: (draft, input) =>
-    input.stream === undefined
-      ? appendBatch(draft, input, undefined)
-      : appendIfCurrent(draft, input, input.stream),
+  apply: (draft, input) => store(draft, input, [input]),
   text: formatAppend,
+});
+
+/**
+ * Appends several batches, at a fraction of the cost of an operation for each. Readers get them as
+ * separate appends. They share one batch ID.
+ */
+export const appendBatches = stepwiseOperation({
+  ...commonRules,
+  code: 32,
+  since: featureLevels.batchLists,
+  input: {
+    batchId,
+    stream: optional(streamNameCodec),
+    // Each batch has its trace, or an empty one, where `appendTraced` has it.
+    batches: list(fields({ ...entriesInput, trace: text({ max: traceMaxBytes }) }), {
+      max: listedBatchesMax,
+    }),
+  },
+  permission: getPermission,
+  whenFull: { ...refused, quotaFactor: getQuotaFactor },
+  cost: ({ batches }) => Math.ceil(batches.length / batchesPerRow),
+  apply: (draft, input) => {
+    draft.require(input.batches.length > 0, 'noBatches');
+    return store(draft, input, input.batches);
+  },
+  text: ({ batches, stream }) =>
+    batches.map(({ data }) => formatAppend({ data, stream })).join('\n'),
 });
 
 /**
@@ -117,14 +156,34 @@ export function nameRepeatedBatch(
 const isInOrder = ({ byBatchId }: JournalState, follows: string | undefined): boolean =>
   follows === undefined || byBatchId.get(follows) !== undefined;
 
-export type AppendName = 'journal.append' | 'journal.appendToStream' | 'journal.appendTraced';
+export type AppendName =
+  'journal.append' | 'journal.appendToStream' | 'journal.appendTraced' | 'journal.appendBatches';
 
 export const isAppend = <Operation extends { readonly op: string }>(
   operation: Operation,
 ): operation is Extract<Operation, { op: AppendName }> =>
   operation.op === 'journal.append' ||
   operation.op === 'journal.appendToStream' ||
-  operation.op === 'journal.appendTraced';
+  operation.op === 'journal.appendTraced' ||
+  operation.op === 'journal.appendBatches';
+
+/** Returns the batches that an append stores. */
+export function listBatches(
+  append: Target & (Batch | { readonly batches: readonly Batch[] }),
+): (Pick<Batch, 'count' | 'data'> & Record<'stream' | 'trace', string | undefined>)[] {
+  const { stream } = append;
+  const batches = 'batches' in append ? append.batches : [append];
+  return batches.map(({ count, data, trace }) => ({
+    count,
+    data,
+    stream,
+    trace: trace || undefined,
+  }));
+}
+
+function getPermission({ stream }: Target): Permission {
+  return stream === undefined ? needs.writeJournal() : needs.stream('write', stream);
+}
 
 /** Only a new stream takes memory. */
 function getQuotaFactor(
@@ -138,7 +197,7 @@ function formatAppend({
   data,
   stream,
   after,
-}: Batch & Partial<Condition> & { readonly stream?: string | undefined }): string {
+}: Pick<Batch, 'data'> & Pick<Target, 'stream'> & Partial<Condition>): string {
   const entries = quoteToken(storedBatchText(data));
   if (stream === undefined) return `PUT_ALL ${entries}`;
   return `PUT_STREAM ${quoteToken(stream)} ${entries}${after === undefined ? '' : ` AFTER ${after}`}`;
@@ -148,7 +207,7 @@ function formatAppend({
 export function requireStreamEnd(
   draft: Draft,
   stream: string,
-  { after, history }: Condition,
+  { after, history }: Partial<Condition>,
 ): { readonly first: number; readonly last: number } {
   const before = draft.get(journalSlot);
   const { first = before.lastSeq + 1, last = 0 } = before.streams.get(stream) ?? {};
@@ -159,43 +218,58 @@ export function requireStreamEnd(
   return { first, last };
 }
 
-function* appendIfCurrent(
+function* store(
   draft: Draft,
-  input: Batch & Condition,
-  stream: string,
+  target: Target & Partial<Condition>,
+  batches: readonly Batch[],
 ): Steps<ValuesOf<typeof output>> {
-  const { first } = requireStreamEnd(draft, stream, input);
-  const batch = yield* appendBatch(draft, input, stream);
+  const { batchId, stream } = target;
+  const streamFirst = stream === undefined ? 0 : requireStreamEnd(draft, stream, target).first;
   const state = getOwnState(draft);
-  state.streams = state.streams.with({ name: stream, first, last: batch.last });
-  return batch;
-}
-
-function* appendBatch(
-  draft: Draft,
-  { batchId, count, data, trace }: Batch,
-  stream: string | undefined,
-): Steps<ValuesOf<typeof output>> {
-  const state = getOwnState(draft);
-  const [first, last] = [state.lastSeq + 1, state.lastSeq + count];
-  const previousChecksum = state.checksum;
-  let checksum = previousChecksum;
-  const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
+  const first = state.lastSeq + 1;
   const extend = draft.level < featureLevels.wordChecksum ? extendChecksum : extendChecksumByWords;
-  for (let start = 0; start < coveredBytes; start += checksumStepBytes) {
-    if (start > 0) yield;
-    checksum = extend(checksum, data, start, start + checksumStepBytes);
+  let unyieldedBytes = 0;
+  for (const batch of batches) {
+    const { data } = batch;
+    let { checksum } = state;
+    const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
+    for (let start = 0; start < coveredBytes; start += checksumStepBytes) {
+      if (unyieldedBytes >= checksumStepBytes) {
+        unyieldedBytes = 0;
+        yield;
+      }
+      checksum = extend(checksum, data, start, start + checksumStepBytes);
+      unyieldedBytes += coveredBytes - start;
+    }
+    addBatch(draft, state, batch, stream, checksum);
   }
-  const encodedTrace = trace === undefined ? undefined : encode(traceCodec, trace);
-  const traceBytes = encodedTrace?.length ?? 0;
-  if (encodedTrace !== undefined) checksum = extendChecksum(checksum, encodedTrace);
+  const last = state.lastSeq;
   state.validFrom = draft.level < featureLevels.validBatches ? 0 : state.validFrom || first;
-  state.lastSeq = last;
-  state.checksum = checksum;
   const [fromMs, toMs] = [state.lastAppendMs, draft.at.wallMs];
   if (toMs < fromMs)
     state.clockSteps = addClockStep(state.clockSteps, { first, last: first, fromMs, toMs });
   if (draft.level >= featureLevels.entryClockSteps) state.lastAppendMs = toMs;
+  if (stream !== undefined)
+    state.streams = state.streams.with({ name: stream, first: streamFirst, last });
+  const { term, index } = draft.at;
+  draft.onCommit(() => state.byBatchId.set(batchId, { first, last, term, index }));
+  return { batchId, first, last };
+}
+
+/** Numbers a batch, and records its place in the log. `dataChecksum` already covers its data. */
+function addBatch(
+  draft: Draft,
+  state: OwnState,
+  { count, data, trace }: Batch,
+  stream: string | undefined,
+  dataChecksum: number,
+): void {
+  const [first, previousChecksum] = [state.lastSeq + 1, state.checksum];
+  const encodedTrace = trace ? encode(traceCodec, trace) : undefined;
+  const traceBytes = encodedTrace?.length ?? 0;
+  const checksum = encodedTrace ? extendChecksum(dataChecksum, encodedTrace) : dataChecksum;
+  state.lastSeq += count;
+  state.checksum = checksum;
   draft.onCommit(() => {
     const { term, index, item, wallMs, payload } = draft.at;
     const source = draft.level < featureLevels.wordChecksum ? undefined : payload;
@@ -211,15 +285,13 @@ function* appendBatch(
       checksum,
     };
     state.places.add({ first, index, item, isOfFailure: !draft.succeeded }, label);
-    state.byBatchId.set(batchId, { first, last, term, index });
   });
-  return { batchId, first, last };
 }
 
+type OwnState = { -readonly [Field in keyof JournalState]: JournalState[Field] };
+
 /** Returns the transaction's own copy of the state, so that a group of appends copies it only once. */
-function getOwnState(draft: Draft): {
-  -readonly [Field in keyof JournalState]: JournalState[Field];
-} {
+function getOwnState(draft: Draft): OwnState {
   const state = draft.get(journalSlot);
   if (state === draft.before(journalSlot)) draft.set(journalSlot, { ...state });
   return draft.get(journalSlot);

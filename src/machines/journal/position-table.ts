@@ -12,7 +12,7 @@ export type JournalPosition = {
   readonly isOfFailure: boolean;
 };
 
-/** A position, and the number of earlier appends in its transaction. */
+/** A position, and the number of earlier batches in its transaction. */
 export type AppendPosition = JournalPosition & { readonly ordinal: number };
 
 type BatchLabel = {
@@ -59,7 +59,14 @@ const createColumns = (capacity: number) => ({
 });
 type Columns = ReturnType<typeof createColumns>;
 
-const toBucket = (stream: string): number => murmur3(stream)[0] % bucketCount;
+/** Neighbouring batches mostly share their stream. */
+let lastBucket = { stream: '', number: 0 };
+
+function toBucket(stream: string): number {
+  if (stream !== lastBucket.stream)
+    lastBucket = { stream, number: murmur3(stream)[0] % bucketCount };
+  return lastBucket.number;
+}
 
 /**
  * The index of the batches that are not archived yet. It maps sequence numbers, times and streams to

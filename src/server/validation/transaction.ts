@@ -2,6 +2,7 @@ import { scanJsonInSteps } from '../../common/codec/scan-json.ts';
 import { isSteps, type MaybeSteps, runToEnd, type Steps } from '../../common/steps.ts';
 import { isEntryTrace } from '../../common/trace.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
+import { listedBatchesMax } from '../../machines/journal/appends.ts';
 import {
   contentTypeMaxLength,
   isContentType,
@@ -25,8 +26,8 @@ export const validateTransaction = (transaction: Transaction): Violation =>
   runToEnd(validateTransactionInSteps(transaction));
 
 export function* validateTransactionInSteps(transaction: Transaction): Steps<Violation> {
-  const authViolation = validateAuthIsolation(transaction);
-  if (authViolation !== undefined) return authViolation;
+  const wholeViolation = validateAuthIsolation(transaction) ?? validateBatchCount(transaction);
+  if (wholeViolation !== undefined) return wholeViolation;
   for (const branch of branchNames) {
     let index = 0;
     for (const operation of transaction[branch]) {
@@ -50,6 +51,16 @@ function validateAuthIsolation({ compare, success, failure }: Transaction): Viol
   return 'auth operations cannot be combined with conditions, a failure branch or other operations';
 }
 
+/** Each batch takes a row in memory until it is archived, however few bytes it has. */
+function validateBatchCount(transaction: Transaction): Violation {
+  let count = 0;
+  for (const branch of branchNames)
+    for (const operation of transaction[branch])
+      if (operation.op === 'journal.appendBatches') count += operation.batches.length;
+  if (count <= listedBatchesMax) return undefined;
+  return `the lists of the transaction have ${count} batches, expected at most ${listedBatchesMax}`;
+}
+
 function validateOperation(operation: Operation): MaybeSteps<Violation> {
   if (getOperationRule(operation).proposedBy === 'leader')
     return invalidValue('op', operation.op, 'which only the leader may propose');
@@ -59,6 +70,8 @@ function validateOperation(operation: Operation): MaybeSteps<Violation> {
       return validateBatch(operation.data, operation.count);
     case 'journal.appendTraced':
       return validateTraced(operation) ?? validateBatch(operation.data, operation.count);
+    case 'journal.appendBatches':
+      return validateBatches(operation);
     case 'keys.put':
       return validateContentType(operation.type);
     case 'keys.acquire':
@@ -91,6 +104,16 @@ export function* validateBatch(data: Uint8Array, count: number): Steps<Violation
   return invalidValue('count', count, `expected ${jsonScan.elementCount}, the length of data`);
 }
 
+function* validateBatches({ batches }: OperationInput<'journal.appendBatches'>): Steps<Violation> {
+  for (const [index, { data, count, trace }] of batches.entries()) {
+    const violation =
+      (trace === '' ? undefined : validateTrace(trace)) ?? (yield* validateBatch(data, count));
+    if (violation !== undefined) return `batches[${index}].${violation}`;
+    yield;
+  }
+  return undefined;
+}
+
 function validateTraced({
   trace,
   stream,
@@ -98,6 +121,10 @@ function validateTraced({
 }: OperationInput<'journal.appendTraced'>): Violation {
   if (stream === undefined && after !== undefined)
     return invalidValue('after', after, 'which needs a stream');
+  return validateTrace(trace);
+}
+
+function validateTrace(trace: string): Violation {
   return isEntryTrace(trace)
     ? undefined
     : 'trace is invalid, expected a JSON object of strings as JSON.stringify writes it';

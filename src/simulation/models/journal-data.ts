@@ -61,4 +61,6 @@ export type Batch = {
   readonly count: number;
   readonly data: Uint8Array;
   readonly trace?: string;
+  /** The first entry that `batchId` names, if earlier batches share it. */
+  readonly idFrom?: number;
 };

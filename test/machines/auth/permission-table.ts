@@ -93,10 +93,17 @@ export const permissionTable = {
       etcdStep({ kind: 'txn', compare: [defaultInput] }),
     ),
     row('journal.append', writers, ['journal:write']),
-    row('journal.appendTraced', writers, ['journal:write'], { stream: undefined }),
-    row('journal.appendToStream journal.appendTraced', writers, ['journal:write:app/'], {
-      stream: 'app/s',
+    row('journal.appendTraced journal.appendBatches', writers, ['journal:write'], {
+      stream: undefined,
     }),
+    row(
+      'journal.appendToStream journal.appendTraced journal.appendBatches',
+      writers,
+      ['journal:write:app/'],
+      {
+        stream: 'app/s',
+      },
+    ),
     row('journal.openConsumer', writers, ['journal:read:app/', 'locks:write:consumers:c'], {
       name: 'c',
       prefix: 'app/',

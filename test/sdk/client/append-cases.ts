@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expectResult } from '../../../src/api/core/operation-result.ts';
+import { RequestProblem } from '../../../src/api/core/problem.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import { singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import { isAppend, listBatches } from '../../../src/machines/journal/appends.ts';
+import { singleOperation, type Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type { JobFence } from '../../../src/sdk/client/transactions/fence.ts';
 import type { TxnOperation } from '../../../src/sdk/client/transactions/operations.ts';
 import {
@@ -58,9 +60,14 @@ async function claimJobs(cluster: AppendCluster, count: number): Promise<JobFenc
 const appendFenced = ({ log }: AppendCluster, fences: readonly JobFence[]): Promise<string[]> =>
   outcomes(fences.map((fence, n) => log.append([{ n }], { stream: `s${n}`, fence })));
 
+const toBatches = ({ success }: Transaction) => success.filter(isAppend).flatMap(listBatches);
+const hasList = ({ success }: Transaction): boolean =>
+  success.some(({ op }) => op === 'journal.appendBatches');
+
 export const appendCases: readonly Case[] = [
   {
-    title: 'concurrent appends share one transaction, with one batch for neighbours in a stream',
+    title:
+      'concurrent appends share one transaction, with one operation for neighbours in a stream',
     async run() {
       const { log, requests } = new AppendCluster();
       await Promise.all(range(64).map(n => log.append([{ n }])));
@@ -72,16 +79,58 @@ export const appendCases: readonly Case[] = [
     },
   },
   {
-    title: 'concurrent appends share one transaction, with one batch for each trace',
+    title: 'each concurrent append keeps its own batch, stream, trace and condition',
     async run() {
       const { log, requests } = new AppendCluster();
-      await Promise.all(range(64).map(n => log.append([{ n }], { trace: { id: `${n >> 1}` } })));
-      assert.deepEqual(
-        requests.map(({ success }) =>
-          success.flatMap(append => ('trace' in append ? append.trace : [])),
+      const calls = range(64).map(n => ({
+        count: 1 + (n % 3),
+        stream: `s${n >> 3}`,
+        trace: n % 16 < 8 ? undefined : `{"id":"${n >> 1}"}`,
+      }));
+      await Promise.all(
+        calls.map(({ count, stream, trace }) =>
+          log.append(Array(count).fill({}), { stream, ...(trace && { trace: JSON.parse(trace) }) }),
         ),
-        [range(32).map(id => `{"id":"${id}"}`)],
       );
+      assert.deepEqual(
+        requests.map(request => toBatches(request).map(({ data: _, ...batch }) => batch)),
+        [calls],
+      );
+      const guarded = [{ after: 0 }, {}].map(after => log.append([{}], { stream: 's0', ...after }));
+      assert.deepEqual(await outcomes(guarded), ['streamConflict', 'stored']);
+    },
+  },
+  {
+    title: 'concurrent appends keep their batches and order if the previous release refuses a list',
+    async run() {
+      const refusals = [new ClusterError('level', 'old'), new RequestProblem('wrongShape', '', '')];
+      for (const refusal of refusals) {
+        const cluster = new AppendCluster(async (apply, request) =>
+          hasList(request) ? Promise.reject(refusal) : apply(),
+        );
+        for (const start of [0, 50])
+          await Promise.all(range(50).map(n => cluster.log.append([{ n: start + n }])));
+        assert.deepEqual(cluster.numbers, range(100));
+        assert.deepEqual(cluster.requests.map(hasList), [true, false, false]);
+        assert.deepEqual(
+          cluster.requests.map(request => toBatches(request).length),
+          [50, 50, 50],
+        );
+      }
+    },
+  },
+  {
+    title: 'a stored list is not stored again through a gateway of the previous release',
+    async run() {
+      const cluster: AppendCluster = new AppendCluster(async (apply, request) => {
+        if (!hasList(request)) return apply();
+        if (cluster.requests.length > 1) throw new RequestProblem('wrongShape', '', '');
+        apply();
+        throw lost;
+      });
+      const calls = range(2).map(n => cluster.log.append([{ n }]));
+      assert.deepEqual(await outcomes(calls), ['outcomeUnknown', 'outcomeUnknown']);
+      assert.deepEqual(cluster.numbers, [0, 1]);
     },
   },
   {
@@ -325,6 +374,23 @@ export const appendCases: readonly Case[] = [
       assert.equal(await post('', 'b'), 200);
       assert.equal(await post('batch=1', 'c'), 400);
       assert.equal(await post(`batch=${id}`, 'c', '{"op":"get","key":"k"}'), 400);
+    },
+  },
+  {
+    title: 'POST /v1/txn stores each array of "put_batches" as an append, and refuses other shapes',
+    async run() {
+      const gateway = new InMemoryGateway();
+      const post = (batches: string, colon = ':') =>
+        gateway.post('/v1/txn', `{"then":[{"op":"put_batches","batches"${colon}${batches}}]}`, {
+          'content-type': 'application/json',
+        });
+      const tooMany = JSON.stringify(Array(1001).fill([{}]));
+      // With a space, the gateway parses the entries instead of scanning them.
+      for (const colon of [':', ' : ']) {
+        assert.equal((await post('[[{}], [{},{}]]', colon)).status, 200);
+        for (const batches of ['[]', '[[]]', '[{}]', '[[{}],1]', '[[{},1]]', '{}', tooMany])
+          assert.equal((await post(batches, colon)).status, 422, batches);
+      }
     },
   },
 ];

@@ -1,7 +1,7 @@
 import type { ClusterClient, TransactOptions } from '../../../src/client/cluster-client.ts';
 import { toTransactResponse } from '../../../src/client/write/transact-response.ts';
 import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
-import { isAppend } from '../../../src/machines/journal/appends.ts';
+import { isAppend, listBatches } from '../../../src/machines/journal/appends.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { Journal } from '../../../src/sdk/client/journal/journal.ts';
 import { GrpcTransport } from '../../../src/sdk/client/transport/grpc-transport.ts';
@@ -50,11 +50,8 @@ export class AppendCluster {
     const result = this.#machines.transact(transaction, idempotency);
     const response = toTransactResponse({ result, leader: 'n0', term: 1, index: 1 });
     if (response.result.type === 'aborted' || response.isReplay) return response;
-    for (const append of transaction.success.filter(isAppend)) {
-      const stream = 'stream' in append ? append.stream : undefined;
-      for (const { n } of JSON.parse(Buffer.from(append.data).toString()))
-        this.stored.push({ n, stream });
-    }
+    for (const { data, stream } of transaction.success.filter(isAppend).flatMap(listBatches))
+      for (const { n } of JSON.parse(Buffer.from(data).toString())) this.stored.push({ n, stream });
     return response;
   }
 }
