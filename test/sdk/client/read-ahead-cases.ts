@@ -20,13 +20,20 @@ class Journal {
   pageMaxEntries = Number.POSITIVE_INFINITY;
   failsNextRead = false;
   readonly reads: { readonly count: number; readonly signal: AbortSignal }[] = [];
-  readonly reader = new ReadAhead<number>(async (range, signal) => {
-    const page = this.read(range);
-    this.reads.push({ count: page.entries.length, signal });
-    if (!this.failsNextRead || range.history === undefined) return page;
-    this.failsNextRead = false;
-    throw new Error('no leader');
+  readonly reader = new ReadAhead<number>({
+    readPage: async (range, signal) => {
+      const page = this.read(range);
+      this.reads.push({ count: page.entries.length, signal });
+      if (!this.failsNextRead || range.history === undefined) return page;
+      this.failsNextRead = false;
+      throw new Error('no leader');
+    },
+    continuesAppend: async seq => this.#continuesAppend(seq),
   });
+
+  #continuesAppend(seq: number): boolean {
+    return this.appends.some(seqs => seqs.indexOf(seq) > 0);
+  }
 
   append(count: number, matches = (): boolean => true, pickLength = (): number => 1): void {
     for (const end = this.last + count; this.last < end;) {
@@ -60,10 +67,11 @@ class Journal {
     return decodeAppendPage(body, limit);
   }
 
-  /** Returns the whole appends that fit into `size`, or the first one, or the start of an oversized one. */
+  /** Returns the whole appends that fit into `size`, or the first one, or a part of an oversized or split one. */
   #expectBatch(from: number, size: number): number[] {
     const [first = [], ...rest] = this.#listAppends(from);
-    if (first.length > this.limit) return first.slice(0, size);
+    const isRest = first.length > size && this.#continuesAppend(from);
+    if (first.length > this.limit || isRest) return first.slice(0, size);
     for (const seqs of rest) {
       if (first.length + seqs.length > size || first.length >= this.pageMaxEntries) break;
       first.push(...seqs);

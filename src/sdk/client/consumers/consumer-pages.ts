@@ -53,6 +53,15 @@ export class ConsumerPages {
     }
   }
 
+  /** Whether an entry belongs to the same append as the one before it. False if that is removed. */
+  async continuesAppend(seq: number, signal: AbortSignal): Promise<boolean> {
+    if (seq === 1) return false;
+    const { stream, prefix, timeoutMs } = this.#options;
+    const range = { from: seq - 1, limit: 2, allowTruncated: true };
+    const [item] = (await this.#fetch({ stream, prefix, timeoutMs, signal, ...range })).entries;
+    return item?.seq === seq - 1 && item.count === 2;
+  }
+
   /**
    * Only the consumer's record tells which deleted streams it does without. It is read after the
    * page, so that it reflects every removal that the page does.

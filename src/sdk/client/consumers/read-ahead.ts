@@ -6,6 +6,7 @@ import {
   type BatchLimits,
   type BatchPage,
   cutBatch,
+  splitAppend,
   toReadLimit,
 } from './whole-appends.ts';
 
@@ -13,12 +14,12 @@ type PageStart = { readonly from: number | undefined; readonly history: string |
 export type PageRange = PageStart & { readonly limit: number };
 export type BatchRange = PageStart & BatchLimits;
 
-/** With `mayLag`, the page need only reflect the consumer's last commit. */
-type ReadPage<Data> = (
-  range: PageRange,
-  signal: AbortSignal,
-  mayLag: boolean,
-) => Promise<AppendPage<Data>>;
+type PageSource<Data> = {
+  /** With `mayLag`, the page need only reflect the consumer's last commit. */
+  readPage(range: PageRange, signal: AbortSignal, mayLag: boolean): Promise<AppendPage<Data>>;
+  /** Whether an entry is known to belong to the same append as the one before it. */
+  continuesAppend(seq: number, signal: AbortSignal): Promise<boolean>;
+};
 
 /** A page has as many whole batches as fit into this number of entries, and at least one. */
 const pageMaxEntries = 1000;
@@ -31,14 +32,16 @@ const confirmationMaxAgeMs = 20;
  * commit reports the journal's epoch, and a trim or a restore in between discards the pages.
  */
 export class ReadAhead<Data> {
-  readonly #readPage: ReadPage<Data>;
+  readonly #source: PageSource<Data>;
   #confirmation: { readonly epoch: string | undefined; readonly atMs: number } | undefined;
   /** The epoch before the previous batch. */
   #epoch: string | undefined;
   #backlog: Backlog<Data> | undefined;
+  /** Entries of the append that was split last. No page shows that split after a trim up to it. */
+  #split = { first: 0, last: 0 };
 
-  constructor(readPage: ReadPage<Data>) {
-    this.#readPage = readPage;
+  constructor(source: PageSource<Data>) {
+    this.#source = source;
   }
 
   /** Records the epoch of a commit. It expires at once, because the handler may go on to trim. */
@@ -58,18 +61,36 @@ export class ReadAhead<Data> {
 
   async read(range: BatchRange, signal: AbortSignal, mayLag = false): Promise<BatchPage<Data>> {
     const isSteady = this.#takeEpoch();
-    const batch = isSteady ? await this.#backlog?.take(range) : undefined;
-    if (batch !== undefined) return batch;
-    this.stop();
+    let batch = isSteady ? await this.#backlog?.take(range) : undefined;
+    if (batch === undefined) {
+      this.stop();
+      batch = await this.#readAlone(range, signal, mayLag);
+      if (isSteady) this.#backlog = new Backlog(this.#source, batch, range, signal);
+    }
+    const { entries, next = 0, isSplit } = batch;
+    if (isSplit) this.#split = { first: next - entries.length, last: next };
+    return batch;
+  }
+
+  async #readAlone(
+    range: BatchRange,
+    signal: AbortSignal,
+    mayLag: boolean,
+  ): Promise<BatchPage<Data>> {
     const { from, history, size, limit } = range;
     const read = async (count: number) => {
       const pageRange = { from, history, limit: toReadLimit(count) };
-      return cutBatch(await this.#readPage(pageRange, signal, mayLag), 0, range);
+      return cutBatch(await this.#source.readPage(pageRange, signal, mayLag), 0, range);
     };
-    const page = (await read(size)) ?? (await read(limit));
-    assert(page !== undefined, 'a read of the whole limit shows where its batch ends');
-    if (isSteady) this.#backlog = new Backlog(this.#readPage, page, range, signal);
-    return page;
+    const batch = (await read(size)) ?? (await read(limit));
+    assert(batch !== undefined, 'a read of the whole limit shows where its batch ends');
+    const seq = batch.entries[0]?.seq;
+    if (seq === undefined || batch.entries.length <= size) return batch;
+    // The rest of a split append must shrink too, or a handler that fails on it would never pass it.
+    const { first, last } = this.#split;
+    const isRest =
+      (first <= seq && seq <= last) || (await this.#source.continuesAppend(seq, signal));
+    return isRest ? splitAppend(batch, 0, size) : batch;
   }
 
   /** Cancels the read in flight, and frees the pages. */
@@ -89,7 +110,7 @@ export class ReadAhead<Data> {
 
 /** The batches that follow a page. It holds one page, and reads the next. */
 class Backlog<Data> {
-  readonly #readPage: ReadPage<Data>;
+  readonly #source: PageSource<Data>;
   readonly #limits: BatchLimits;
   readonly #scope: AbortScope;
   #from: number | undefined;
@@ -99,12 +120,12 @@ class Backlog<Data> {
   #nextPage: Promise<AppendPage<Data> | undefined> | undefined;
 
   constructor(
-    readPage: ReadPage<Data>,
+    source: PageSource<Data>,
     page: BatchPage<Data>,
     limits: BatchLimits,
     signal: AbortSignal,
   ) {
-    this.#readPage = readPage;
+    this.#source = source;
     this.#limits = limits;
     this.#scope = new AbortScope(signal);
     this.#from = page.next;
@@ -136,7 +157,7 @@ class Backlog<Data> {
     this.#pageBatchCount = Math.min(countMax, 2 * this.#pageBatchCount);
     const limit = toReadLimit(Math.max(appendMax, this.#pageBatchCount * size));
     const range = { from: batch.next, history: batch.history, limit };
-    this.#nextPage = this.#readPage(range, this.#scope.signal, true).catch(() => undefined);
+    this.#nextPage = this.#source.readPage(range, this.#scope.signal, true).catch(() => undefined);
   }
 }
 
@@ -149,7 +170,8 @@ function splitPage<Data>(page: AppendPage<Data>, limits: BatchLimits): BatchPage
     entries.length > start + limits.size || (batches.length === 0 && next !== undefined);
   for (let start = 0; isFull(start);) {
     const batch = cutBatch(page, start, limits);
-    if (batch?.next === undefined) break;
+    // A longer batch may be the rest of a split append, which only a read of its own finds out.
+    if (batch?.next === undefined || batch.entries.length > limits.size) break;
     batches.push(batch);
     start += batch.entries.length;
   }

@@ -12,6 +12,8 @@ export type AppendPage<Data> = LogPage<Data> & {
 export type BatchPage<Data> = LogPage<Data> & {
   /** Whether a smaller size would give a shorter batch. */
   readonly isDivisible: boolean;
+  /** Whether the batch is known to end within an append. */
+  readonly isSplit: boolean;
 };
 
 export type BatchLimits = {
@@ -39,23 +41,28 @@ export function cutBatch<Data>(
   { size, limit }: BatchLimits,
 ): BatchPage<Data> | undefined {
   const { entries, appendEnds } = page;
-  if (entries.length === 0) return { ...page, isDivisible: false };
+  if (entries.length === 0) return { ...page, isDivisible: false, isSplit: false };
   const firstEnd = appendEnds.find(end => end > start);
   if (firstEnd !== undefined && firstEnd <= start + limit) {
     const end = appendEnds.findLast(end => end <= Math.max(firstEnd, start + size)) ?? firstEnd;
-    return slicePage(page, start, end, end > firstEnd);
+    return { ...slicePage(page, start, end), isDivisible: end > firstEnd, isSplit: false };
   }
   const isOversized = entries.length - start >= toReadLimit(limit);
-  return isOversized ? slicePage(page, start, start + size, size > 1) : undefined;
+  return isOversized ? splitAppend(page, start, size) : undefined;
 }
 
-function slicePage<Data>(
+/** Returns a batch of `size` entries from an append that has more. */
+export function splitAppend<Data>(
   page: LogPage<Data>,
   start: number,
-  end: number,
-  isDivisible: boolean,
+  size: number,
 ): BatchPage<Data> {
+  const isSplit = start + size < page.entries.length;
+  return { ...slicePage(page, start, start + size), isDivisible: size > 1, isSplit };
+}
+
+function slicePage<Data>(page: LogPage<Data>, start: number, end: number): LogPage<Data> {
   const { entries } = page;
   const next = end < entries.length ? (entries[end - 1]?.seq ?? 0) + 1 : page.next;
-  return { ...page, entries: entries.slice(start, end), next, isDivisible };
+  return { ...page, entries: entries.slice(start, end), next };
 }
