@@ -93,6 +93,59 @@ export const appendMutants: readonly Mutant[] = [
     'appends: a gateway repeats a group with an unknown outcome',
     inFile('common/scheduling/send-merged.ts', "outcome !== 'rejected'", 'false'),
   ),
+  clientMutant(
+    'boundaries: neighbouring calls become one append',
+    inFile(
+      'sdk/client/journal/appends/append-group.ts',
+      'calls.map(({ json }) => json).join()',
+      "calls.map(({ json }) => json).join().replaceAll('],[', ',')",
+    ),
+  ),
+  clientMutant(
+    "boundaries: a consumer's batch ends where its read does",
+    inFile(
+      'sdk/client/consumers/whole-appends.ts',
+      'appendEnds.pop();',
+      'appendEnds.push(readLimit - 1), appendEnds.sort((a, b) => a - b);',
+    ),
+  ),
+  mutant(
+    'boundaries: a call loses its condition in a list',
+    inFile('sdk/client/journal/appends/append-group.ts', '!a.isConditional &&', ''),
+    inFile(
+      'sdk/client/journal/appends/append-group.ts',
+      'encodeFields(calls[0])',
+      'encodeFields(calls[1])',
+    ),
+  ),
+  mutant(
+    'boundaries: calls with different traces share a list',
+    inFile('sdk/client/journal/appends/append-group.ts', 'a.trace === b.trace', 'true'),
+  ),
+  mutant(
+    'boundaries: a refused list is repeated with a new idempotency key',
+    inFile(
+      'sdk/client/journal/appends/group-sender.ts',
+      'return send();',
+      'return transport.transact(body, { ...attempt, idempotencyKey: undefined }, getOrder(group));',
+    ),
+  ),
+  mutant(
+    'boundaries: a consumer splits any append after a failure',
+    inFile('sdk/client/consumers/consumer-pages.ts', ' && item.count === 2', ''),
+  ),
+  mutant(
+    'boundaries: a consumer that starts within an append cannot split its rest',
+    inFile('sdk/client/consumers/consumer-pages.ts', 'item.count === 2', 'false'),
+  ),
+  mutant(
+    'boundaries: a trim makes the rest of an append indivisible',
+    inFile('sdk/client/consumers/read-ahead.ts', 'first <= seq && seq <= last', 'false'),
+  ),
+  mutant(
+    'boundaries: reading ahead joins the rest of a split append',
+    inFile('sdk/client/consumers/read-ahead.ts', ' || batch.entries.length > limits.size', ''),
+  ),
   mutant(
     'adds: every call of a group gets the rejection of one',
     inFile('common/scheduling/send-merged.ts', 'commonCodes.has(code)', 'true'),

@@ -1,6 +1,7 @@
 import { AbortScope, sleep } from '../../common/platform/abort.ts';
 import { system, wait } from '../../common/platform/system.ts';
 import type { ConsumerHandler } from '../../sdk/client/consumers/consumer-options.ts';
+import type { LogEntry } from '../../sdk/client/journal/journal-entries.ts';
 import type { Environment } from '../cluster/environment.ts';
 import { assertInvariant } from '../core/failure.ts';
 import type { ModelJournalEntry } from '../models/journal-data.ts';
@@ -18,8 +19,9 @@ const isConsumed = ({ stream }: ModelJournalEntry): boolean =>
   stream?.startsWith(streamPrefix) === true;
 
 /**
- * Runs one consumer in several processes that stop and start. Checks that it skips no entry, and that
- * the effects of `commit` happen once. In one seed of four, the application stores the position.
+ * Runs one consumer in several processes that stop and start. Checks that it skips no entry, that its
+ * batches end between appends, and that the effects of `commit` happen once. In one seed of four, the
+ * application stores the position.
  */
 export class ConsumerWorkload {
   readonly #env: Environment;
@@ -54,15 +56,20 @@ export class ConsumerWorkload {
       const stop = new AbortScope(signal);
       const deploy = (): unknown => stopping.aborted || stop.abort();
       system.setTimeout(deploy, random.between(1, 12) * electionTimeoutMs);
+      const handler = model?.createHandler(application) ?? this.#createHandler(application, deploy);
+      const limit = random.pick([3, 100] as const);
       await client.log
         .consume(
           name,
-          model?.createHandler(application) ?? this.#createHandler(application, deploy),
+          (entries, context) => {
+            this.#checkBatch(entries, limit);
+            return handler(entries, context);
+          },
           {
             prefix: streamPrefix,
             from: 1,
             loadPosition: model && (() => model.database),
-            limit: random.pick([3, 100] as const),
+            limit,
             ttlMs: 3 * electionTimeoutMs,
             onError: () => undefined,
             signal: stop.signal,
@@ -97,6 +104,19 @@ export class ConsumerWorkload {
     if (this.#model) return this.#model.database.next;
     const { consumers } = getJournalData(this.#env.checker.stateChecker.latest);
     return consumers.find(consumer => consumer.name === name)?.next ?? 1;
+  }
+
+  /** A batch may end within a call of `log.append` only if that exceeds the limit, or is already split. */
+  #checkBatch(entries: readonly LogEntry[], limit: number): void {
+    const text = JSON.stringify(entries.at(-1)?.data);
+    const call = this.#env.checker.stateChecker.journal.filter(entry => entry.text === text);
+    const seqs = entries.map(({ seq }) => seq);
+    if (seqs.at(-1) === call.at(-1)?.seq) return;
+    const isSplit = call.slice(1).some(({ seq }) => seq === seqs[0]);
+    // The consumer would catch a thrown error, and retry.
+    if (call.length <= limit && !isSplit)
+      this.#env.fail(`the consumer's batch [${seqs}] ends within the append ${text}`);
+    this.#env.coverage.increment('long append split');
   }
 
   #createHandler({ random, stopping }: Application, deploy: () => void): ConsumerHandler {

@@ -103,6 +103,7 @@ export const checkers: readonly Checker[] = [
   fromCases('appends', async () => [
     ...(await import('../../requests/append-merger-cases.ts')).appendMergerCases,
     ...(await import('../../sdk/client/append-cases.ts')).appendCases,
+    ...(await import('../../sdk/client/split-append-cases.ts')).splitAppendCases,
   ]),
   fromCases(
     'adds',
