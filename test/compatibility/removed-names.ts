@@ -18,4 +18,13 @@ export type Removal = {
  * release must not show them unless they have an upgrade step, and its clients and servers must work
  * without them. `npm run release` empties this list.
  */
-export const removals: readonly Removal[] = [];
+export const removals: readonly Removal[] = [
+  ...['client', 'jobs', 'bullmq'].map(entryPoint => ({
+    reason: 'The result only repeated the option `untilCaughtUp`',
+    names: ['consume'],
+    breaks: {
+      entryPoint: `gossip-raft/${entryPoint}`,
+      upgradeStep: 'With `untilCaughtUp`, `consume` resolves only once it has caught up',
+    },
+  })),
+];

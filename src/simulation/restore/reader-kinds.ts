@@ -109,16 +109,12 @@ export const readerKinds: readonly ReaderKind[] = [
     name: 'rebuild',
     async read(connection, copy) {
       const entries: CopiedEntry[] = [];
-      const { caughtUp } = await connection.client.log.consume<EntryData>(
-        copy.name,
-        batch => entries.push(...batch),
-        {
-          ...toConsumerOptions(connection),
-          loadPosition: () => ({ next: (entries.at(-1)?.seq ?? 0) + 1, history: null }),
-          untilCaughtUp: true,
-        },
-      );
-      if (caughtUp) copy.replace(entries);
+      await connection.client.log.consume<EntryData>(copy.name, batch => entries.push(...batch), {
+        ...toConsumerOptions(connection),
+        loadPosition: () => ({ next: (entries.at(-1)?.seq ?? 0) + 1, history: null }),
+        untilCaughtUp: true,
+      });
+      copy.replace(entries);
     },
   },
 ];

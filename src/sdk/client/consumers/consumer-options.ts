@@ -95,13 +95,6 @@ export type ConsumeOptions = StreamSelection & {
   readonly timeoutMs?: number | undefined;
 };
 
-/** It extends `void`, so that programs which expect a `Promise<void>` still compile. */
-// biome-ignore lint/suspicious/noConfusingVoidType: see above.
-export type ConsumeResult = void & {
-  /** True if the call had `untilCaughtUp`. */
-  readonly caughtUp: boolean;
-};
-
 export const checkConsumeOptions = all(
   object<ConsumeOptions>(
     {

@@ -24,7 +24,6 @@ import {
 import { Consumer } from '../consumers/consumer.ts';
 import {
   type ConsumeOptions,
-  type ConsumeResult,
   type ConsumerHandler,
   checkConsumeOptions,
 } from '../consumers/consumer-options.ts';
@@ -242,14 +241,11 @@ export class Journal {
     name: string,
     handler: ConsumerHandler<Data>,
     options: ConsumeOptions = {},
-  ): Promise<ConsumeResult> {
+  ): Promise<void> {
     checkConsumerName(name, 'log.consume: name');
     callback(handler, 'log.consume: handler');
     checkConsumeOptions(options, 'log.consume: options');
-    const caughtUp = await runOutsideTrace(() =>
-      new Consumer(this.#session, name, handler, options).run(),
-    );
-    return { caughtUp } as ConsumeResult;
+    await runOutsideTrace(() => new Consumer(this.#session, name, handler, options).run());
   }
 
   /**
