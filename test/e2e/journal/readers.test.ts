@@ -37,7 +37,7 @@ test.serial(
       await Promise.all(clients.map(client => client.close()));
     });
     const receive = async (n: number, seq: number) => {
-      for (const tail of tails) t.deepEqual(await take(tail, 1), [{ seq, data: { n } }]);
+      for (const tail of tails) t.like(await take(tail, 1), [{ seq, data: { n } }]);
       for (const command of commands) await command.waitForOutput(new RegExp(`^${seq}\\t`, 'm'));
     };
     const file = join(cluster.folder, 'one.backup');

@@ -118,7 +118,7 @@ for (const transport of transports) {
     t.is(listTraces(await take(tail, 16)), expectedTraces.repeat(2));
     const { entries, history } = await client.log.read({ from: 2 });
     t.is(listTraces(entries), expectedTraces.repeat(2));
-    t.deepEqual(entries[0], { seq: 2, data: {} });
+    t.deepEqual(Object.keys(entries[0] ?? {}), ['seq', 'time', 'trace', 'data']);
     t.deepEqual(entries[0]?.trace, { traceparent: toTraceparent('1') });
     t.is(listTraces((await client.log.read({ stream: 'a', history })).entries), expectedTraces);
     const own = { baggage: 'user=bob' };

@@ -230,7 +230,12 @@ export const keyCases: readonly ConformanceCase[] = [
       };
       assert.deepEqual([await read(all), await read(live)], [[0, 1, 2], [2]]);
       const page = await log.read({ from: first, limit: 1 });
-      assert.deepEqual([page.entries, page.next], [[{ seq: first, data: { name, n: 0 } }], last]);
+      const time = page.entries[0]?.time ?? '';
+      assert.ok(Date.parse(time) > 0);
+      assert.deepEqual(
+        [page.entries, page.next],
+        [[{ seq: first, time, data: { name, n: 0 } }], last],
+      );
       await assert.rejects(log.tail({ from: 2 ** 40 }).next(), { code: 'future' });
     },
   },

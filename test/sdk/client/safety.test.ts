@@ -112,24 +112,25 @@ for (const [what, secondPage] of [
   ['comes from another history', { history: 'new' }],
 ] as const) {
   test(`a tail continues with its event stream if a page of its backlog ${what}`, async t => {
+    const time = new Date(0).toISOString();
     const gateway: MockGateway = ({ url }, response) => {
       const seq = Number(/from=(\d+)/.exec(url)?.[1]);
       const page = {
-        entries: [{ seq, data: 'page' }],
+        entries: [{ seq, time, data: 'page' }],
         next: seq + 1,
         last: 9000,
         first_kept: 1,
         history: 'old',
       };
       if (url.includes('/tail?'))
-        respond(response, formatEvent('entry', seq, { seq, data: 'event' }));
+        respond(response, formatEvent('entry', seq, { seq, time, data: 'event' }));
       else if (seq === 2) respond(response, { ...page, ...secondPage }, secondPage ? 200 : 400);
       else respond(response, page);
     };
     await withMockGateways([gateway], async ({ client }) => {
       t.deepEqual(await take(client.log.tail({ from: 1 }), 2), [
-        { seq: 1, data: 'page' },
-        { seq: 2, data: 'event' },
+        { seq: 1, time, data: 'page' },
+        { seq: 2, time, data: 'event' },
       ]);
     });
   });
