@@ -57,9 +57,19 @@ export class JournalImport {
       if (objects.length === 1) {
         throw new InputError(firstObject.line, `the object was rejected: ${error.message}`);
       }
-      const half = Math.ceil(objects.length / 2);
+      const half = findMiddle(objects);
       await this.#append(objects.slice(0, half));
       await this.#append(objects.slice(half));
     }
   }
+}
+
+/** Returns where to halve objects. It splits an append only if they have no other. */
+function findMiddle(objects: readonly ObjectText[]): number {
+  const half = Math.ceil(objects.length / 2);
+  const starts = objects
+    .keys()
+    .filter(index => index > 0 && !objects[index]?.continuesAppend)
+    .toArray();
+  return starts.find(index => index >= half) ?? starts.at(-1) ?? half;
 }

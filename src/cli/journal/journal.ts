@@ -17,6 +17,7 @@ import { type Api, createApiRunner } from '../support/api.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { Gateway } from '../support/gateway.ts';
 import { printNotice } from '../support/print.ts';
+import { appendStartName } from './log-lines.ts';
 
 export const withJournal = createApiRunner(async () => ({
   ...(await import('../../gateway/journal/routes.ts')),
@@ -39,10 +40,9 @@ export async function readPage(
   const rest =
     bytes.toString('utf8', 0, spans[0]?.start ?? 0) +
     bytes.toString('utf8', spans.at(-1)?.end ?? 0);
-  return {
-    ...JSON.parse(rest),
-    entries: spans.flatMap(({ start, end }) => ungroup(bytes.subarray(start, end))),
-  };
+  const items = spans.map(({ start, end }) => ungroup(bytes.subarray(start, end)));
+  const isGrouped = query['grouped'] === true && query['order'] !== 'descend';
+  return { ...JSON.parse(rest), entries: isGrouped ? markAppends(items) : items.flat() };
 }
 
 const dataName = ',"data":';
@@ -56,6 +56,21 @@ function ungroup(item: Buffer): string[] {
   return splitJsonArray(item.subarray(dataOffset + dataName.length, -1)).map(
     (data, index) => `{"seq":${Number(seq) + index}${shared}${dataName}${decodeUtf8Bytes(data)}}`,
   );
+}
+
+/** Lists the entries of appends, and marks each start that their other members do not show. */
+function markAppends(appends: readonly (readonly string[])[]): string[] {
+  let previousOrigin: string | undefined;
+  return appends.flatMap(entries => {
+    const [first = ''] = entries;
+    const dataOffset = first.indexOf(dataName);
+    const origin = first.slice(first.indexOf(','), dataOffset);
+    const isAlike = origin === previousOrigin;
+    previousOrigin = origin;
+    if (!isAlike) return entries;
+    const head = first.slice(0, dataOffset);
+    return entries.with(0, `${head},"${appendStartName}":true${first.slice(dataOffset)}`);
+  });
 }
 
 export const readBounds = (api: Api, { stream, prefix }: StreamFilter): Promise<TextPage> =>

@@ -1,5 +1,10 @@
 /** The text of one object, not yet validated, and the line on which it starts. */
-export type ObjectText = { readonly bytes: Buffer; readonly line: number };
+export type ObjectText = {
+  readonly bytes: Buffer;
+  readonly line: number;
+  /** For `--from-log`: whether it belongs to the same append as the object before it. */
+  readonly continuesAppend?: boolean;
+};
 
 /** Input that cannot be stored. */
 export class InputError extends Error {

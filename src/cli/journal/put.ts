@@ -8,6 +8,7 @@ import { printNotice, printResult } from '../support/print.ts';
 import { type AppendOptions, createAppender } from './append-objects.ts';
 import { withJournal } from './journal.ts';
 import { JournalImport } from './journal-import.ts';
+import { collectAppends } from './log-lines.ts';
 import { InputError } from './object-splitter.ts';
 import { readObjects } from './read-objects.ts';
 
@@ -29,7 +30,8 @@ export async function putEntries(file: string | undefined, options: PutOptions):
   const { skip = 0 } = options;
   await withJournal(options, async api => {
     const progress = new JournalImport({ append: createAppender(api, options) }, skip);
-    const failure = (await runImport(input, progress)) ?? checkCount(input, progress, skip);
+    const failure =
+      (await runImport(input, progress, options)) ?? checkCount(input, progress, skip);
     const { stored, skipped, uncertain, firstSeq = null, lastSeq = null } = progress;
     const error = failure === undefined ? null : { line: null, ...failure };
     const body = { stored, skipped, uncertain, first: firstSeq, last: lastSeq, error };
@@ -61,7 +63,11 @@ function selectInput(file: string | undefined): Input {
 }
 
 /** Stores objects until the input ends or fails. A signal lets the request in flight finish. */
-async function runImport(input: Input, progress: JournalImport): Promise<Failure | undefined> {
+async function runImport(
+  input: Input,
+  progress: JournalImport,
+  { fromLog }: AppendOptions,
+): Promise<Failure | undefined> {
   const interruption = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interruption.abort());
   const stream = addAbortSignal(interruption.signal, input.open());
@@ -73,7 +79,9 @@ async function runImport(input: Input, progress: JournalImport): Promise<Failure
     }
   }
   try {
-    for await (const objects of readObjects(readChunks())) await progress.add(objects);
+    const chunks = readObjects(readChunks());
+    for await (const objects of fromLog ? collectAppends(chunks) : chunks)
+      await progress.add(objects);
     return undefined;
   } catch (error) {
     if (error instanceof InputError) return { message: error.message, line: error.line };
@@ -81,6 +89,7 @@ async function runImport(input: Input, progress: JournalImport): Promise<Failure
     if (interruption.signal.aborted) return { message: 'interrupted' };
     throw error;
   } finally {
+    stream.destroy();
     bar?.stop();
   }
 }
