@@ -58,6 +58,7 @@ export class ConsumerWorkload {
       system.setTimeout(deploy, random.between(1, 12) * electionTimeoutMs);
       const handler = model?.createHandler(application) ?? this.#createHandler(application, deploy);
       const limit = random.pick([3, 100] as const);
+      const lowest = model?.lowestPosition ?? this.#position;
       await client.log
         .consume(
           name,
@@ -75,7 +76,7 @@ export class ConsumerWorkload {
             signal: stop.signal,
           },
         )
-        .catch(error => this.#recover(application, error));
+        .catch(error => this.#recover(application, error, lowest));
       stop.detach();
       if (!stopping.aborted && random.chance(0.3)) await rebuild(application);
       await sleep(random.next() * electionTimeoutMs, signal);
@@ -139,13 +140,13 @@ export class ConsumerWorkload {
     };
   }
 
-  /** Moves a consumer that a removal has overtaken, as an operator would. */
-  async #recover({ client }: Application, error: unknown): Promise<void> {
+  /** Moves an overtaken consumer, as an operator would. Its run has read nothing before `lowest`. */
+  async #recover({ client }: Application, error: unknown, lowest: number): Promise<void> {
     getOutcome(error);
     if (Object(error).code !== 'forgotten') return;
     const from = this.#position;
     const next = findCutOff(this.#env);
-    assertInvariant(next > 1, 'the consumer has stopped, although nothing was removed');
+    assertInvariant(next > lowest, `the consumer has stopped, but no removal passes ${lowest}`);
     if (next <= from) return;
     this.#env.coverage.increment('consumer overtaken');
     if (this.#model) return this.#model.skipTo(next);

@@ -24,6 +24,11 @@ export class ReadModel {
     return this.#database;
   }
 
+  /** The database never returns to a position before this one. */
+  get lowestPosition(): number {
+    return this.#backup.next;
+  }
+
   /** The handler ignores its signal, as a paused process does. */
   createHandler({ random, stopping }: Application): ConsumerHandler {
     const { coverage, options } = this.#env;
