@@ -84,14 +84,14 @@ const flowMutants: readonly Mutant[] = [
   define(
     'retention removes a finished job that another job needs',
     'bullmq/removal',
-    'if (!hasDependents(draft, job)) dropJob',
-    'dropJob',
+    'if (!isRetained(draft, job)) evictJob',
+    'evictJob',
   ),
   define(
     'retention removes an older job that another job needs',
     'bullmq/removal',
-    ' || hasDependents(draft, oldest)',
-    '',
+    '!isRetained(draft, oldest)',
+    'oldest.number > 0',
   ),
   define(
     'retention removes a child before its parent has the result',
@@ -102,8 +102,59 @@ const flowMutants: readonly Mutant[] = [
   define(
     'a duplicate replaces a job that another job needs',
     'bullmq/add',
-    ' && !hasDependents(draft, delayedHolder)',
+    ' && !isNeeded(draft, delayedHolder)',
     '',
+  ),
+];
+
+const sharedRuleMutants: readonly Mutant[] = [
+  define(
+    'shared rules: clean removes a job that our own clean spares',
+    'bullmq/bulk-operation',
+    'isSparedInBulk(draft, job)',
+    '!isSparedInBulk',
+  ),
+  define(
+    'shared rules: obliterate removes the prerequisite of a dead job',
+    'bullmq/bulk-operation',
+    'isKeptForRetry(state, draft.level, job)',
+    '!isKeptForRetry',
+  ),
+  define(
+    'shared rules: a job with steps is removed without being named',
+    'bullmq/removal',
+    'job.number) > 0',
+    'job.number) < 0',
+  ),
+  define(
+    'shared rules: retention removes the prerequisite of a dead job',
+    'bullmq/removal',
+    'isNeededForRetry(job.number)',
+    'size < 0',
+  ),
+  define(
+    'shared rules: retention removes the holder of a group',
+    'bullmq/removal',
+    'holdsGroup(job) || ',
+    '',
+  ),
+  define(
+    'shared rules: retention forgets the ID of a done job',
+    'jobs/done-ids',
+    'draft.onCommit(() => rememberDoneId(draft, job));',
+    '',
+  ),
+  define(
+    'shared rules: an aborted transaction remembers an ID',
+    'jobs/done-ids',
+    'draft.onCommit(() => rememberDoneId(draft, job));',
+    'rememberDoneId(draft, job);',
+  ),
+  define(
+    'shared rules: a lost worker uses no attempt of our own job',
+    'jobs/bull/bull-lifecycle',
+    'isOwnJob(job) &&',
+    '!isOwnJob &&',
   ),
 ];
 
@@ -282,6 +333,7 @@ const simulatedQuotaMutants: readonly Mutant[] = [
 export const bullmqMutants: readonly Mutant[] = [
   ...lockMutants,
   ...flowMutants,
+  ...sharedRuleMutants,
   ...duplicateMutants,
   ...boundaryMutants,
   ...importMutants,

@@ -64,6 +64,6 @@ export const keptJobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'kept jobs: cleaning deletes a job that has started',
-    inFile(deletion, 'isHalfDone(draft, job) ||', '(isHalfDone(draft, job) && limit < 0) ||'),
+    inFile(deletion, 'isHalfDone(draft, job) ||', '(isHalfDone(draft, job) && job.number < 0) ||'),
   ),
 ];

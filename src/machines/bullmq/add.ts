@@ -28,7 +28,7 @@ import {
 } from './job-view.ts';
 import { delayJob, insertJob, takeNextId } from './placement.ts';
 import { type DeduplicationKey, type NewBullJob, newBullJobCodec } from './records.ts';
-import { dropJob, hasDependents } from './removal.ts';
+import { dropJob, isNeeded } from './removal.ts';
 import { ensureQueue, type JobRef, toRefKey } from './state.ts';
 
 /** `id` is set if it differs from the request's: a generated ID, or that of the original job. */
@@ -184,7 +184,7 @@ function deduplicate(draft: Draft, request: NewBullJob, id: string): string | un
   const holder = findHolder(draft, key);
   const delayedHolder = holder && getBullState(holder) === 'delayed' ? holder : undefined;
   const hasTtl = options.ttlMs > 0 && !options.keepsLast;
-  if (options.replaces && delayedHolder && !hasDependents(draft, delayedHolder)) {
+  if (options.replaces && delayedHolder && !isNeeded(draft, delayedHolder)) {
     dropJob(draft, delayedHolder, { keepsKey: true });
     emitRemoval(draft, delayedHolder);
     announce(id, key.jobId);

@@ -11,7 +11,8 @@ import { bullIdCodec } from '../jobs/bull/bull-fields.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
 import { type JobRecord, queueNameCodec, toQueueKey } from '../jobs/job.ts';
 import { isRetryRefused } from '../jobs/lifecycle.ts';
-import { jobsPerActionMax } from '../jobs/operations/admin-operations.ts';
+import { isKeptForRetry, jobsPerActionMax } from '../jobs/operations/admin-operations.ts';
+import { isSparedInBulk } from '../jobs/operations/delete-operations.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { countSteps } from '../jobs/steps/step-store.ts';
 import { trimQueueEvents } from './event-stream.ts';
@@ -23,7 +24,7 @@ import { retryJob } from './job-operations.ts';
 import { type BullState, bullStateCodec, getBullFields, getBullId } from './job-view.ts';
 import { enqueue } from './placement.ts';
 import { changeSettings } from './queue-operation.ts';
-import { dropJob, hasDependents } from './removal.ts';
+import { dropJob, hasDependents, isNeeded } from './removal.ts';
 import { findOwningScheduler } from './scheduler-jobs.ts';
 import { dropScheduler } from './schedulers.ts';
 import {
@@ -85,7 +86,13 @@ export const steerMany = followedOperation({
     if (code !== 0) return { code, hasMore: false, ids: [] };
     const { jobs } = yield* selectJobs(draft, request);
     const ids = applyToAll(draft, jobs, action);
-    const hasMore = jobs.length === limit;
+    // The jobs that are left may have been needed only by those that are now gone.
+    const mayHaveFreedJobs =
+      action.type === 'obliterate' &&
+      draft.level >= featureLevels.sharedJobRules &&
+      jobs.length > 0 &&
+      hasJobs(draft, queue);
+    const hasMore = jobs.length === limit || mayHaveFreedJobs;
     if (action.type !== 'obliterate' || hasMore) return { code, hasMore, ids };
     return { ...finishObliterate(draft, queue), ids };
   },
@@ -180,12 +187,21 @@ function isSelected(draft: Draft, job: JobRecord, action: Action): boolean {
   }
   if (action.type === 'retry') return !isRetryRefused(draft, job);
   if (action.type === 'promote') return true;
-  const keepsSteps = action.type === 'drain' && draft.level >= featureLevels.boundedBulkActions;
-  if (keepsSteps && countSteps(draft.get(jobsSlot), job.number) > 0) return false;
-  if (hasDependents(draft, job)) return false;
+  if (isSpared(draft, job, action)) return false;
   if (action.type === 'obliterate') return true;
-  const isNeeded = job.bull?.finishedAtMs === 0 && findOwningScheduler(draft.get(bullmqSlot), job);
-  return !isNeeded && !isLocked(job, draft.at.nowMs);
+  const isNext = job.bull?.finishedAtMs === 0 && findOwningScheduler(draft.get(bullmqSlot), job);
+  return !isNext && !isLocked(job, draft.at.nowMs);
+}
+
+/** Whether a removal skips the job for the sake of our own API's guarantees. */
+function isSpared(draft: Draft, job: JobRecord, { type }: Action): boolean {
+  const state = draft.get(jobsSlot);
+  if (draft.level < featureLevels.sharedJobRules) {
+    const keepsSteps = type === 'drain' && draft.level >= featureLevels.boundedBulkActions;
+    return hasDependents(draft, job) || (keepsSteps && countSteps(state, job.number) > 0);
+  }
+  if (type !== 'obliterate') return isNeeded(draft, job) || isSparedInBulk(draft, job);
+  return hasDependents(draft, job) || isKeptForRetry(state, draft.level, job);
 }
 
 function applyAction(draft: Draft, job: JobRecord, action: Action): void {
@@ -201,13 +217,15 @@ function checkObliterate(draft: Draft, queue: string, isForced: boolean): number
   return !isForced && countJobs(state.table.queue(queue), 'active') > 0 ? hasActiveJobsCode : 0;
 }
 
+const hasJobs = (draft: Draft, queue: string): boolean =>
+  (draft.get(jobsSlot).table.queue(queue)?.size ?? 0) > 0;
+
 /** Removes everything else of a queue whose jobs are gone. Its connected clients stay listed. */
 function finishObliterate(
   draft: Draft,
   queue: string,
 ): { readonly code: number; readonly hasMore: boolean } {
-  if ((draft.get(jobsSlot).table.queue(queue)?.size ?? 0) > 0)
-    return { code: hasDependentsCode, hasMore: false };
+  if (hasJobs(draft, queue)) return { code: hasDependentsCode, hasMore: false };
   let schedulerCount = 0;
   for (const scheduler of valuesWithPrefix(
     draft.get(bullmqSlot).schedulers,

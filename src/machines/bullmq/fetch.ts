@@ -188,7 +188,7 @@ export const extend = followedOperation({
   text: ({ queue, locks }) => `BULLMQ EXTEND ${quoteToken(queue)} ${locks.length}`,
 });
 
-/** Requeues up to 1,000 jobs whose locks have expired. */
+/** Ends up to 1,000 claims whose locks have expired. */
 export const recover = followedOperation({
   code: 5,
   since: featureLevels.bullmq,

@@ -24,7 +24,7 @@ import {
   timeCodec,
   timingCodec,
 } from './records.ts';
-import { dropJob, hasDependents } from './removal.ts';
+import { dropJob, isNeeded } from './removal.ts';
 import { toScheduledJobId } from './scheduler-jobs.ts';
 import { bullmqSlot, changeState, type JobRef, toRefKey } from './state.ts';
 
@@ -105,7 +105,7 @@ export function dropScheduler(draft: Draft, ref: JobRef): void {
 /** Returns the scheduler's newest job if it has not started. As in BullMQ, a pause protects it. */
 function findReplaceableJob(draft: Draft, scheduler: Scheduler): JobRecord | undefined {
   const job = findJobAt(draft, scheduler, scheduler.nextAtMs);
-  if (job === undefined || !isWaiting(job) || hasDependents(draft, job)) return undefined;
+  if (job === undefined || !isWaiting(job) || isNeeded(draft, job)) return undefined;
   const { isPaused = false } = getQueueSettings(draft.get(jobsSlot), job.queue) ?? {};
   return isPaused && getBullState(job) === 'waiting' ? undefined : job;
 }
@@ -280,7 +280,7 @@ export const unschedule = followedOperation({
     if (scheduler === undefined) return { wasThere: false };
     dropScheduler(draft, ref);
     const job = findJobAt(draft, ref, scheduler.nextAtMs);
-    if (job !== undefined && getBullState(job) === 'delayed' && !hasDependents(draft, job)) {
+    if (job !== undefined && getBullState(job) === 'delayed' && !isNeeded(draft, job)) {
       dropJob(draft, job);
       emitRemoval(draft, job);
     }

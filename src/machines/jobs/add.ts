@@ -125,7 +125,7 @@ function findDuplicate(
   const { name = '', queue, type, payload } = spec;
   draft.require(parseJobNumber(name) === undefined, 'reservedId');
   const existingJob = draft.get(jobsSlot).table.find(name);
-  const doneId = existingJob ? undefined : findDoneId(draft.get(jobsSlot), name, spec);
+  const doneId = existingJob ? undefined : findDoneId(draft, name, spec);
   const hasSameContent =
     doneId?.isSame ??
     (existingJob?.queue === queue && existingJob.type === type && existingJob.payload === payload);

@@ -1,14 +1,14 @@
 import { decode, encode } from '../../common/codec/codec.ts';
 import { count } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import type { Draft } from '../contract/draft.ts';
+import type { Draft, Slot } from '../contract/draft.ts';
 import { type JobRecord, toQueueKey } from './job.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 /*
  * The custom IDs of the done jobs that retention has removed, so that adding such a job again does not
- * repeat its work. An ID has the record and the limits of an idempotency key. Only timers change the
- * table, and they never abort.
+ * repeat its work. An ID has the record and the limits of an idempotency key. A change to the table
+ * cannot be undone, so only timers and commits make one.
  */
 
 const lifetimeMs = 24 * 60 * 60 * 1000;
@@ -21,16 +21,25 @@ const dropsPerIdMax = 4;
 
 const numberCodec = count();
 
+/** The jobs whose IDs a transaction will store when it commits, by ID. */
+const pendingSlot: Slot<Map<string, JobRecord>> = { name: 'doneIds', create: () => new Map() };
+
 type Content = Pick<JobRecord, 'queue' | 'type' | 'payload'>;
 const toFingerprint = ({ queue, type, payload }: Content): string =>
   toQueueKey(queue, toQueueKey(type, payload));
 
 /** Returns the number of the removed job with this ID, whether it had the same content, and when the ID expires. */
 export function findDoneId(
-  { doneIds }: JobsState,
+  draft: Draft,
   id: string,
   content: Content,
 ): { readonly number: number; readonly isSame: boolean; readonly expiresAtMs: number } | undefined {
+  const pending = draft.findScratch<Map<string, JobRecord>>(pendingSlot)?.get(id);
+  if (pending !== undefined) {
+    const isSame = toFingerprint(pending) === toFingerprint(content);
+    return { number: pending.number, isSame, expiresAtMs: draft.at.nowMs + lifetimeMs };
+  }
+  const { doneIds } = draft.get(jobsSlot);
   const record = doneIds.size === 0 ? undefined : doneIds.find(id, toFingerprint(content));
   return (
     record && {
@@ -52,6 +61,13 @@ export function rememberDoneId(draft: Draft, job: JobRecord): void {
     if (nowMs - (doneIds.oldestAtMs ?? nowMs) < retentionMinMs) return;
     doneIds.dropOldest();
   }
+}
+
+/** Like `rememberDoneId`, in a transaction that can still abort. */
+export function rememberDoneIdOnCommit(draft: Draft, job: JobRecord): void {
+  if (job.name === undefined) return;
+  draft.scratch(pendingSlot, pendingSlot.create).set(job.name, job);
+  draft.onCommit(() => rememberDoneId(draft, job));
 }
 
 /** Returns the log time at which the oldest ID expires, or infinity if there is none. */

@@ -1,5 +1,6 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
+import { isOwnJob } from './bull/bull-job.ts';
 import { getQueueSettings } from './configure.ts';
 import { rememberDoneId } from './done-ids.ts';
 import { holdsGroup, type JobRecord, type TerminalState, updateJob } from './job.ts';
@@ -20,10 +21,8 @@ const defaultRetentionMs = 7 * 24 * 60 * 60 * 1000;
  */
 export const evictionGraceMs = 10_000;
 
-/** The most jobs that one timer passes over because other jobs need them. */
-const skippedJobsMax = 8;
-
-const isOwnJob = ({ bull }: JobRecord): boolean => bull === undefined || bull.spec.isAdopted;
+/** The most jobs that one eviction passes over because other jobs need them. */
+export const skippedJobsMax = 8;
 
 function hasDefaultLimits(draft: Draft, job: JobRecord, state: TerminalState): boolean {
   if (draft.level < featureLevels.mixedJobApis) return true;

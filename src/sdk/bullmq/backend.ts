@@ -123,7 +123,7 @@ const obliterateRefusals = [
   undefined,
   'Cannot obliterate non-paused queue',
   'Cannot obliterate queue with active jobs',
-  'Cannot obliterate queue with jobs that unfinished Gossip-Raft jobs depend on',
+  'Cannot obliterate queue with jobs that unfinished or failed Gossip-Raft jobs depend on',
 ];
 
 /** The metadata fields that are settings of the queue, which our own API shares. */

@@ -73,8 +73,8 @@ export class QueueLog extends BullmqLog {
 }
 
 /** The job `total` is dead, and its prerequisite `price` is done. */
-function createDeadFlow(): QueueLog {
-  const log = new QueueLog();
+export function createDeadFlow(level?: number): QueueLog {
+  const log = new QueueLog(level);
   log.do(addJob('price'), addJob('total', after('price')));
   log.work('done');
   log.work('dead');

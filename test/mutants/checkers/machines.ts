@@ -10,6 +10,7 @@ import { checkBullmq } from '../../machines/bullmq/bullmq-check.ts';
 import { mixedCases } from '../../machines/bullmq/mixed-cases.ts';
 import { outcomeCases } from '../../machines/bullmq/outcome-cases.ts';
 import { robustnessCases } from '../../machines/bullmq/robustness-cases.ts';
+import { sharedRuleCases } from '../../machines/bullmq/shared-rule-cases.ts';
 import { customCases } from '../../machines/custom/custom-cases.ts';
 import { checkDrafts } from '../../machines/custom/draft-check.ts';
 import { patchCases } from '../../machines/custom/patch-cases.ts';
@@ -115,7 +116,7 @@ export const checkers: readonly Checker[] = [
   {
     name: 'BullMQ at its limits',
     focus: 'bullmq',
-    cases: () => [...outcomeCases, ...mixedCases, ...backlogCases],
+    cases: () => [...outcomeCases, ...mixedCases, ...sharedRuleCases, ...backlogCases],
   },
   { name: 'BullMQ rules', focus: 'bullmq', cases: () => [...bullmqCases, ...robustnessCases] },
   {

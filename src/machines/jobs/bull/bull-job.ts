@@ -6,6 +6,9 @@ import { type BullFields, bullReasonMaxBytes } from './bull-fields.ts';
 
 /* How a job's BullMQ fields take part in the job's order, timers and transitions. */
 
+/** Whether our own API added the job, even if BullMQ has changed it since. */
+export const isOwnJob = ({ bull }: JobRecord): boolean => bull === undefined || bull.spec.isAdopted;
+
 /** Turns increasing tokens into decreasing sort keys, above all tokens. */
 export const mirrorToken = (token: number): number => Number.MAX_SAFE_INTEGER - token;
 

@@ -4,7 +4,7 @@ import type { Draft } from '../../contract/draft.ts';
 import { type JobRecord, updateJob } from '../job.ts';
 import { assignJob, failAttempt, makeReady, transition, undoAttempt } from '../lifecycle.ts';
 import { jobsSlot } from '../state.ts';
-import { nextFrontKey } from './bull-job.ts';
+import { isOwnJob, nextFrontKey } from './bull-job.ts';
 import { getLinks, hasScheduler, listChildren } from './bull-links.ts';
 
 /* The transitions of BullMQ's jobs that our own claims and timers also cause. */
@@ -52,13 +52,20 @@ export const stallsOnExpiry = ({ bull }: JobRecord): boolean =>
 /** BullMQ's default for `maxStalledCount`. */
 const defaultStallsMax = 1;
 
-/** Requeues a job whose worker has lost it. The attempt does not count. */
+/**
+ * Ends the claim of a worker that has lost its job. A job that BullMQ added is requeued, and the
+ * attempt does not count. For our own it does, or `maxAttempts: 1` would not mean at most once.
+ */
 export function stallJob(
   draft: Draft,
   job: JobRecord,
   stallsMax = job.bull?.lock?.stallsMax ?? defaultStallsMax,
 ): void {
   if (job.bull === undefined) return;
+  if (isOwnJob(job) && draft.level >= featureLevels.sharedJobRules) {
+    failAttempt(draft, job, { end: 'leaseExpired' });
+    return;
+  }
   const stallCount = job.bull.stallCount + 1;
   // A scheduler's job must start, because its worker then adds the next one.
   const isExhausted = stallCount > stallsMax && !hasScheduler(draft, job);

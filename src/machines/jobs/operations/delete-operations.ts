@@ -57,11 +57,15 @@ const isHalfDone = (draft: Draft, job: JobRecord): boolean =>
   job.state !== 'failed' &&
   (isRetrying(job) || job.run.attempts.length + countSteps(draft.get(jobsSlot), job.number) > 0);
 
+/** Whether `clean` skips the job. BullMQ's `clean` and `drain` skip it too. */
+export const isSparedInBulk = (draft: Draft, job: JobRecord): boolean =>
+  isHalfDone(draft, job) || isKeptForRetry(draft.get(jobsSlot), draft.level, job);
+
 /** Deletes up to `limit` of the jobs, skips those that are still needed, and returns the deleted IDs. */
 export function deleteUnneeded(draft: Draft, jobs: readonly JobRecord[], limit: number): string[] {
   const ids: string[] = [];
   for (const job of jobs) {
-    if (isHalfDone(draft, job) || isKeptForRetry(draft.get(jobsSlot), draft.level, job)) continue;
+    if (isSparedInBulk(draft, job)) continue;
     if (ids.length < limit && tryDelete(draft, job) === 'deleted') ids.push(getJobId(job));
   }
   return ids;

@@ -25,7 +25,7 @@ import {
   emitRemoval,
   hasTimeLimit,
   insertJob,
-  isNeeded,
+  mustBeNamed,
   releaseIfDone,
   removeJob,
   requireRoom,
@@ -115,7 +115,7 @@ function deduplicate(
   const holder = findHolder(draft, key);
   const isDelayed = holder !== undefined && getState(holder) === 'delayed';
   const hasTtl = hasTimeLimit(request);
-  if (options.replaces && isDelayed && !isNeeded(draft, holder)) {
+  if (options.replaces && isDelayed && !mustBeNamed(draft, holder)) {
     removeJob(draft, holder, { atMs, keepsKey: true });
     emitRemoval(draft, holder);
     announce(id, key.jobId);

@@ -12,8 +12,10 @@ import {
   putJob,
   readLog,
   reopenFlow,
+  sharesRules,
   transitionJob,
 } from '../jobs/data.ts';
+import { isSparedByClean } from '../jobs/extensions.ts';
 import { type ModelDraft, withKey } from '../model-draft.ts';
 import {
   emit,
@@ -25,6 +27,7 @@ import {
   isLocked,
   listInState,
   listLinks,
+  listQueueJobs,
   ownStates,
   putLink,
   type Request,
@@ -36,7 +39,9 @@ import {
   emitRemoval,
   enqueue,
   findFamily,
+  hasSteps,
   isNeeded,
+  mustBeNamed,
   releaseIfDone,
   removeJob,
 } from './lifecycle.ts';
@@ -177,7 +182,9 @@ export function steerMany(draft: ModelDraft, { queue, action, limit, atMs }: Req
     .filter(job => isSelected(draft, job, action))
     .slice(0, limit);
   const ids = applyToAll(draft, jobs, action, atMs);
-  const hasMore = jobs.length === limit;
+  const isObliterating = action.type === 'obliterate' && sharesRules(draft) && jobs.length > 0;
+  const hasMore =
+    jobs.length === limit || (isObliterating && listQueueJobs(draft, queue).length > 0);
   const code = action.type === 'obliterate' && !hasMore ? removeQueue(draft, queue, atMs) : 0;
   return { code, hasMore, ids };
 }
@@ -259,10 +266,9 @@ function isSelected(draft: ModelDraft, job: JobRecord, action: BulkAction): bool
     !('untilMs' in action) || (finishedAtMs || processedAtMs || spec.timestampMs) <= action.untilMs;
   if (action.type === 'retry') return isOld && !lacksPrerequisite(draft, job);
   if (action.type === 'promote') return isOld;
-  const hasSteps = getJobsData(draft).steps.some(step => step.job === job.number);
-  if (action.type === 'drain' && hasSteps && draft.at.level >= featureLevels.boundedBulkActions)
-    return false;
-  const isProtected =
-    isLocked(draft, job) || (!isFinished(job) && findOwner(draft, job) !== undefined);
-  return isOld && !isNeeded(draft, job) && (action.type === 'obliterate' || !isProtected);
+  const isSpared = sharesRules(draft) && isSparedByClean(draft, job);
+  if (action.type === 'obliterate') return !isNeeded(draft, job) && !(isSpared && isFinished(job));
+  const keepsSteps = action.type === 'drain' && draft.at.level >= featureLevels.boundedBulkActions;
+  if (isSpared || mustBeNamed(draft, job) || (keepsSteps && hasSteps(draft, job))) return false;
+  return isOld && !isLocked(draft, job) && (isFinished(job) || findOwner(draft, job) === undefined);
 }

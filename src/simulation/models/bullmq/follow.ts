@@ -6,9 +6,13 @@ import type { JobRecord } from '../../../machines/jobs/job.ts';
 import {
   getJobsData,
   getQueueSettings,
+  holdsGroup,
   isFinished,
+  isNeededForRetry,
   type JobsData,
   putJob,
+  rememberId,
+  sharesRules,
   sortInQueueOrder,
 } from '../jobs/data.ts';
 import type { ModelDraft } from '../model-draft.ts';
@@ -206,7 +210,7 @@ function failParent(draft: ModelDraft, parent: JobRecord, child: JobRef, atMs: n
   else releaseParent(draft, failing, atMs);
 }
 
-/** Removes the jobs, up to this one, that are too many or too old. A needed job stops that. */
+/** Removes the jobs, up to this one, that are too many or too old. Up to eight needed ones go last. */
 function applyRetention(
   draft: ModelDraft,
   job: JobRecord,
@@ -218,10 +222,24 @@ function applyRetention(
   );
   const candidates = count === 0 ? [job] : finishedJobs.slice(0, finishedJobs.indexOf(job) + 1);
   const { finishedAtMs } = getFields(draft, job);
-  for (const [index, other] of candidates.entries()) {
+  const skipsMax = count !== 0 && sharesRules(draft) ? 8 : 0;
+  let skipCount = 0;
+  for (const [index, { number }] of candidates.entries()) {
+    const other = getJobsData(draft).jobs.get(number) as JobRecord;
     const age = finishedAtMs - getFields(draft, other).finishedAtMs;
     const isOld = ageMs !== undefined && age >= ageMs && index < limit;
-    if (isNeeded(draft, other) || (finishedJobs.length - index <= count && !isOld)) return;
-    removeJob(draft, getJobsData(draft).jobs.get(other.number) ?? other, { atMs, keepsKey: true });
+    if (finishedJobs.length - index + skipCount <= count && !isOld) return;
+    if (tryEvict(draft, other, atMs)) continue;
+    if (skipCount === skipsMax || holdsGroup(draft, other)) return;
+    putJob(draft, { ...other, sortKey: draft.nextToken() });
+    skipCount += 1;
   }
+}
+
+function tryEvict(draft: ModelDraft, job: JobRecord, atMs: number): boolean {
+  const isKept = sharesRules(draft) && (holdsGroup(draft, job) || isNeededForRetry(draft, job));
+  if (isKept || isNeeded(draft, job)) return false;
+  removeJob(draft, job, { atMs, keepsKey: true });
+  if (sharesRules(draft)) rememberId(draft, job);
+  return true;
 }

@@ -9,9 +9,11 @@ import {
   getJobsData,
   getQueueSettings,
   isFinished,
+  isWaiting,
   type JobsData,
   listDependents,
   putJob,
+  sharesRules,
   transitionJob,
 } from '../jobs/data.ts';
 import type { ModelDraft } from '../model-draft.ts';
@@ -163,6 +165,13 @@ export function releaseIfDone(draft: ModelDraft, parent: JobRecord, atMs: number
 export const isNeeded = (draft: ModelDraft, job: JobRecord): boolean =>
   listDependents(draft, job).length > 0;
 
+export const hasSteps = (draft: ModelDraft, { number }: JobRecord): boolean =>
+  getJobsData(draft).steps.some(step => step.job === number);
+
+/** Whether only a request that names the job can remove it. */
+export const mustBeNamed = (draft: ModelDraft, job: JobRecord): boolean =>
+  isNeeded(draft, job) || (sharesRules(draft) && isWaiting(job) && hasSteps(draft, job));
+
 export type Removal = {
   readonly atMs: number;
   readonly keepsKey?: boolean;
@@ -191,7 +200,7 @@ export function removeReferences(draft: ModelDraft, job: JobRecord, removal: Rem
   const { parent, link } = family;
   putLink(draft, parent, link);
   if (parent.state !== 'blocked' || awaitsChildren(draft, parent)) return;
-  if (removal.takesParent && parent.queue === job.queue && !isNeeded(draft, parent))
+  if (removal.takesParent && parent.queue === job.queue && !mustBeNamed(draft, parent))
     removeJob(draft, parent, removal);
   else releaseParent(draft, parent, removal.atMs);
 }

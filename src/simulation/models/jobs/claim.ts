@@ -15,6 +15,7 @@ import {
   type JobsData,
   listDelayedJobs,
   listJobs,
+  sharesRules,
   sortInQueueOrder,
   transitionJob,
   undoAttempt,
@@ -165,6 +166,10 @@ export function claimJob(
 /** Returns a job whose BullMQ lock has expired to the front of its queue. */
 export function stallJob(draft: ModelDraft, job: JobRecord, stallsMax: number): void {
   if (job.bull === undefined) return;
+  if (job.bull.spec.isAdopted && sharesRules(draft)) {
+    failJob(draft, job, 'leaseExpired');
+    return;
+  }
   const bull = { ...job.bull, stallCount: job.bull.stallCount + 1 };
   const { id } = bull.spec.scheduler ?? {};
   const isScheduled = id !== undefined && findScheduler(draft, { queue: job.queue, id });
