@@ -151,6 +151,12 @@ const sharedRuleMutants: readonly Mutant[] = [
     'rememberDoneId(draft, job);',
   ),
   define(
+    'shared rules: a retried job loses its position in an ordered group',
+    'jobs/lifecycle',
+    '!isRequeued ||',
+    'isRequeued ||',
+  ),
+  define(
     'shared rules: a lost worker uses no attempt of our own job',
     'jobs/bull/bull-lifecycle',
     'isOwnJob(job) &&',

@@ -163,6 +163,7 @@ export class JobTable {
     const keepsPosition =
       before?.state === after?.state &&
       before?.sortKey === after?.sortKey &&
+      before?.startsAtMs === after?.startsAtMs &&
       before?.bull?.spec.id === after?.bull?.spec.id &&
       before !== undefined;
     if (before !== undefined) {

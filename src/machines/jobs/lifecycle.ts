@@ -11,6 +11,7 @@ import {
   holdsGroup,
   isRetrying,
   isTerminal,
+  isWaiting,
   type JobRecord,
   type JobRun,
   type JobUpdates,
@@ -43,7 +44,10 @@ type Transition = Pick<JobRecord, 'state'> &
  */
 export function transition(draft: Draft, job: JobRecord, target: Transition): void {
   const { sortKey: position = draft.nextToken() } = target;
-  const sortKey = holdsGroup(job) || diesInOrder(draft, job, target.state) ? job.number : position;
+  const sortKey =
+    holdsGroup(job) || diesInOrder(draft, job, target.state)
+      ? job.number
+      : (findKeptPosition(draft, job, target) ?? position);
   const { state, run, flow, expiresAtMs, dueAtMs = 0, startsAtMs = 0, nextDependent = 0 } = target;
   const changedAtMs = draft.at.wallMs;
   const times = { changedAtMs, dueAtMs, startsAtMs, expiresAtMs };
@@ -55,6 +59,14 @@ export function transition(draft: Draft, job: JobRecord, target: Transition): vo
     updateJob(job, { state, sortKey, run, flow, nextDependent, bull, ...times }),
   );
   dropIdleGroup(draft, job);
+}
+
+/** A job of an ordered group that waits to run again keeps its position, whichever API requeues it. */
+function findKeptPosition(draft: Draft, job: JobRecord, target: Transition): number | undefined {
+  const hasRun = job.run.claim !== undefined || isRetrying(job);
+  const isRequeued = hasRun && isWaiting(target) && target.state !== 'blocked';
+  if (!isRequeued || draft.level < featureLevels.sharedJobRules) return undefined;
+  return getRetryPosition(draft, job).sortKey;
 }
 
 /** Such a job holds its group, and a retry puts it before the jobs that were added after it. */

@@ -124,6 +124,34 @@ export const sharedRuleCases: readonly Case[] = [
     },
   },
   {
+    title: 'a job that a BullMQ worker retries or delays stays first in its ordered group',
+    run: () => {
+      const targets = [
+        { type: 'retried', isLifo: false },
+        { type: 'delayed', delayMs: 0 },
+      ] as const;
+      for (const to of targets) {
+        const log = new QueueLog();
+        log.configure({ groupOrdered: true });
+        log.do(addJob('packed', { group: 'a' }), addJob('sent', { group: 'a' }));
+        log.do({ ...fetchToFinish(log, 'failed', 0), to } as Operation);
+        assert.equal(log.fetch(), 'packed');
+      }
+    },
+  },
+  {
+    title: 'a postponed job of an ordered group runs after the delay that BullMQ gives it',
+    run: () => {
+      const log = new QueueLog();
+      log.configure({ groupOrdered: true });
+      log.do(addBullJobs(newBullJob('packed')));
+      log.work('postponed');
+      const action = { type: 'delay', delayMs: 0 } as const;
+      log.do({ op: 'bullmq.steer', queue: 'q', id: 'packed', atMs: 1, action });
+      assert.equal(log.fetch(), 'packed');
+    },
+  },
+  {
     title: 'the ID of our job stays taken after removeOnComplete, unless the transaction aborts',
     run: () => {
       const log = new QueueLog();
