@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
+import { parseExactJson } from '../../common/codec/exact-json.ts';
 import type { Job } from '../../sdk/jobs/job.ts';
 import { type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.ts';
 
@@ -29,8 +30,8 @@ export function killRunningCommands(): void {
 
 /**
  * Runs a shell command for a job, with the JSON payload on stdin and job metadata in `JOB_*`
- * variables. Resolves with stdout, parsed as JSON if possible. Rejects with the end of stderr if
- * the exit code is not 0.
+ * variables. Resolves with stdout, as JSON with the same digits if possible. Rejects with the end of
+ * stderr if the exit code is not 0.
  */
 export async function execJob(command: string, job: Job, signal: AbortSignal): Promise<unknown> {
   const env = {
@@ -112,7 +113,7 @@ function parseResult(stdout: string): unknown {
   const line = stdout.trim();
   if (line === '') return undefined;
   try {
-    return JSON.parse(line);
+    return parseExactJson(line);
   } catch {
     return line;
   }

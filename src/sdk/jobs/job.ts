@@ -9,7 +9,7 @@ export type Job<Data = unknown, Type extends string = string> = {
   /** The job type given to `Queue.add`. */
   readonly type: Type;
   readonly data: Data;
-  /** `data` as JSON. Over gRPC this is the original text, so large numbers keep their precision. */
+  /** The stored JSON text of `data`, in which large numbers keep their precision. */
   readonly dataText: string;
   readonly group: string | null;
   readonly priority: number;

@@ -37,6 +37,24 @@ test.serial('worker --exec runs a command for each job and reports its outcome',
   t.is((await worker.ended()).code, 0);
 });
 
+for (const transport of ['--config', '--url']) {
+  test.serial(`worker --exec with ${transport} passes numbers on as they are written`, async t => {
+    const queue = `digits${transport}`;
+    const payloads = ['{"id":1879023456789012345,"price":1.10}', '1.10', '5081e32', '[-0,1e999]'];
+    const ids = [];
+    // All but the first job arrive in the response to the previous one's result.
+    for (const payload of payloads) ids.push((await run('job', 'add', queue, payload)).text.trim());
+    const { url } = getCluster();
+    const target = transport === '--url' ? ['--url', url] : [];
+    const worker = start('worker', '--queue', queue, '--exec', 'cat', ...target);
+    t.teardown(() => worker.child.kill());
+    for (const [index, id] of ids.entries()) {
+      const job = await (await fetch(`${url}/v1/jobs/${id}?wait=50`)).text();
+      t.true(job.endsWith(`"result":${payloads[index]}}`), job);
+    }
+  });
+}
+
 test.serial(
   'the queue command pauses, configures and lists job queues, and the schedule command adds, lists and removes cron schedules',
   async t => {

@@ -68,6 +68,16 @@ importTest('import bullmq refuses workers on Redis unless they are allowed', asy
   t.is(await redis.fingerprint(), fingerprint);
 });
 
+importTest('import bullmq keeps the digits of data and progress', async t => {
+  const { redis, source, run } = await setUp(t);
+  await source.queue('digits').add('first', {});
+  const json = '[1879023456789012345,1.10]';
+  await redis.client.call('HSET', 'bull:digits:1', 'data', json, 'progress', json);
+  assertVerified(t, await run(), 1);
+  const job = await (await fetch(`${cluster.url}/v1/jobs/digits:1`)).text();
+  t.true(job.endsWith(`"payload":${json},"progress":${json}}`), job);
+});
+
 importTest('import bullmq refuses a used queue, which --replace empties', async t => {
   const { source, target, run } = await setUp(t);
   await source.queue('used').add('theirs', {});

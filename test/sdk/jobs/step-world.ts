@@ -115,6 +115,7 @@ export class StepWorld {
     return {
       ...toClaimedJob(found),
       payload: null,
+      payloadText: 'null',
       progress: this.progress.at(-1),
       step_count: steps.size,
       ...this.overrides,

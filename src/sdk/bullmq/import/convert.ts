@@ -48,7 +48,7 @@ function toStoredJob(queue: string, job: JobJson): NewBullJob {
 export const toJobRecord = (
   queue: string,
   job: JobJson,
-  place: Pick<Imported<'job'>, 'id' | 'state' | 'dueAtMs' | 'logs'>,
+  place: Pick<Imported<'job'>, 'id' | 'state' | 'dueAtMs' | 'logs' | 'progress'>,
 ): Imported<'job'> => ({
   type: 'job',
   ...place,
@@ -62,7 +62,6 @@ export const toJobRecord = (
   failedReason: job.failedReason,
   stacktrace: job.stacktrace,
   deferredFailure: job.deferredFailure,
-  progress: job.progress === 0 ? undefined : JSON.stringify(job.progress),
   result: place.state === 'completed' ? job.returnvalue || 'null' : undefined,
 });
 

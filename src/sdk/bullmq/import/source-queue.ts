@@ -232,6 +232,10 @@ export class SourceQueue {
       this.#redis.read('LRANGE', this.#queue.toKey(`${id}:logs`), 0, -1),
     ]);
     const dueAtMs = state === 'delayed' ? Math.floor(Number(score) / delayedScoreFactor) : 0;
-    return job && toJobRecord(this.name, job, { id, state, dueAtMs, logs });
+    if (job === undefined) return undefined;
+    // BullMQ parses the progress, which rounds large numbers.
+    const text =
+      job.progress === 0 ? null : await this.#redis.read('HGET', this.#queue.toKey(id), 'progress');
+    return toJobRecord(this.name, job, { id, state, dueAtMs, logs, progress: text ?? undefined });
   }
 }

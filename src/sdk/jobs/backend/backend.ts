@@ -22,8 +22,8 @@ export type SettleResult = {
 export type JobToken = { readonly id: string; readonly token: number };
 export type HoldState = 'held' | 'cancelled' | 'lost';
 
-/** A claimed job. Over gRPC, it also carries the original JSON text of its payload. */
-export type DeliveredJob = ClaimedBody & { readonly payloadText?: string };
+/** A claimed job, with the stored JSON text of its payload. */
+export type DeliveredJob = ClaimedBody & { readonly payloadText: string };
 
 export type JobReadLimits = {
   /** The longest wait for a terminal state. The read may return an unfinished job earlier. */

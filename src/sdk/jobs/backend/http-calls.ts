@@ -85,7 +85,7 @@ export class HttpCalls {
 }
 
 export type JobCall<Key extends RouteKey> = RouteCall<Key> & {
-  readonly transfer?: Pick<GatewayRequest, 'headers' | 'slowResponse'>;
+  readonly transfer?: Pick<GatewayRequest, 'headers' | 'slowResponse' | 'complete'>;
 };
 
 const encode = <Key extends RouteKey>(

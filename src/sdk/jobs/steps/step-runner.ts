@@ -157,8 +157,11 @@ export class StepRunner {
     if (signal.aborted && !('result' in outcome)) return await this.scheduler.abandon();
     const report = toEndReport(name, outcome, rules, { attempt, token: job.token });
     const status = await this.#report(report);
-    if (report.action === 'complete' && status.state === 'done' && !hasCommitted)
-      return { ...status, value: report };
+    if (report.action === 'complete' && status.state === 'done' && !hasCommitted) {
+      // Later runs get a number for a `JSON.rawJSON`, so this one must too.
+      const { result } = report;
+      return { ...status, value: { result: result && JSON.parse(JSON.stringify(result)) } };
+    }
     return 'error' in outcome ? { ...status, stack: outcome.error.stack } : status;
   }
 

@@ -23,7 +23,7 @@ export class HandlerJob<Data, Type extends string> implements Job<Data, Type> {
     this.queue = body.queue;
     this.type = body.type as Type;
     this.data = body.payload as Data;
-    this.dataText = body.payloadText ?? JSON.stringify(body.payload);
+    this.dataText = body.payloadText;
     this.group = body.group;
     this.priority = body.priority;
     this.attempt = body.attempt;

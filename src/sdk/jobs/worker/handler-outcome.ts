@@ -3,6 +3,7 @@ import { RequestProblem } from '../../../api/core/problem.ts';
 import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import type { ErrorDetails } from '../../../api/jobs/job-notes.ts';
 import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
+import { parseExactJson } from '../../../common/codec/exact-json.ts';
 import { durationMaxMs, errorMaxBytes, resultMaxBytes } from '../../../machines/jobs/job.ts';
 import { convertibleJson } from '../../client/arguments/json-checks.ts';
 import { isError } from '../../is-error.ts';
@@ -39,7 +40,7 @@ export type HandlerOutcome<Result> =
 export function toStoredResult(result: unknown): unknown {
   const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
   if (result !== undefined) convertibleJson(result, 'result');
-  return json === undefined ? undefined : JSON.parse(decodeUtf8(json));
+  return json === undefined ? undefined : parseExactJson(decodeUtf8(json));
 }
 
 /** Replaces the undefined elements that `Promise.all` returns for work without a result by null. */
