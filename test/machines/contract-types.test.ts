@@ -11,9 +11,10 @@ type Omissible<Type> = {
 }[keyof Type];
 
 test('an operation that omits a rule does not compile', t => {
-  // The compiler checks these two lines. `inputLevel` only refines `since`.
+  // The compiler checks these two lines. The two fields only refine `since` and `permission`.
   const omissible: Record<Omissible<Rule> | Omissible<WhenFull<unknown>>, true> = {
     inputLevel: true,
+    permissionToRun: true,
   };
   // @ts-expect-error: `proposedBy` is missing
   const complete = (rule: Omit<Rule, 'proposedBy'>): Rule => rule;

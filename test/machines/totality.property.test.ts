@@ -171,7 +171,7 @@ function runSeed(seed: number, appliedOperations: Set<string>): void {
     // none.
     if (isAuthOperation(operation)) log.tick([operation]);
     authorizeTransaction(
-      { states: log.state.states, wallMs: 0 },
+      { states: log.state.states, level: log.state.level, wallMs: 0 },
       { kind: 'server', name: 'n0' },
       transaction,
     );

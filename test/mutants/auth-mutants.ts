@@ -111,6 +111,22 @@ export const authMutants: readonly Mutant[] = [
     inFile('machines/jobs/permissions.ts', 'after?.ids ?? []', '[]'),
   ),
   machineMutant(
+    'auth state: flow grants: a job follows a job that its submitter cannot read',
+    inFile('machines/jobs/add.ts', 'source === queue ? [] : source', 'source === queue ? [] : []'),
+  ),
+  machineMutant(
+    'auth state: flow grants: a parent adopts a job that its submitter cannot read',
+    inFile('machines/bullmq/add.ts', 'parent.queue ? [] : queue', 'parent.queue ? [] : []'),
+  ),
+  machineMutant(
+    'auth state: flow grants: workers read results before the level that guards them',
+    inFile(
+      'machines/jobs/permissions.ts',
+      'if (level < featureLevels.sharedJobRules)',
+      'if (level < 0)',
+    ),
+  ),
+  machineMutant(
     'auth state: a repeated claim ID is not checked',
     inFile('machines/jobs/permissions.ts', '.claimed(id)', ".claimed('')"),
   ),

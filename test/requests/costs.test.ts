@@ -196,7 +196,7 @@ test('a caller who may manage all queues is authorized without a walk through th
   const removal = txn(
     fillOperation({ op: 'bullmq.remove', queue: 'flow', id: 'root', scope: 'flow' }),
   );
-  const authContext = { states: log.state.states, wallMs: 0 };
+  const authContext = { states: log.state.states, level: log.state.level, wallMs: 0 };
   const accesses = countAccesses(() =>
     t.is(authorizeTransaction(authContext, admin, removal), undefined),
   );
@@ -209,7 +209,7 @@ test('a caller who may work on all queues is authorized without a walk through a
   const claim = txn(
     fillOperation({ op: 'jobs.claim', takers: [{ id: 'batch', queues: ['batch'] }] }),
   );
-  const authContext = { states: log.state.states, wallMs: 0 };
+  const authContext = { states: log.state.states, level: log.state.level, wallMs: 0 };
   const accesses = countAccesses(() =>
     t.is(authorizeTransaction(authContext, admin, claim), undefined),
   );

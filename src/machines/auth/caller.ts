@@ -4,8 +4,12 @@ import type { Denial, Principal } from './principal.ts';
 import { Rights } from './rights.ts';
 import { type AuthState, getAuthState, isTokenValid, listGrants, type User } from './state.ts';
 
-/** The state and the wall-clock time at which a request is checked. */
-export type AuthContext = { readonly states: States; readonly wallMs: number };
+/** The state, the feature level and the wall-clock time at which a request is checked. */
+export type AuthContext = {
+  readonly states: States;
+  readonly level: number;
+  readonly wallMs: number;
+};
 
 /** A principal that is currently valid, with its rights. */
 export type Caller = {

@@ -5,11 +5,12 @@ import { mapRows, type Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { resultWeights, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
+import type { Permission } from '../contract/permission.ts';
 import { refused } from '../contract/when-full.ts';
 import { checkCapacity, checkJobLimit, jobsPerAddMax } from '../jobs/add.ts';
 import { bullIdCodec } from '../jobs/bull/bull-fields.ts';
 import type { JobRecord } from '../jobs/job.ts';
-import { needsQueues } from '../jobs/permissions.ts';
+import { needsQueues, needsToFollow } from '../jobs/permissions.ts';
 import { getClaimQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { isSameJob, releaseIfChildrenEnded, setLink } from './children.ts';
@@ -48,6 +49,7 @@ export const add = followedOperation({
   },
   output: { jobs: list(outcomeCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }) => needsQueues('submit', listQueues(jobs)),
+  permissionToRun: ({ jobs }, draft) => needsAdoptions(draft, jobs),
   proposedBy: 'client',
   isAudited: false,
   whenFull: {
@@ -67,6 +69,16 @@ export const add = followedOperation({
 /** A parent receives the results of its children, so its queue counts too. */
 export const listQueues = (jobs: readonly NewBullJob[]): string[] =>
   jobs.flatMap(({ queue, parent }) => (parent ? [queue, parent.queue] : queue));
+
+/** A request with the ID of an existing job gives that job a parent, which receives its result. */
+export const needsAdoptions = (draft: Draft, jobs: readonly NewBullJob[]): Permission =>
+  needsToFollow(draft.level, () =>
+    jobs.flatMap(({ queue, id, parent }) => {
+      if (id === undefined || parent === undefined || parent.queue === queue) return [];
+      const job = getJob(draft, { queue, id });
+      return job === undefined || job.bull?.spec.parent?.queue === parent.queue ? [] : queue;
+    }),
+  );
 
 /** Whether a handler adds children to its own job. A refusal would fail that job. */
 const extendsRunningJob = (draft: Draft, [first]: readonly NewBullJob[]): boolean =>

@@ -13,7 +13,7 @@ import { mebibyte } from '../../common/types.ts';
 import type { States } from '../contract/draft.ts';
 import { getState } from '../contract/draft.ts';
 import { type QueryContext, type QueryRule, query, unitCost } from '../contract/machine.ts';
-import { needs, type Permission } from '../contract/permission.ts';
+import { needs } from '../contract/permission.ts';
 import {
   bullIdCodec,
   bullJobRefFields,
@@ -304,13 +304,13 @@ const [children, childPages] = listQueries(
   readChildren,
 );
 
-function needsChildren(states: States, queue: string, pages: readonly ChildPage[]): Permission {
+function needsChildren(states: States, level: number, queue: string, pages: readonly ChildPage[]) {
   const tables = { state: getState(states, bullmqSlot), jobs: getState(states, jobsSlot) };
   const listQueues = () =>
     pages
       .flatMap(page => readChildren(tables, { ...page, queue }).items)
       .flatMap(child => (child.value === undefined ? [] : child.queue));
-  return needs.all([needs.queue('read', queue), needsResults(listQueues)]);
+  return needs.all([needs.queue('read', queue), needsResults(queue, level, listQueues)]);
 }
 
 const logs = queueQuery(
@@ -426,11 +426,11 @@ export const queries = {
   ranges,
   children: {
     ...children,
-    permission: ({ queue, ...page }, states) => needsChildren(states, queue, [page]),
+    permission: ({ queue, ...page }, states, level) => needsChildren(states, level, queue, [page]),
   } satisfies typeof children,
   childPages: {
     ...childPages,
-    permission: ({ queue, pages }, states) => needsChildren(states, queue, pages),
+    permission: ({ queue, pages }, states, level) => needsChildren(states, level, queue, pages),
   } satisfies typeof childPages,
   logs: withContent(logs),
   metrics,

@@ -11,7 +11,7 @@ import {
 import { refused, remedyIf } from '../contract/when-full.ts';
 import { bullJobRefFields } from '../jobs/bull/bull-fields.ts';
 import { needsQueues } from '../jobs/permissions.ts';
-import { addJobs, listQueues, outcomeFields } from './add.ts';
+import { addJobs, listQueues, needsAdoptions, outcomeFields } from './add.ts';
 import { followedOperation } from './follow.ts';
 import { codes } from './job-view.ts';
 import { flowJobsMax, flowPartsMax } from './names.ts';
@@ -57,6 +57,11 @@ export const addStaged = followedOperation({
   output: { jobs: list(fields({ index: count(), ...outcomeFields }), { max: flowJobsMax }) },
   permission: (flow, states) =>
     needsQueues('submit', [flow.queue, ...listParts(states, flow).flatMap(({ queues }) => queues)]),
+  permissionToRun: ({ partCount, ...flow }, draft) =>
+    needsAdoptions(
+      draft,
+      partCount === 0 ? [] : listParts(draft.states, flow).flatMap(({ jobs }) => jobs),
+    ),
   proposedBy: 'client',
   isAudited: false,
   whenFull: remedyIf<{ readonly partCount: number }>(({ partCount }) => partCount === 0),

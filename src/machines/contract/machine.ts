@@ -34,6 +34,8 @@ export type OperationRule<
   readonly output: Output;
   /** The rights that the caller needs. Checked before proposing, and again during apply. */
   permission(input: ValuesOf<Input>, states: States): Permission;
+  /** Further rights, checked only just before it runs. The retry of a recorded request needs none. */
+  permissionToRun?(input: ValuesOf<Input>, draft: Draft): Permission;
   /**
    * Who may propose it. With `clientAlone`, the transaction aborts with `notAlone` if the branch has
    * other operations. Use `leader` if it depends on the leader's clock, configuration or failure
@@ -122,7 +124,7 @@ export type QueryRule<
   readonly input: Input;
   readonly output: Output;
   /** The rights that the caller needs. They must cover everything that the query can return. */
-  permission(input: ValuesOf<Input>, states: States): Permission;
+  permission(input: ValuesOf<Input>, states: States, level: number): Permission;
   /**
    * Estimates the rows that the query reads, such as keys or jobs, without scanning them. The server
    * spreads expensive queries over time, and lets cheap ones pass. It is not replicated behaviour.

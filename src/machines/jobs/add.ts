@@ -15,6 +15,7 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { stepwiseOperation } from '../contract/machine.ts';
 import { resultWeights } from '../contract/memory-estimate.ts';
+import type { Permission } from '../contract/permission.ts';
 import { refused } from '../contract/when-full.ts';
 import { getQueueSettings, mergeRules } from './configure.ts';
 import { findDoneId } from './done-ids.ts';
@@ -40,7 +41,7 @@ import {
   updateJob,
 } from './job.ts';
 import { cancelJob } from './lifecycle.ts';
-import { needsSubmit } from './permissions.ts';
+import { needsSubmit, needsToFollow } from './permissions.ts';
 import type { QueueConfig } from './settings.ts';
 import { type JobsState, jobsSlot, replaceJob } from './state.ts';
 
@@ -88,6 +89,7 @@ export const addJobsOperation = stepwiseOperation({
   input: { jobs: list(newJobCodec, { max: jobsPerAddMax }) },
   output: { jobs: list(addResultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
+  permissionToRun: ({ jobs }, draft) => needsPrerequisites(draft, jobs),
   proposedBy: 'client',
   isAudited: false,
   whenFull: refused,
@@ -98,6 +100,22 @@ export const addJobsOperation = stepwiseOperation({
   },
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });
+
+/** The prerequisites that a batch adds under its own IDs are the caller's, and need no further grant. */
+export const needsPrerequisites = (draft: Draft, jobs: readonly NewJob[]): Permission =>
+  needsToFollow(draft.level, () => {
+    const { table } = draft.get(jobsSlot);
+    const links = jobs.flatMap(job => {
+      const { name = '', queue, after } = job;
+      if (after === undefined || table.find(name) || findDoneId(draft, name, job)) return [];
+      return after.ids.map(id => ({ id, queue, source: table.find(id)?.queue }));
+    });
+    const sources = links.flatMap(({ queue, source = queue }) => (source === queue ? [] : source));
+    // A guessed ID can be that of any job in the batch, even one that another user may overwrite.
+    const isGuessing = links.some(({ id, source }) => !source && parseJobNumber(id) !== undefined);
+    const queues = new Set(isGuessing ? jobs.map(({ queue }) => queue) : []);
+    return queues.size > 1 ? [...sources, ...queues] : sources;
+  });
 
 /** Adds a job, unless one with its name exists. `index` is its index in the batch. */
 export function addUnlessDuplicate(

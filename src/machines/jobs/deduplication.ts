@@ -15,6 +15,7 @@ import {
   formatJob,
   jobsPerAddMax,
   type NewJob,
+  needsPrerequisites,
   newJobFields,
   overwriteJob,
 } from './add.ts';
@@ -47,6 +48,7 @@ export const addDeduplicated = stepwiseOperation({
   input: { jobs: list(fields(deduplicatedJobFields), { max: jobsPerAddMax }) },
   output: { jobs: list(resultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
+  permissionToRun: ({ jobs }, draft) => needsPrerequisites(draft, jobs),
   proposedBy: 'client',
   isAudited: false,
   whenFull: refused,

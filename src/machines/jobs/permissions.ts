@@ -1,3 +1,4 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { States } from '../contract/draft.ts';
 import { getState } from '../contract/draft.ts';
 import { type Action, needs, type Permission } from '../contract/permission.ts';
@@ -37,14 +38,31 @@ export const needsQueueStatus = (queues: readonly string[]): Permission =>
 export const needsJobStatus = (ids: readonly string[], states: States): Permission =>
   needsJobs('read', ids, states, (_, queue) => needs.queueStatus(queue, { isNameHidden: true }));
 
-/**
- * Requires `queues:read` on the queues whose results a job has received. Otherwise a user who may only
- * submit to a queue could read its results through a dependent job in a queue of their own.
- */
-export const needsResults = (listQueues: () => readonly string[]): Permission =>
+/** Requires `queues:read` on each of the queues, which are listed only if that is necessary. */
+const needsContent = (listQueues: () => readonly string[]): Permission =>
   needs.lookedUp(needs.queue('read', ''), () =>
-    needsQueues('read', listQueues(), needs.hiddenQueue),
+    needs.all([...new Set(listQueues())].map(queue => needs.hiddenQueue('read', queue))),
   );
+
+/**
+ * Guards the results that a job in `queue` has received from other queues. Its workers may read them
+ * once `needsToFollow` guards who can make it receive them.
+ */
+export function needsResults(
+  queue: string | undefined,
+  level: number,
+  listQueues: () => readonly string[],
+): Permission {
+  if (level < featureLevels.sharedJobRules) return needsContent(listQueues);
+  return needs.any([needsContent(listQueues), needs.hiddenQueue('work', queue)]);
+}
+
+/**
+ * Requires `queues:read` on the queues of the existing jobs whose results a request passes on to another
+ * queue. Otherwise a user who may only submit to a queue could read its results through a job of their own.
+ */
+export const needsToFollow = (level: number, listQueues: () => readonly string[]): Permission =>
+  level < featureLevels.sharedJobRules ? needs.all([]) : needsContent(listQueues);
 
 /**
  * Returns the permission needed to add jobs. It also covers the queues of their prerequisites,

@@ -139,10 +139,12 @@ export const parents = query({
       }),
     ),
   },
-  permission: ({ id, from }, states) =>
+  permission: ({ id, from }, states, level) =>
     needs.all([
       needsJobs('read', [id], states),
-      needsResults(() => listDependencyQueues(states, id, from)),
+      needsResults(getState(states, jobsSlot).table.find(id)?.queue, level, () =>
+        listDependencyQueues(states, id, from),
+      ),
     ]),
   cost: estimateDependencies,
   execute: ({ table }: JobsState, { id, from }, _, states) => {

@@ -89,7 +89,8 @@ export const queryPermission = <Name extends QueryName>(
   states: States,
   name: Name,
   query: QueryFields<Name>,
-): Permission => getRule(name).permission(query as Record<string, unknown>, states);
+  level: number,
+): Permission => getRule(name).permission(query as Record<string, unknown>, states, level);
 
 /** Estimates the rows that a query reads. */
 export function queryCost<Name extends QueryName>(

@@ -196,6 +196,9 @@ export const isAudited = (operation: Operation): boolean => getOperationRule(ope
 export const operationPermission = (states: States, operation: Operation): Permission =>
   getOperationRule(operation).permission(operation, states);
 
+export const getPermissionToRun = (draft: Draft, operation: Operation): Permission | undefined =>
+  getOperationRule(operation).permissionToRun?.(operation, draft);
+
 /**
  * Returns the permission that a transaction requires. It covers both branches, because the branch
  * that will run is unknown until the transaction is applied.

@@ -18,6 +18,7 @@ import { incrementKey, putKey, txn } from '../../fixtures/commands.ts';
 import { readTransactions } from '../../fixtures/read-transactions.ts';
 import { addJob, claimJobs } from '../../fixtures/state-fillers.ts';
 import { acquire, LogHarness } from '../runtime/log-harness.ts';
+import { flowGrantCases } from './flow-grant-cases.ts';
 import { admin, createToken, outcome, SecuredLog, token } from './secured-log.ts';
 
 const increment = txn(incrementKey('n'));
@@ -26,6 +27,7 @@ const attach = (operation: Operation, lease: number) =>
   ({ ...operation, ttlMs: undefined, lease }) as Operation;
 
 export const enforcementCases: readonly Case[] = [
+  ...flowGrantCases,
   {
     title:
       'a write is denied if its token was revoked earlier in the same log entry, and other writes still apply',

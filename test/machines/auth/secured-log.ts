@@ -47,7 +47,7 @@ export class SecuredLog extends LogHarness {
   }
 
   get at(): AuthContext {
-    return { states: this.state.states, wallMs: this.wallMs };
+    return { states: this.state.states, level: this.state.level, wallMs: this.wallMs };
   }
 
   encode(requests: readonly Request[], owner?: string): Buffer {

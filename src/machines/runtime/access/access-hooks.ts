@@ -9,10 +9,12 @@ import { checkPermission, missingTokenDenial } from '../../auth/check-permission
 import { type Denial, formatDenial, type Principal } from '../../auth/principal.ts';
 import { authSlot, isAuthOperation, updateAuth } from '../../auth/state.ts';
 import { Aborted, type Draft, type States } from '../../contract/draft.ts';
+import type { Permission } from '../../contract/permission.ts';
 import { leaseKey } from '../../leases/lease-table.ts';
 import type { Operation, OperationResult } from '../registry.ts';
 import {
   formatOperation,
+  getPermissionToRun,
   isAudited,
   type OperationHooks,
   operationPermission,
@@ -79,9 +81,14 @@ class CallerHooks implements AccessHooks {
    * Checks permissions again before each later operation, because an earlier operation of the
    * transaction may have created the job that it refers to.
    */
-  before({ states }: Draft, operation: Operation, index: number): void {
-    if (index === 0) return;
-    const denial = checkPermission(states, this.#caller, operationPermission(states, operation));
+  before(draft: Draft, operation: Operation, index: number): void {
+    const { states } = draft;
+    this.#require(states, index === 0 ? undefined : operationPermission(states, operation));
+    this.#require(states, getPermissionToRun(draft, operation));
+  }
+
+  #require(states: States, permission: Permission | undefined): void {
+    const denial = permission && checkPermission(states, this.#caller, permission);
     if (denial !== undefined) throw new Aborted(formatDenial(denial));
   }
 

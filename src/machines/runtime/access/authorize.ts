@@ -47,7 +47,11 @@ export const authorizeQuery = <Name extends QueryName>(
   name: Name,
   input: QueryFields<Name>,
 ): Denial | undefined =>
-  authorize(authContext, principal, queryPermission(authContext.states, name, input));
+  authorize(
+    authContext,
+    principal,
+    queryPermission(authContext.states, name, input, authContext.level),
+  );
 
 export const authorizeWatch = <Name extends WatchName>(
   authContext: AuthContext,

@@ -84,7 +84,7 @@ function* applyUnlessDuplicate(
     item.principal === undefined
       ? unattributedHooks
       : recheckAccess(
-          { states: state.states, wallMs: state.clock.wallMs },
+          { states: state.states, level: state.level, wallMs: state.clock.wallMs },
           item.principal,
           item.transaction,
         );
