@@ -112,11 +112,15 @@ export const stepMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a receive that lost a race swallows a message',
-    inFile('sdk/jobs/steps/receive-tracker.ts', 'overlooked.size > 0', 'overlooked.size < 0'),
+    inFile('sdk/jobs/steps/receive-tracker.ts', 'call.repeatTurn !== turn', '!call.hasEnded'),
   ),
   sdkMutant(
     'jobs SDK: the loser of a race counts as awaited by its handler',
-    inFile('sdk/jobs/steps/handler-chain.ts', 'includes(awaitJobHandler.name)', "includes('')"),
+    inFile('sdk/jobs/steps/receive-tracker.ts', 'isResuming ? call : undefined', 'call'),
+  ),
+  sdkMutant(
+    'jobs SDK: an early message lets a receive pass that a late one would stop',
+    inFile('sdk/jobs/steps/receive-tracker.ts', 'endedCalls.length === 1', 'endedCalls.length > 0'),
   ),
   sdkMutant(
     'jobs SDK: a step repeats although its job has one attempt',

@@ -8,6 +8,7 @@ import {
   type StepOptions,
 } from '../../../src/sdk/jobs/index.ts';
 import type { Case } from '../../fixtures/cases.ts';
+import { receiveCases } from './receive-cases.ts';
 import { StepWorld } from './step-world.ts';
 
 type Handler = Processor<unknown, unknown>;
@@ -39,6 +40,22 @@ const remind = (world: StepWorld, { step }: ProcessorContext) =>
   step('remind', () => world.send('approval', 'first'));
 
 export const replayCases: readonly Case[] = [
+  ...receiveCases,
+  inWorld('a receive that wins its race can be repeated after a step', async world => {
+    const handler: Handler = async (_, { receive, sleep, step }) => {
+      for (const round of [1, 2, 3]) {
+        const vote = await Promise.race([receive('vote'), sleep(`patience-${round}`, 60_000)]);
+        await step(`count-${round}`, () => vote);
+      }
+      return 'counted';
+    };
+    // The first round's sleep ends during the third round.
+    const send = (): void => {
+      world.pass(35_000);
+      world.send('vote');
+    };
+    assert.equal(await finish(world, handler, send, send, send), 'counted');
+  }),
   inWorld(
     'a receive throws in every run if the loser of a race has taken a message',
     async world => {
@@ -54,7 +71,7 @@ export const replayCases: readonly Case[] = [
         await receive('end');
       };
       await finish(world, handler, () => world.send('end'));
-      assert.match(errors.join(), /took a message "approval".*took a message "approval"/);
+      assert.match(errors.join(), /lost a race.*lost a race/);
     },
   ),
   inWorld(
@@ -99,14 +116,17 @@ export const replayCases: readonly Case[] = [
       Promise.all([message.then(String).finally(String), work]),
   } satisfies Record<string, Combine>).map(([name, combine]) =>
     inWorld(
-      `a receive in ${name} can be repeated if its message arrives during a chain of steps`,
+      `a receive in ${name} beside a chain of steps can be repeated once it is awaited again`,
       async world => {
         const handler: Handler = async (_, context) => {
           const { receive, sleep, step } = context;
           const work = sleep('patience', 0)
             .then(() => remind(world, context))
             .then(() => step('pack', () => 1));
-          await combine(receive('approval'), work);
+          const approval = receive('approval');
+          await combine(approval, work);
+          assert.throws(() => receive('approval'), /lost a race/);
+          await approval;
           return await receive('approval');
         };
         assert.equal(
@@ -130,7 +150,7 @@ export const replayCases: readonly Case[] = [
           await remind(world, context);
           await context.receive('approval');
         });
-        assert.match(JSON.stringify(world.end), /"action":"fail".*took a message/);
+        assert.match(JSON.stringify(world.end), /"action":"fail".*lost a race/);
       },
     ),
   ),

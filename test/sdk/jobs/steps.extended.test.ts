@@ -291,8 +291,8 @@ testBackends(
       /maxAttempts/,
       /milliseconds/,
       /cannot be stored/,
-      /earlier call still waits/,
-      /earlier call took a message/,
+      /may have lost a race/,
+      /may have lost a race/,
     ];
     fixture.work((job, context) => mistakes[job.data as number]?.(job, context));
     for (const [index, message] of messages.entries()) {

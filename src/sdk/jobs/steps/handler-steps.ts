@@ -4,7 +4,7 @@ import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts
 import { defaultRetryRules } from '../../../machines/jobs/job.ts';
 import { formatStepKey, hasEnded, type StepRef } from '../../../machines/jobs/steps/step.ts';
 import { type HandlerOutcome, markAsFinal, outcomeFromThrow } from '../worker/handler-outcome.ts';
-import { ObservedPromise, type OnAwaited } from './observed-promise.ts';
+import { ObservedPromise } from './observed-promise.ts';
 import { ReceiveTracker } from './receive-tracker.ts';
 import { ReplayFilter } from './replay-filter.ts';
 import { parseReceiveTimeoutMs, parseSleepMs, parseStepArguments } from './step-arguments.ts';
@@ -14,8 +14,6 @@ import type { StepContext, StepOptions } from './step-types.ts';
 
 /** The handler can only wait for these steps. The list is empty if the worker has lost the job or is closing. */
 export type Suspension = { readonly keys: string[] };
-
-type StartedCall = { readonly outcome: Promise<unknown>; readonly onAwaited?: OnAwaited };
 
 const describeKey = (key: string): string => key.slice(0, key.lastIndexOf('/'));
 
@@ -53,7 +51,7 @@ export class HandlerSteps {
         stored && hasEnded(stored)
           ? defaultRetryRules
           : parseStepArguments(run, options, this.#link.job.max_attempts);
-      return { outcome: this.#runner.runStep(name, wait, run, rules) };
+      return this.#runner.runStep(name, wait, run, rules);
     });
   }
 
@@ -61,7 +59,7 @@ export class HandlerSteps {
     return this.#begin({ kind: 'sleep', name, index: 0 }, (ref, wait) => {
       // A stored wait has its deadline, and its argument may no longer be valid.
       const delayMs = this.#link.history.has(wait.key) ? 0 : parseSleepMs(end);
-      return { outcome: this.#runner.runWait(ref, wait, { action: 'sleep', name, delayMs }) };
+      return this.#runner.runWait(ref, wait, { action: 'sleep', name, delayMs });
     });
   }
 
@@ -74,13 +72,11 @@ export class HandlerSteps {
       const timeoutMs = this.#link.history.has(wait.key)
         ? undefined
         : parseReceiveTimeoutMs(options);
-      return this.#receives.start(name, () =>
-        this.#runner.runWait(ref, wait, { action: 'receive', name, index, timeoutMs }),
-      );
+      return this.#runner.runWait(ref, wait, { action: 'receive', name, index, timeoutMs });
     });
   }
 
-  #begin(ref: StepRef, run: (ref: StepRef, wait: Wait) => StartedCall): Promise<unknown> {
+  #begin(ref: StepRef, run: (ref: StepRef, wait: Wait) => Promise<unknown>): Promise<unknown> {
     const { scheduler } = this.#runner;
     try {
       assertArgument(ref.kind, 'name', stepNameSchema, ref.name);
@@ -90,14 +86,15 @@ export class HandlerSteps {
         outcomesBefore: this.#link.turns.outcomeCount,
       };
       this.#checkCall(ref, wait.key);
+      this.#receives.check(ref);
       this.#waits.set(wait.key, wait);
-      this.#receives.recordActivity();
-      const { outcome, onAwaited } = run(ref, wait);
-      return new ObservedPromise(outcome, () => {
-        this.#receives.recordActivity();
+      const outcome = run(ref, wait);
+      const observer = this.#receives.track(ref, outcome);
+      const onAwaited = (): void => {
+        observer.onAwaited();
         scheduler.markAwaited(wait);
-        return onAwaited?.();
-      });
+      };
+      return new ObservedPromise(outcome, { ...observer, onAwaited });
     } catch (error) {
       // Another attempt would make the same mistake.
       throw markAsFinal(error as Error);

@@ -1,13 +1,17 @@
-/** Called for each new listener. It may return a function to run just before that listener gets the value. */
-export type OnAwaited = () => (() => void) | undefined;
+export type PromiseObserver = {
+  /** Called for each new listener. */
+  onAwaited(): void;
+  /** Called with true before a listener gets the value, and with false once its `await` has resumed. */
+  onResuming?(isResuming: boolean): void;
+};
 
 /** A promise that tells when it is awaited. A wait that is only created blocks nothing yet. */
 export class ObservedPromise<Value> extends Promise<Value> {
-  readonly #onAwaited: OnAwaited;
+  readonly #observer: PromiseObserver;
 
-  constructor(source: Promise<Value>, onAwaited: OnAwaited) {
+  constructor(source: Promise<Value>, observer: PromiseObserver) {
     super((resolve, reject) => source.then(resolve, reject));
-    this.#onAwaited = onAwaited;
+    this.#observer = observer;
     // The step stores its failure, so an unawaited step must not cause an unhandled rejection.
     super.then(undefined, () => undefined);
   }
@@ -21,12 +25,17 @@ export class ObservedPromise<Value> extends Promise<Value> {
     onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
-    const onValue = this.#onAwaited();
-    if (onValue === undefined) return super.then(onFulfilled, onRejected);
-    const relayed = super.then(value => {
-      onValue();
-      return value;
-    });
-    return relayed.then(onFulfilled, onRejected);
+    const { onAwaited, onResuming } = this.#observer;
+    onAwaited();
+    if (!onResuming || !onFulfilled) return super.then(onFulfilled, onRejected);
+    return super.then(value => {
+      onResuming(true);
+      try {
+        return onFulfilled(value);
+      } finally {
+        // For an `await`, the listener has just queued the continuation, which therefore runs first.
+        void Promise.resolve(false).then(onResuming);
+      }
+    }, onRejected);
   }
 }

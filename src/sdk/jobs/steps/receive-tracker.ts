@@ -1,104 +1,118 @@
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
-import { isAwaitedByHandler } from './handler-chain.ts';
-import type { OnAwaited } from './observed-promise.ts';
+import type { StepRef } from '../../../machines/jobs/steps/step.ts';
+import type { PromiseObserver } from './observed-promise.ts';
 import type { TurnQueue } from './turn-queue.ts';
 
-type Call = { awaitedTurn: number; isPending: boolean };
-/** The calls with one message name. */
-type Calls = {
+/** A call of `step`, `sleep` or `receive`. */
+type Call = {
+  /** The calls with the same message name, if this is a `receive`. */
+  readonly series: Series | undefined;
+  hasEnded: boolean;
+  /** The turn in which repeating the call confirms it. */
+  repeatTurn?: number;
+};
+type Series = {
   count: number;
-  pendingCount: number;
+  /** The calls whose outcomes the handler is not known to have got. */
+  readonly unconfirmed: Set<Call>;
   /** The turn of the newest call. */
-  turn: number;
-  /** Those that have got a message which the handler may not have seen. */
-  readonly overlooked: Set<Call>;
+  startTurn: number;
 };
 
 /**
- * Refuses a `receive` whose message an earlier call would take, or has taken, after it lost a race.
+ * Refuses a `receive` unless the handler is known to have got the outcomes of the earlier ones with its
+ * name. A `receive` that has lost a race goes on waiting, and would swallow a message.
  *
- * A *turn* is the number of outcomes that the handler has got, so every run decides alike. A call
- * counts as a loser if the handler used other steps or waits in a later turn than it last awaited the
- * call, and neither waited for the call nor used a step or wait when the message arrived.
+ * A *turn* is the number of outcomes that the handler has got, so every run decides alike. A promise
+ * cannot tell `Promise.race` from `Promise.all` or from a function that is awaited later, so only the
+ * order of the handler's calls can confirm one:
+ *
+ * - The code that awaited it goes straight on to another call.
+ * - Of the calls that the handler awaited together, it alone had ended when the handler went on.
+ * - It had ended when the handler went on, and the handler repeats it in that turn.
+ * - The handler awaits it after it has ended.
  */
 export class ReceiveTracker {
   readonly #turns: TurnQueue;
-  readonly #callsByName = new Map<string, Calls>();
-  /** The last turn in which the handler started or awaited a step or wait. */
+  readonly #seriesByName = new Map<string, Series>();
+  /** The last turn in which the handler started or awaited a call, and the open calls that it awaited. */
   #activeTurn = 0;
-  #lastOverlooked: { readonly turn: number; forget(): void } | undefined;
+  readonly #awaited = new Set<Call>();
+  /** The call whose outcome resumes the code that is running. */
+  #resuming: Call | undefined;
 
   constructor(turns: TurnQueue) {
     this.#turns = turns;
   }
 
   get isUsed(): boolean {
-    return this.#callsByName.size > 0;
+    return this.#seriesByName.size > 0;
   }
 
   count(name: string): number {
-    return this.#callsByName.get(name)?.count ?? 0;
+    return this.#seriesByName.get(name)?.count ?? 0;
   }
 
-  /** Called when the handler starts or awaits any step or wait. */
-  recordActivity(): void {
-    this.#activeTurn = this.#turns.outcomeCount;
-    if (this.#lastOverlooked?.turn === this.#activeTurn) this.#lastOverlooked.forget();
+  /** Call it before a call starts. Throws if that is a `receive` which must be refused. */
+  check({ kind, name }: StepRef): void {
+    this.#recordActivity();
+    const series = kind === 'receive' ? this.#seriesByName.get(name) : undefined;
+    const turn = this.#activeTurn;
+    if (series === undefined || series.startTurn === turn) return;
+    for (const call of series.unconfirmed) {
+      if (call.repeatTurn !== turn) throw createRefusal(name);
+      confirm(call);
+    }
   }
 
-  /** Starts a call with `receive`, unless an earlier one has lost a race. */
-  start(
-    name: string,
-    receive: () => Promise<unknown>,
-  ): { readonly outcome: Promise<unknown>; readonly onAwaited: OnAwaited } {
-    const turn = this.#turns.outcomeCount;
-    const calls = this.#callsByName.get(name) ?? {
+  /** Follows a call that has started. */
+  track({ kind, name }: StepRef, outcome: Promise<unknown>): PromiseObserver {
+    const call = { series: kind === 'receive' ? this.#extend(name) : undefined, hasEnded: false };
+    call.series?.unconfirmed.add(call);
+    const end = (): void => {
+      call.hasEnded = true;
+    };
+    outcome.then(end, end);
+    return {
+      onAwaited: () => {
+        this.#recordActivity();
+        if (call.hasEnded) confirm(call);
+        else this.#awaited.add(call);
+      },
+      onResuming: isResuming => {
+        this.#resuming = isResuming ? call : undefined;
+      },
+    };
+  }
+
+  #extend(name: string): Series {
+    const series = this.#seriesByName.get(name) ?? {
       count: 0,
-      pendingCount: 0,
-      turn,
-      overlooked: new Set<Call>(),
+      unconfirmed: new Set(),
+      startTurn: 0,
     };
-    checkEarlierCalls(name, calls, turn);
-    this.#callsByName.set(name, Object.assign(calls, { count: calls.count + 1, turn }));
-    calls.pendingCount += 1;
-    // A call that has never been awaited has lost no race.
-    const call = { awaitedTurn: Number.POSITIVE_INFINITY, isPending: true };
-    const forget = (): void => void calls.overlooked.delete(call);
-    const outcome = receive()
-      .then(message => {
-        if (message !== undefined && this.#activeTurn > call.awaitedTurn) {
-          calls.overlooked.add(call);
-          this.#lastOverlooked = { turn: this.#turns.outcomeCount, forget };
-        }
-        return message;
-      })
-      .finally(() => {
-        calls.pendingCount -= 1;
-        call.isPending = false;
-      });
-    const onValue = (): void => {
-      if (calls.overlooked.has(call) && isAwaitedByHandler()) forget();
-    };
-    const onAwaited: OnAwaited = () => {
-      call.awaitedTurn = this.#turns.outcomeCount;
-      forget();
-      return call.isPending ? onValue : undefined;
-    };
-    return { outcome, onAwaited };
+    series.count += 1;
+    series.startTurn = this.#activeTurn;
+    this.#seriesByName.set(name, series);
+    return series;
+  }
+
+  #recordActivity(): void {
+    if (this.#resuming !== undefined) confirm(this.#resuming);
+    if (this.#activeTurn === this.#turns.outcomeCount) return;
+    this.#activeTurn = this.#turns.outcomeCount;
+    const endedCalls = [...this.#awaited].filter(({ hasEnded }) => hasEnded);
+    this.#awaited.clear();
+    for (const call of endedCalls) {
+      if (endedCalls.length === 1) confirm(call);
+      else call.repeatTurn = this.#activeTurn;
+    }
   }
 }
 
-function checkEarlierCalls(name: string, calls: Calls, turn: number): void {
-  const quoted = JSON.stringify(name);
-  const advice = 'keep its promise and await it again';
-  if (calls.overlooked.size > 0) {
-    throw new InvalidArgumentError(
-      `receive: an earlier call took a message ${quoted} after the handler had gone on to other steps, as after a lost race; ${advice}`,
-    );
-  }
-  if (calls.pendingCount > 0 && calls.turn !== turn) {
-    throw new InvalidArgumentError(
-      `receive: an earlier call still waits for ${quoted} and would take the message; ${advice}`,
-    );
-  }
-}
+const confirm = (call: Call): void => void call.series?.unconfirmed.delete(call);
+
+const createRefusal = (name: string): Error =>
+  new InvalidArgumentError(
+    `receive: the handler went on to other steps beside an earlier call for ${JSON.stringify(name)}, which may have lost a race and would swallow a message; keep the promise of that call, and await it again before you repeat the call`,
+  );

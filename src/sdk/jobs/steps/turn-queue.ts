@@ -46,12 +46,13 @@ export class TurnQueue {
     const settled = new Promise<Value>((resolve, reject) => {
       turn = () => call.then(resolve, reject);
     });
-    return new ObservedPromise(settled, () => {
+    const onAwaited = (): void => {
       if (turn === undefined) return;
       this.#calls.push(turn);
       turn = undefined;
       this.#wake();
-    });
+    };
+    return new ObservedPromise(settled, { onAwaited });
   }
 
   /** Calls `load` when the outcome with this order is next, and settles like it. */
