@@ -55,7 +55,13 @@ const exactFields: readonly (readonly [names: string, call: Call])[] = [
   ['waitMs', ({ locks }, fields) => locks.acquire('a', fields)],
   ['waitMs', (client, fields) => client.election('a').campaign('me', fields)],
   ['service idempotencyKey', ({ services }, fields) => services.restart('a', fields)],
-  ['compare', (client, fields) => client.transaction(fields)],
+  ['compare success failure', (client, fields) => client.transaction(fields)],
+  [
+    'is',
+    (client, fields) =>
+      client.transaction({ compare: [withFields({ key: 'a', value: 1 }, fields)] }),
+  ],
+  ['by', operation({ op: 'increment', key: 'a' })],
   [write, (client, fields) => client.transaction({}, fields)],
   ['stream after', operation({ op: 'append', entries: [{}] })],
   ['limit', operation({ op: 'list', ...range })],
@@ -83,6 +89,14 @@ test.serial(
     });
   },
 );
+
+test.serial('kv.increment refuses an amount that is passed but undefined', async t => {
+  await withMockGateways([() => t.fail('a request was sent')], async ({ client: { kv } }) => {
+    const by = undefined as never;
+    await t.throwsAsync(kv.increment('a', by), invalid(/by is (undefined|missing)/));
+    await t.throwsAsync(kv.increment('a', by, {}), invalid(/by is (undefined|missing)/));
+  });
+});
 
 test.serial('a cursor, a history and a setting with a default may be undefined', async t => {
   const { log } = await open(t);

@@ -166,11 +166,12 @@ export class KeyValueStore<Type = Value> {
 
   /**
    * Adds `by` (default 1) to a 64-bit decimal integer, which starts at 0. Returns the new value,
-   * which is exact up to `Number.MAX_SAFE_INTEGER`.
+   * which is exact up to `Number.MAX_SAFE_INTEGER`. `by` may be left out, but cannot be undefined.
    */
   async increment(key: string, by = 1, options: FencedWriteOptions = {}): Promise<number> {
     nonEmptyText(key, 'kv.increment: key');
-    checkIncrement(by, 'kv.increment: by');
+    // biome-ignore lint/complexity/noArguments: the default hides an amount that is undefined.
+    checkIncrement(arguments.length > 1 ? arguments[1] : by, 'kv.increment: by');
     checkFencedWriteOptions(options, 'kv.increment: options');
     const { encode, decode } = operations.increment;
     return await sendOperation(this.#session, encode({ key, by }), options, decode);

@@ -10,7 +10,6 @@ import {
   nonEmptyText,
   object,
   oneOf,
-  optional,
   reject,
 } from '../arguments/checks.ts';
 import { hasKeyOrRange, type KeyRange, rangeFields, selectRange } from '../keys/key-range.ts';
@@ -33,7 +32,7 @@ export type TxnComparison =
          * How the stored property compares to the given one. Defaults to `=`. With `<` and `>`, a
          * `value` that is a number is compared as a number, and any other in byte order.
          */
-        readonly is?: '=' | '!=' | '<' | '>' | undefined;
+        readonly is?: '=' | '!=' | '<' | '>';
       })
   | LockComparison
   | JobFence;
@@ -65,7 +64,7 @@ const checkKeyComparison = all(
     key: exactOptional(nonEmptyText),
     ...rangeFields,
     ...keyTestFields(automaticFormat),
-    is: optional(oneOf(['=', '!=', '<', '>'])),
+    is: exactOptional(oneOf(['=', '!=', '<', '>'])),
   }),
   hasKeyOrRange,
   hasOneTest,

@@ -101,7 +101,7 @@ type OperationTypes = {
   /** Returns the number of deleted keys. */
   deleteRange: { input: KeyRange; result: number };
   /** Returns the new value. `by` defaults to 1. */
-  increment: { input: { key: string; by?: number | undefined }; result: number };
+  increment: { input: { key: string; by?: number }; result: number };
   append: { input: { entries: readonly object[] } & AppendTarget; result: AppendResult };
   /** Returns whether the stream existed. Needs the grant `journal:delete`. */
   deleteStream: { input: StreamDeletion; result: boolean };
@@ -192,7 +192,7 @@ export function encodePut<Type>(
 }
 
 export const checkEntries = arrayOf(all(expect('an object', isRecord), json), { min: 1 });
-export const checkIncrement = optional(expect('an integer', Number.isSafeInteger));
+export const checkIncrement = expect('an integer', Number.isSafeInteger);
 export const pageMaxItems = 10_000;
 
 const key = nonEmptyText;
@@ -230,7 +230,7 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     decode: ({ deleted }: { deleted: number }) => deleted,
   },
   increment: {
-    fields: { key, by: checkIncrement },
+    fields: { key, by: exactOptional(checkIncrement) },
     encode: input => ({ op: 'incr', key: input.key, by: input.by }),
     decode: ({ value }: { value: string }) => Number(value),
   },
