@@ -11,6 +11,7 @@ export function addImportCommands(program: Command): void {
     .option('--prefix <prefix>', 'copy only the keys with this prefix, and their leases')
     .option('--replace', "first delete the cluster's keys under the prefix")
     .option('--allow-renumbering', 'give the keys new revisions if they cannot keep their own')
+    .option('--allow-writes', 'copy although etcd is written; later changes are only a warning')
     .option('--etcd-ca <file>', "CA certificates that signed etcd's certificate")
     .option('--etcd-cert <file>', 'client certificate for etcd')
     .option('--etcd-key <file>', 'private key of the client certificate')

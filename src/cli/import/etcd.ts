@@ -13,6 +13,7 @@ type Options = ClientOptions & {
   readonly prefix?: string;
   readonly replace?: boolean;
   readonly allowRenumbering?: boolean;
+  readonly allowWrites?: boolean;
   readonly etcdCa?: string;
   readonly etcdCert?: string;
   readonly etcdKey?: string;
@@ -39,12 +40,15 @@ export async function importEtcd(endpoint: string, options: Options): Promise<vo
         prefix,
         replaces: options.replace === true,
         allowsRenumbering: options.allowRenumbering === true,
+        allowsWrites: options.allowWrites === true,
         onProgress,
       });
       return { run: () => job.run(), getAdvice: () => adviceByChanges[job.changes] };
     });
   }).finally(() => source.close());
-  const { keys, bytes, leases, revision, keepsRevisions, deletedKeys } = result;
+  const { keys, bytes, leases, revision, keepsRevisions, deletedKeys, missedChange } = result;
+  if (missedChange !== undefined)
+    printNotice(`warning: the copy lacks changes that etcd had during the import: ${missedChange}`);
   if (deletedKeys > 0) printNotice(`--replace deleted ${deletedKeys} keys of the cluster`);
   if (hasUser && leases > 0)
     printNotice(
@@ -53,7 +57,14 @@ export async function importEtcd(endpoint: string, options: Options): Promise<vo
   const text = `copied and verified ${keys} keys (${bytes} bytes) and ${leases} leases from etcd revision ${revision}`;
   printResult(
     options,
-    { keys, bytes, leases, etcd_revision: Number(revision), revisions_kept: keepsRevisions },
+    {
+      keys,
+      bytes,
+      leases,
+      etcd_revision: Number(revision),
+      revisions_kept: keepsRevisions,
+      etcd_changed: missedChange !== undefined,
+    },
     keepsRevisions ? text : `${text}, without their revisions and versions`,
   );
 }

@@ -24,6 +24,8 @@ export type ImportOptions = {
   readonly replaces: boolean;
   /** Gives the keys new revisions if they cannot keep theirs. Otherwise that stops the import. */
   readonly allowsRenumbering: boolean;
+  /** Accepts that the keys change in etcd during the import. Otherwise that fails it. */
+  readonly allowsWrites: boolean;
   readonly onProgress: (phase: 'check' | 'copy' | 'verify', done: number, total: number) => void;
 };
 
@@ -36,6 +38,8 @@ export type ImportResult = {
   readonly deletedKeys: number;
   /** Whether each key has the revisions and the version that it has in etcd. */
   readonly keepsRevisions: boolean;
+  /** A change of etcd that the copy lacks. Only `allowsWrites` lets an import end with one. */
+  readonly missedChange: string | undefined;
 };
 
 const concurrentBatchesMax = 4;
@@ -50,6 +54,8 @@ export class EtcdImport {
   readonly #bounds: KeyBounds;
   readonly #target: TargetRange;
   #snapshot = { revision: '0', count: 0 };
+  /** The number of copied keys by the ID of their lease in etcd, which is `0` for none. */
+  readonly #keyCounts = new Map<string, number>();
   #keepsRevisions = false;
   /** What may have been changed in the cluster so far. */
   changes: 'nothing' | 'leases' | 'keys' = 'nothing';
@@ -63,7 +69,7 @@ export class EtcdImport {
   }
 
   async run(): Promise<ImportResult> {
-    const { replaces, allowsRenumbering } = this.#options;
+    const { replaces, allowsRenumbering, allowsWrites } = this.#options;
     const { clusterId, ...snapshot } = await this.#source.open(this.#bounds);
     this.#snapshot = snapshot;
     if (clusterId === toEtcdId((await this.#client.fetchClusterId()) ?? '', ''))
@@ -97,9 +103,16 @@ export class EtcdImport {
       const { digest, bytes } = await this.#copyKeys(leases);
       if (this.#keepsRevisions) await this.#reachSourceRevision();
       await this.#verify(digest, leases);
+      const missedChange = await this.#findMissedChange();
+      if (missedChange !== undefined && !allowsWrites) {
+        throw new StartupError(
+          `etcd changed during the import: ${missedChange}. Stop the programs that write to it, ` +
+            'or pass --allow-writes to accept a copy without their later changes',
+        );
+      }
       const { revision, count: keys } = this.#snapshot;
       const counts = { keys, bytes, leases: leases.size, deletedKeys: existingCount };
-      return { revision, ...counts, keepsRevisions: this.#keepsRevisions };
+      return { revision, ...counts, keepsRevisions: this.#keepsRevisions, missedChange };
     } finally {
       leases.close();
     }
@@ -119,13 +132,12 @@ export class EtcdImport {
     for await (const keys of this.#scanSource('check')) {
       for (const { key, lease } of keys) {
         if (lease !== '0') leaseIds.add(lease);
+        this.#keyCounts.set(lease, (this.#keyCounts.get(lease) ?? 0) + 1);
         if (isReservedKey(key) || key.length > keyMaxBytes) unsupportedKeys.push(key);
       }
     }
     if (unsupportedKeys.length === 0) return leaseIds;
-    const examples = unsupportedKeys
-      .slice(0, namedKeysMax)
-      .map(key => JSON.stringify(decodeUtf8(key).slice(0, 60)));
+    const examples = unsupportedKeys.slice(0, namedKeysMax).map(quoteKey);
     throw new StartupError(
       `${unsupportedKeys.length} keys begin with byte 0 or exceed ${keyMaxBytes} bytes, such as ` +
         `${examples.join(', ')}; rename them in etcd, or exclude them with --prefix`,
@@ -168,6 +180,26 @@ export class EtcdImport {
     await this.#target.write([{ op: 'etcd.import', revision, keys: [] }]);
   }
 
+  /** Describes a change of the imported range since the copied revision, if there is one. */
+  async #findMissedChange(): Promise<string | undefined> {
+    const { revision } = await this.#source.open(this.#bounds);
+    if (revision === this.#snapshot.revision) return undefined;
+    const deletedCounts = new Map(this.#keyCounts);
+    for await (const keys of this.#source.scan(this.#bounds, revision, false)) {
+      for (const { key, lease, modRevision } of keys) {
+        if (modRevision > Number(this.#snapshot.revision))
+          return `the key ${quoteKey(key)} was written`;
+        deletedCounts.set(lease, (deletedCounts.get(lease) ?? 0) - 1);
+      }
+    }
+    for (const [lease, count] of deletedCounts) {
+      // Leases expire once their programs are stopped, and their keys expire in the copy too.
+      if (count > 0 && (lease === '0' || (await this.#source.readTtlSeconds(lease)) > 0))
+        return 'a key was deleted';
+    }
+    return undefined;
+  }
+
   async #verify(expectedDigest: string, leases: ImportedLeases): Promise<void> {
     const { count: expectedCount, revision: sourceRevision } = this.#snapshot;
     const hash = createHash('sha256');
@@ -206,6 +238,8 @@ export class EtcdImport {
     }
   }
 }
+
+const quoteKey = (key: ByteString): string => JSON.stringify(decodeUtf8(key).slice(0, 60));
 
 /** The key of a lock's holder or waiter, or of a candidate, ends with its lease ID. */
 const isLockKey = ({ key, lease }: SourceKey): boolean =>

@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { EtcdImport } from '../../../src/etcd/import/import-etcd.ts';
+import { EtcdSource } from '../../../src/etcd/import/source.ts';
 import { connect, keyRange } from '../../../src/sdk/client.ts';
 import { createCliRunner } from '../../fixtures/cli-runner.ts';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
@@ -195,21 +197,66 @@ importTest('import etcd --prefix copies only those keys and their leases', async
   await source.call('KV.DeleteRange', { key: bytes('other/leased') });
 });
 
+/** Imports the keys below `live/`, and changes etcd once the command has begun to copy them. */
+async function importDuring(change: () => Promise<unknown>) {
+  const etcd = new EtcdSource({ address: new URL(endpoint).host });
+  const client = connect({ config: join(ours.cluster.folder, 'client.json') });
+  const scan = etcd.scan.bind(etcd);
+  etcd.scan = async function* (bounds, revision, withValues) {
+    if (withValues) await change();
+    yield* scan(bounds, revision, withValues);
+  };
+  const options = { replaces: true, allowsRenumbering: false, allowsWrites: false };
+  const prefix = encodeUtf8('live/');
+  try {
+    return await new EtcdImport(etcd, client, { ...options, prefix, onProgress() {} }).run();
+  } finally {
+    etcd.close();
+    await client.close();
+  }
+}
+
 importTest(
-  'import etcd copies one revision while etcd is being written, with lease IDs',
+  'import etcd fails if a key in its range is written or deleted meanwhile, unless its lease ends',
+  async t => {
+    await source.call('Lease.LeaseGrant', { ID: 5151, TTL: 600 });
+    for (const key of ['live/a', 'live/b']) await put(key, '');
+    for (const key of ['live/lock', 'live/member']) await put(key, '', '5151');
+    const remove = (key: string) => () => source.call('KV.DeleteRange', { key: bytes(key) });
+    for (const [change, message] of [
+      [() => put('live/a', 'changed'), /"live\/a" was written/],
+      [() => put('live/new', ''), /"live\/new" was written/],
+      [remove('live/b'), /a key was deleted/],
+      [remove('live/lock'), /a key was deleted/],
+    ] as const)
+      await t.throwsAsync(importDuring(change), { message });
+    const harmless = async () => {
+      await put('elsewhere', '');
+      await source.call('Lease.LeaseRevoke', { ID: 5151 });
+    };
+    t.like(await importDuring(harmless), { keys: 3, missedChange: undefined });
+  },
+);
+
+importTest(
+  'while etcd is being written, import etcd needs --allow-writes, and copies one revision with lease IDs',
   async t => {
     await ours.cluster.send('PUT', '/v1/kv/stale', '1');
     let isImporting = true;
     const writing = (async () => {
       for (let count = 0; isImporting; count += 1) await put(`app/${count % 50}`, `${count}`);
     })();
-    const { code, text } = await runImport('--replace', '--json');
+    const refusal = await runImport('--replace');
+    const { code, text } = await runImport('--replace', '--allow-writes', '--json');
     isImporting = false;
     await writing;
+    t.is(refusal.code, 1);
+    t.regex(refusal.text, /etcd changed during the import.*--allow-writes.*copy is incomplete/);
+    t.regex(text, /warning: the copy lacks changes/);
     t.is(code, 0, text);
     const result = JSON.parse(/\{.*\}/.exec(text)?.[0] ?? '');
     t.true((await dump(target)).join() === (await dump(source, result.etcd_revision)).join());
-    t.like(result, { leases: 2, revisions_kept: true });
+    t.like(result, { leases: 2, revisions_kept: true, etcd_changed: true });
     t.like(await target.call('Lease.LeaseTimeToLive', { ID: leaseId, keys: true }), {
       grantedTTL: '900',
       keys: [bytes('app/leased')],
