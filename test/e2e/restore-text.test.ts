@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { runCli } from '../fixtures/cli-runner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -60,6 +61,16 @@ async function fill(cluster: TestCluster): Promise<void> {
   const fenced = '{"compare":[{"lock":"l","token":7}],"then":[{"op":"put","key":"k","value":"v"}]}';
   const { body } = await cluster.send('POST', '/v1/txn', fenced);
   if (JSON.parse(body).succeeded !== false) throw new Error(body);
+  // A lock takes a revision that the replay does not, so this comparison would fail there.
+  await cluster.send(
+    'POST',
+    '/v1/txn',
+    '{"then":[{"op":"acquire","lock":"l","holder":"h","ttl":60}]}',
+  );
+  const put = (value: string) => `"then":[{"op":"put","key":"balance","value":"${value}"}]`;
+  const { revision } = JSON.parse((await cluster.send('POST', '/v1/txn', `{${put('100')}}`)).body);
+  const compare = `"compare":[{"key":"balance","mod_revision":${revision}}]`;
+  await cluster.send('POST', '/v1/txn', `{${compare},${put('250')}}`);
 }
 
 test('restore --from-text rebuilds keys and journal entries from the text copy of the Raft log after the data directory is lost', async t => {
@@ -72,7 +83,8 @@ test('restore --from-text rebuilds keys and journal entries from the text copy o
   await cluster.leader();
   t.is((await cluster.put([{ after: 'a restart' }])).status, 200);
   const contentBefore = await readContent(cluster);
-  t.deepEqual([contentBefore.keys.length, contentBefore.entries.length], [7, 7]);
+  t.deepEqual([contentBefore.keys.length, contentBefore.entries.length], [8, 7]);
+  t.like(contentBefore.keys[0], { key: 'balance', value: '250' });
   await new Promise(resolve => setTimeout(resolve, 200));
   await cluster.kill('n0', 'client');
   cluster.wipe('n0');
@@ -89,4 +101,21 @@ test('restore --from-text rebuilds keys and journal entries from the text copy o
   const { stdout } = await run(process.execPath, args);
   t.regex(stdout, /restored from \d+ lines of/);
   t.deepEqual(await readContent(cluster), contentBefore);
+});
+
+test('restore --from-text names a line that fails, replays the rest and exits with 1', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const [file, config] = [join(cluster.folder, 'logs.txt'), join(cluster.folder, 'n0.json')];
+  writeFileSync(file, 'NO-OP 1\nSET a text 1\nINCR a 1 1\nSET b kept 1\n');
+  const { code, stdout, stderr } = await runCli([
+    'restore',
+    '--from-text',
+    file,
+    '--config',
+    config,
+  ]);
+  t.is(code, 1);
+  t.regex(stderr, /line 3 failed: notANumber/);
+  t.regex(stdout, /^1 of 3 lines of .* failed/);
+  t.like((await readContent(cluster)).keys, [{ value: 'text' }, { value: 'kept' }]);
 });

@@ -1,10 +1,18 @@
-import { inFile, type Mutant, mutant } from './mutant.ts';
+import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
 const archive = 'storage/archive/journal-archive.ts';
 const reader = 'host/journal/journal-reader.ts';
 
 /** Mutants of journal reads, the journal archive and backup files. */
 export const backupMutants: readonly Mutant[] = [
+  withFocus('gateway')(
+    'a restore from text evaluates the logged comparisons again',
+    inFile(
+      'cli/backup/parse-text-log.ts',
+      'isBranchRecorded ? branch : transaction',
+      'transaction',
+    ),
+  ),
   mutant(
     'reading compacted journal entries returns the content of later entries',
     inFile(reader, 'if (location.index < log.firstIndex) {', 'if (!log) {'),

@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict';
+import { parseTextLog } from '../../src/cli/backup/parse-text-log.ts';
 import { prepareReplay } from '../../src/cli/backup/prepare-replay.ts';
 import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { splitJsonArray } from '../../src/common/codec/split-json-array.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { endOfStoredKey } from '../../src/machines/kv/migrated-key.ts';
+import { formatTransaction } from '../../src/machines/runtime/encoding/command-text.ts';
 import { parseCommandLine } from '../../src/machines/runtime/encoding/parse-command-text.ts';
 import { encodeChange, encodeQuery, encodeQueryResult } from '../../src/machines/runtime/query.ts';
 import { formatOperation } from '../../src/machines/runtime/transaction.ts';
 import type { Case } from '../fixtures/cases.ts';
-import { addJobOperation } from '../fixtures/commands.ts';
+import { addJobOperation, putKey } from '../fixtures/commands.ts';
 import { InMemoryGateway } from '../gateway/in-memory-gateway.ts';
 
 /** Stored bytes in Latin-1, and the JSON that is restored from them. */
@@ -32,6 +34,34 @@ export const storedDataCases: readonly Case[] = [
       assert.deepEqual([String(restored.data), restored.count], [expected, count]);
     },
   })),
+  {
+    title: 'a text log is replayed without comparisons from the level that records their outcome',
+    run: () => {
+      const bounds = { start: encodeUtf8('a'), end: encodeUtf8('b') };
+      const compare = [{ on: 'keys.version', ...bounds, is: '=', number: 3 } as const];
+      const logged = { compare, success: [putKey('a', 'won')], failure: [putKey('a', 'lost')] };
+      const [held, failed] = [true, false].map(succeeded =>
+        formatTransaction(logged, { type: 'done', succeeded, answers: [] }),
+      );
+      const text = ['LEVEL 3', held, 'LEVEL 4', held, failed, ''].join(' 1\n');
+      assert.deepEqual(parseTextLog(text, 'logs.txt'), [
+        { line: 2, transaction: logged },
+        { line: 4, transaction: { compare: [], success: logged.success, failure: [] } },
+        { line: 5, transaction: { compare: [], success: logged.failure, failure: [] } },
+      ]);
+    },
+  },
+  {
+    title: 'a text log is replayed without the conditions on the end of a stream',
+    run: () => {
+      const text = 'PUT_STREAM a [{}] AFTER 0 1\nDELETE_STREAM a AFTER 1 1';
+      const operations = parseTextLog(text, 'logs.txt').flatMap(line => line.transaction.success);
+      assert.deepEqual(
+        operations.map(operation => 'after' in operation && operation.after),
+        [undefined, undefined],
+      );
+    },
+  },
   {
     title: 'a stored job with a malformed payload and an impossible date is served as JSON',
     run: async () => {

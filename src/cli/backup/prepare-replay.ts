@@ -38,8 +38,10 @@ function createJournalAppend(data: Uint8Array): Transaction {
 function repairOperation(operation: Operation): Operation {
   if (operation.op === 'keys.put') return { ...operation, type: toSafeContentType(operation.type) };
   // The new cluster has a history of its own, although its entries get the logged numbers.
-  if ('history' in operation && operation.op.startsWith('journal.'))
-    return { ...operation, history: undefined };
+  if (operation.op === 'journal.moveConsumer') return { ...operation, history: undefined };
+  // `after` held when the line was logged. It may be 0 for a stream that had expired, but exists here.
+  if ('stream' in operation && 'after' in operation)
+    return { ...operation, after: undefined, history: undefined };
   if (operation.op !== 'journal.append') return operation;
   if (runToEnd(validateBatch(operation.data, operation.count)) === undefined) return operation;
   const objects = readStoredBatch(operation.data).map(element =>

@@ -8,18 +8,13 @@ import { requireText, toLineFeeds } from '../../common/platform/decode-text.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { hasCalls } from '../../machines/runtime/apply/machine-calls.ts';
 import { chooseFloor } from '../../machines/runtime/apply/restore-jump.ts';
-import {
-  parseCommandLine,
-  UnreadableLine,
-} from '../../machines/runtime/encoding/parse-command-text.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import { orOlder } from '../../requests/or-older.ts';
-import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printNotice, printResult } from '../support/print.ts';
 import { withClient } from '../support/with-client.ts';
-import { prepareReplay } from './prepare-replay.ts';
+import { parseTextLog } from './parse-text-log.ts';
 
 type Machines = QueryResult<'custom.status'>['machines'];
 
@@ -29,14 +24,16 @@ const requestTimeoutMs = 30_000;
  * calls of custom state machines.
  */
 const inFlightMax = 100;
+const reportedFailuresMax = 20;
 
 /**
  * `gossip-raft restore --from-text logs.txt`: replays a text mirror of the log into an empty
- * cluster. All lines are parsed first, so an invalid file changes nothing.
+ * cluster. All lines are parsed first, so an invalid file changes nothing. A line that fails does
+ * not stop the later ones, but sets the exit code to 1.
  */
 export async function restoreText(path: string, options: ClientOptions): Promise<void> {
   const text = readLogText(resolve(path));
-  const commands = parseCommands(text, resolve(path));
+  const commands = parseTextLog(text, resolve(path));
   if (commands.length === 0) {
     throw new StartupError(`${path} contains no commands to restore; pass another file`);
   }
@@ -44,32 +41,36 @@ export async function restoreText(path: string, options: ClientOptions): Promise
     { format: '{bar} {value}/{total} lines, {eta_formatted} left' },
     Presets.shades_classic,
   );
-  let abortedCount = 0;
+  const failures: string[] = [];
   await withClient(options, async client => {
     const machines = await listMachines(client);
     await requireEmptyCluster(client, machines);
     requireSameMachines(machines, text);
     progressBar.start(commands.length, 0);
     const pendingReplays = new Set<Promise<void>>();
-    for (const command of commands) {
-      const replayPromise: Promise<void> = replayTransaction(client, command).then(hadEffect => {
-        if (!hadEffect) abortedCount += 1;
+    for (const { line, transaction } of commands) {
+      const replayPromise: Promise<void> = replayTransaction(client, transaction).then(failure => {
+        if (failure !== undefined) failures.push(`line ${line} failed: ${failure}`);
         pendingReplays.delete(replayPromise);
         progressBar.increment();
       });
       pendingReplays.add(replayPromise);
-      if (hasCalls(command)) await replayPromise;
+      if (hasCalls(transaction)) await replayPromise;
       else if (pendingReplays.size >= inFlightMax) await Promise.race(pendingReplays);
     }
     await Promise.all(pendingReplays);
     await skipLostNumbers(client);
   }).finally(() => progressBar.stop());
-  const abortedSuffix = abortedCount === 0 ? '' : `; ${abortedCount} of them could not be replayed`;
+  for (const failure of failures.slice(0, reportedFailuresMax)) printNotice(failure);
   printResult(
     options,
-    { file: path, lines: commands.length, failed: abortedCount },
-    `restored from ${commands.length} lines of ${path}${abortedSuffix}`,
+    { file: path, lines: commands.length, failed: failures.length },
+    failures.length === 0
+      ? `restored from ${commands.length} lines of ${path}`
+      : `${failures.length} of ${commands.length} lines of ${path} failed, so the data may differ ` +
+          'from the original; check it, or restore a backup into a new cluster',
   );
+  if (failures.length > 0) process.exitCode = 1;
 }
 
 /** The lost cluster may have issued numbers after the file's last line. */
@@ -79,30 +80,11 @@ async function skipLostNumbers(client: ClusterClient): Promise<void> {
     op: 'journal.skipNumbers',
     through: chooseFloor(lastSeq, Date.now()),
   });
-  const isSkipped = await orOlder(replayTransaction(client, skip), async () => false);
-  if (!isSkipped)
+  const failure = await orOlder(replayTransaction(client, skip), async () => 'level');
+  if (failure !== undefined)
     printNotice(
       `warning: the cluster cannot skip journal numbers below feature level ${featureLevels.skippedNumbers}, so new entries use the lost numbers after ${lastSeq} again`,
     );
-}
-
-function parseCommands(text: string, path: string): Transaction[] {
-  return text.split('\n').flatMap((line, index) => {
-    if (line.trim() === '') return [];
-    if (line.startsWith(`${snapshotMarker} `)) {
-      throw new StartupError(
-        `line ${index + 1} of ${path} marks entries that arrived in a snapshot and are ` +
-          'not in the file; use the logs.txt of another server, or a backup',
-      );
-    }
-    try {
-      const command = parseCommandLine(line);
-      return command === undefined ? [] : prepareReplay(command);
-    } catch (error) {
-      if (!(error instanceof UnreadableLine)) throw error;
-      throw new StartupError(`line ${index + 1} of ${path} cannot be read: ${error.message}`);
-    }
-  });
 }
 
 function readLogText(path: string): string {
@@ -156,10 +138,13 @@ async function listMachines(client: ClusterClient): Promise<Machines> {
   return answer.machines;
 }
 
+/** Returns the reason if the transaction did not run as it is logged. */
 async function replayTransaction(
   client: ClusterClient,
   transaction: Transaction,
-): Promise<boolean> {
+): Promise<string | undefined> {
   const { result } = await client.transact(transaction, { timeoutMs: requestTimeoutMs });
-  return result.type === 'done';
+  if (result.type === 'aborted') return result.reason;
+  if (result.succeeded) return undefined;
+  return 'its comparisons do not hold, and the line is too old to record whether they did';
 }

@@ -7,6 +7,7 @@ import {
 } from '../../../common/codec/byte-string.ts';
 import { decode, encode } from '../../../common/codec/codec.ts';
 import { splitJsonArray } from '../../../common/codec/split-json-array.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { TokenizeError, tokenize } from '../../../common/tokenize.ts';
 import { withoutLeasedKeys, withoutLeasedPuts } from '../../etcd/replay.ts';
 import { convertLegacyTransaction } from '../legacy/old-lines.ts';
@@ -107,6 +108,10 @@ function stripEphemeral({ compare, success, failure }: Transaction): Transaction
     failure: failure.filter(isReplayable),
   };
 }
+
+/** Whether the line raises the level to one whose releases all mark a `TXN` whose conditions failed. */
+export const beginsRecordedBranches = (line: string): boolean =>
+  Number(/^LEVEL (\d+) /.exec(line)?.[1]) >= featureLevels.memoryQuota;
 
 /** Parses a line of logs.txt, which ends with its term. Returns undefined if it is not replayed. */
 export function parseCommandLine(line: string): RestoredCommand | undefined {
