@@ -5,7 +5,11 @@ import test from 'ava';
 import { formatKvHelp, runKvCommand } from '../../src/cli/kv/kv-commands.ts';
 import { splitFlags, UsageError } from '../../src/cli/kv/kv-flags.ts';
 import { withKeys } from '../../src/cli/kv/with-keys.ts';
+import { toByteString } from '../../src/common/codec/byte-string.ts';
 import { tokenize } from '../../src/common/tokenize.ts';
+import { singleOperation } from '../../src/machines/runtime/transaction.ts';
+import { connect } from '../../src/sdk/client.ts';
+import { runCli } from '../fixtures/cli-runner.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
 const { request, getCluster } = sharedCluster(test);
@@ -133,4 +137,54 @@ test('the kv command accepts flags in any position', async t => {
   t.is(stdout, 'OK\n');
   t.is(await run('GET shell'), '-5');
   t.regex(formatKvHelp(), /COMPACT revision/);
+});
+
+const allBytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
+const getConfigFlags = (): string[] => ['--config', join(getCluster().folder, 'client.json')];
+
+async function putBytes(key: Buffer, value: Buffer): Promise<void> {
+  const client = connect({ config: join(getCluster().folder, 'client.json') });
+  const item = { key: toByteString(key), value: toByteString(value), type: 'application/x-tar' };
+  const options = { ttlMs: undefined, lease: undefined, wantsPrevious: false };
+  const put = singleOperation({ op: 'keys.put', ...item, ...options });
+  await client.transact(put, { timeoutMs: 30_000 }).finally(() => client.close());
+}
+
+test('kv GET and SET --prev write exactly the bytes of a value that is not text', async t => {
+  const readOutput = async (...args: readonly string[]): Promise<Buffer> => {
+    const command = ['dist/main.js', 'kv', ...args];
+    return (await promisify(execFile)(process.execPath, command, { encoding: 'buffer' })).stdout;
+  };
+  const validUtf8 = Buffer.from('\ufeff\0💀\ufffd');
+  await putBytes(Buffer.from('data/all'), allBytes);
+  await putBytes(Buffer.from('data/utf8'), validUtf8);
+  const config = getConfigFlags();
+  t.deepEqual(await readOutput('GET', 'data/all', '--url', getCluster().url), allBytes);
+  t.deepEqual(await readOutput('GET', 'data/utf8', ...config), validUtf8);
+  t.deepEqual(JSON.parse(String(await readOutput('GET', 'data/all', '--json', ...config))), {
+    key: 'data/all',
+    value_base64: allBytes.toString('base64'),
+  });
+  t.deepEqual(await readOutput('SET', 'data/all', 'x', '--prev', ...config), allBytes);
+});
+
+test('kv LIST escapes bytes that are not UTF-8, and SET stores them again', async t => {
+  await putBytes(Buffer.from('copy/from'), allBytes);
+  const line = await run('LIST --prefix copy/from');
+  t.true(line.isWellFormed());
+  await run(`SET ${line.replace('from', 'to')}`);
+  t.like((await request('GET', '/v1/kv?prefix=copy/to')).body['keys'], [
+    { value_base64: allBytes.toString('base64'), type: 'application/octet-stream' },
+  ]);
+});
+
+test('kv lists a key that is not UTF-8, and never takes it for another key', async t => {
+  await putBytes(Buffer.from('odd/\xff', 'latin1'), allBytes);
+  await run(String.raw`SET odd/\ufffd other`);
+  t.is(await run('KEYS odd/'), 'odd/\ufffd\nodd/\\udcff');
+  await t.throwsAsync(run(String.raw`DEL odd/\udcff`), { name: 'KeyValueError' });
+  const { code, stderr } = await runCli(['kv', 'DEL', 'odd/\ufffd', ...getConfigFlags()]);
+  t.is(code, 2);
+  t.regex(stderr, /not valid UTF-8/);
+  t.is(await run('LIST --prefix odd/ --count-only'), '2');
 });

@@ -1,16 +1,21 @@
 import { parseKey, parseStoredKey } from '../../client/kv/text-keys.ts';
 import { hasControlCharacters } from '../../common/events/control-characters.ts';
 import { parseInteger } from '../../common/parse-integer.ts';
-import { quoteToken } from '../../common/tokenize.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import type { ItemBody } from '../../sdk/client/transport/transport.ts';
 import type { Api } from '../support/api.ts';
+import { isBinary, quoteBytes, toValueField } from './escaped-bytes.ts';
 import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
-import { isEmptyRange, type KeyRange, readKeys, toTextItem } from './read-keys.ts';
+import { isEmptyRange, type KeyRange, readKeys, type TextItem, toTextItem } from './read-keys.ts';
 import { writeKeys } from './with-keys.ts';
 
 /** The output of a command as text, and as the value that `--json` prints. */
-export type KvResult = { readonly text: string; readonly body: object };
+export type KvResult = {
+  readonly text: string;
+  readonly body: object;
+  /** Whether `text` is a stored value other than text, which a line feed would corrupt. */
+  readonly isData?: boolean;
+};
 
 type KvCommand = {
   readonly usage: string;
@@ -78,11 +83,11 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
         throw new UsageError('--ttl cannot be combined with --lease');
       }
       parseKey(key);
-      const put = { op: 'put', key, value, ttl, lease, prev };
+      const type = isBinary(value) ? 'application/octet-stream' : undefined;
+      const put = { op: 'put', key, ...toValueField('value', value), type, ttl, lease, prev };
       const result = await writeKeys<{ readonly prev?: ItemBody | null }>(api, put);
-      const previous = result.prev ? toTextItem(result.prev).value : undefined;
       if (!prev) return { text: 'OK', body: { key } };
-      return { text: previous ?? '', body: { key, previous: previous ?? null } };
+      return toValueResult(key, 'previous', result.prev ? toTextItem(result.prev) : undefined);
     },
   }),
   GET: defineCommand({
@@ -95,8 +100,8 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
       const isLongest = parseStoredKey(key).length >= keyMaxBytes;
       const range = isLongest ? { prefix: key } : { start: key, end: `${key}\0` };
       const { items } = await readKeys(api, { ...range, limit: 1, revision });
-      const value = items.find(item => item.key === key)?.value;
-      return { text: value ?? '', body: { key, value: value ?? null } };
+      const found = items.find(item => item.key === key);
+      return toValueResult(key, 'value', found);
     },
   }),
   DEL: defineCommand({
@@ -178,13 +183,20 @@ async function deleteKeys(api: Api, selector: KeyRange | { key: string }): Promi
   return toNumberResult('deleted', Number(deleted));
 }
 
+const toValueResult = (key: string, field: string, item: TextItem | undefined): KvResult => ({
+  text: item?.value ?? '',
+  body: { key, ...toValueField(field, item?.value) },
+  isData: item?.isText === false,
+});
+
 const toNumberResult = (field: string, value: number): KvResult => ({
   text: String(value),
   body: { [field]: value },
 });
 
-/** A key alone on its line needs quotes only if it contains control characters. */
-const formatKey = (key: string): string => (hasControlCharacters(key) ? quoteToken(key) : key);
+/** A key alone on its line needs quotes only if it contains control characters or is not UTF-8. */
+const formatKey = (key: string): string =>
+  hasControlCharacters(key) || isBinary(key) ? quoteBytes(key) : key;
 
 /** Lists keys and values, quoted so that each line is valid input for `SET`. */
 async function listKeyValues(api: Api, flags: Flags<typeof listFlags>): Promise<KvResult> {
@@ -208,10 +220,12 @@ async function listKeyValues(api: Api, flags: Flags<typeof listFlags>): Promise<
   }
   const text = items
     .map(({ key, value }) =>
-      isKeysOnly ? formatKey(key) : `${quoteToken(key)} ${quoteToken(value ?? '')}`,
+      isKeysOnly ? formatKey(key) : `${quoteBytes(key)} ${quoteBytes(value ?? '')}`,
     )
     .join('\n');
-  const listedItems = items.map(({ key, value }) => (isKeysOnly ? { key } : { key, value }));
+  const listedItems = items.map(({ key, value }) =>
+    isKeysOnly ? { key } : { key, ...toValueField('value', value) },
+  );
   return { text, body: { items: listedItems, count } };
 }
 

@@ -8,10 +8,15 @@ import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { Gateway } from '../support/gateway.ts';
 import { readInputLines } from '../support/input-lines.ts';
-import { printJson, printNotice, printRaw } from '../support/print.ts';
+import { print, printJson, printNotice } from '../support/print.ts';
+import { showBytes, toBytes } from './escaped-bytes.ts';
 import { type KvResult, runKvCommand } from './kv-commands.ts';
 import { UsageError } from './kv-flags.ts';
 import { withKeys } from './with-keys.ts';
+
+const invalidArgumentMessage =
+  'an argument is not valid UTF-8, or contains U+FFFD; pass the command on stdin, where ' +
+  '\\udcff is the byte 0xff and \\ufffd is that character';
 
 /** `gossip-raft kv`: runs the given command, or reads commands from stdin if there is none. */
 export const runKv = (args: readonly string[], options: ClientOptions): Promise<void> =>
@@ -24,7 +29,11 @@ async function runSingleCommand(
   args: readonly string[],
   options: ClientOptions,
 ): Promise<void> {
-  const problem = await printOutcome(api, options, () => runKvCommand(api, args));
+  const problem = await printOutcome(api, options, '', () => {
+    // Node.js has replaced the invalid bytes, so the command would use another key or value.
+    if (args.some(arg => arg.includes('\ufffd'))) throw new UsageError(invalidArgumentMessage);
+    return runKvCommand(api, args);
+  });
   if (problem !== undefined) process.exitCode = problem instanceof ClusterError ? 1 : 2;
 }
 
@@ -34,7 +43,7 @@ async function runStdinCommands(api: Api, options: ClientOptions): Promise<void>
     const { text, flaw } = decodeText(line);
     if (['exit', 'quit'].includes(text.trim().toLowerCase())) break;
     if (text.trim() === '') continue;
-    const problem = await printOutcome(api, options, () => {
+    const problem = await printOutcome(api, options, '\n', () => {
       if (flaw !== undefined) throw new UsageError(`a line of stdin ${flaw.problem}`);
       return runKvCommand(api, tokenize(text));
     });
@@ -60,17 +69,22 @@ async function* promptForLines(): AsyncGenerator<Buffer> {
   }
 }
 
-/** Prints the command's output. On an expected error, prints the message and returns the error. */
+/**
+ * Prints the command's output, which ends with `dataEnd` if it is a value other than text. On an
+ * expected error, prints the message and returns the error.
+ */
 async function printOutcome(
   { target }: Api,
   { json }: ClientOptions,
+  dataEnd: string,
   run: () => Promise<KvResult>,
 ): Promise<Error | undefined> {
   try {
-    const { text, body } = await run();
+    const { text, body, isData = false } = await run();
     if (json === true) printJson(body);
+    else if (process.stdout.isTTY) print(showBytes(text));
     // A script that reads a value through a pipe needs it unchanged.
-    else printRaw(`${text}\n`);
+    else process.stdout.write(toBytes(text + (isData ? dataEnd : '\n')));
     return undefined;
   } catch (thrown) {
     const error = target instanceof Gateway ? target.addAdvice(thrown) : thrown;

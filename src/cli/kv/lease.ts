@@ -9,6 +9,7 @@ import type { ClientSession } from '../../sdk/client/transport/transport.ts';
 import type { ClientOptions } from '../support/access.ts';
 import type { Api } from '../support/api.ts';
 import { printResult } from '../support/print.ts';
+import { quoteBytes } from './escaped-bytes.ts';
 import { toTextItem } from './read-keys.ts';
 import { getSession } from './session.ts';
 import { withKeys, writeKeys } from './with-keys.ts';
@@ -51,7 +52,7 @@ export const showLease = (id: number, options: ClientOptions): Promise<void> =>
     if (lease === undefined) throw leaseEndedError(id);
     printResult(options, lease, [
       formatLease(lease),
-      ...lease.keys.map(key => `key ${quoteToken(key)}`),
+      ...lease.keys.map(key => `key ${quoteBytes(key)}`),
       ...lease.locks.map(lock => `lock ${quoteToken(lock)}`),
     ]);
   });

@@ -3,6 +3,7 @@ import { validateBounds } from '../../api/kv/key-range.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ItemBody } from '../../sdk/client/transport/transport.ts';
 import type { Api } from '../support/api.ts';
+import { escapeBytes } from './escaped-bytes.ts';
 
 export type KeyRange = {
   readonly prefix?: string | undefined;
@@ -11,9 +12,16 @@ export type KeyRange = {
 };
 /** The parameters of `GET /v1/kv`. The limit applies to all pages together. */
 type KeyQuery = KeyRange & QueryParameters & { readonly limit?: number | undefined };
-type TextItem = { readonly key: string; readonly value: string | undefined };
+/** A key or value that is not UTF-8 has escaped bytes. */
+export type TextItem = {
+  readonly key: string;
+  readonly value: string | undefined;
+  /** Whether the value is UTF-8 and has the content type of text or JSON. */
+  readonly isText: boolean;
+};
 
 const pageLimit = 10_000;
+const textTypePattern = /^text\/|^[^;]*[/+]json\s*(?:;|$)/i;
 
 /** Reads keys at one revision. `count` covers the whole range. */
 export async function readKeys(
@@ -40,13 +48,15 @@ export async function readKeys(
 export const isEmptyRange = ({ start = '', end = '' }: KeyRange): boolean =>
   validateBounds({ start: encodeUtf8(start), end: encodeUtf8(end) }) !== undefined;
 
-/** U+FFFD replaces bytes that are not UTF-8. */
 export const toTextItem = (
-  item: Pick<ItemBody, 'key' | 'key_base64' | 'value' | 'value_base64'>,
+  item: Pick<ItemBody, 'key' | 'key_base64' | 'value' | 'value_base64'> & {
+    readonly type?: string;
+  },
 ): TextItem => ({
   key: item.key ?? decodeBase64(item.key_base64) ?? '',
   value: item.value ?? decodeBase64(item.value_base64),
+  isText: item.value !== undefined && textTypePattern.test(item.type ?? ''),
 });
 
 const decodeBase64 = (base64: string | undefined): string | undefined =>
-  base64 === undefined ? undefined : Buffer.from(base64, 'base64').toString();
+  base64 === undefined ? undefined : escapeBytes(Buffer.from(base64, 'base64'));

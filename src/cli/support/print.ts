@@ -11,11 +11,6 @@ export const printNotice = (line: string): void => {
   process.stderr.write(`${escapeMultiline(line)}\n`);
 };
 
-/** Writes text unchanged to a pipe or file, and with control characters escaped to a terminal. */
-export const printRaw = (text: string): void => {
-  process.stdout.write(process.stdout.isTTY ? escapeMultiline(text) : text);
-};
-
 /** Formats one row of a listing. Tabs and line breaks within a column are escaped. */
 export const formatRow = (...columns: readonly string[]): string =>
   columns.map(escapeControls).join('\t').trimEnd();

@@ -207,6 +207,8 @@ export function parseStoredKey(text: string): ByteString {
 }
 
 export function parseKey(text: string): ByteString {
+  // An unpaired surrogate would become U+FFFD, and so name another key.
+  if (!text.isWellFormed()) throw new KeyValueError('a key must be valid UTF-8');
   const key = encodeUtf8(text);
   if (key.length > 0 && key.length <= keyMaxBytes) return key;
   throw new KeyValueError(`a key must have 1 to ${keyMaxBytes} bytes, but has ${key.length}`);
