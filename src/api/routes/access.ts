@@ -11,6 +11,7 @@ import {
 import { integerParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
 import { millisecondsSchema } from '../jobs/job-fields.ts';
+import { readQuery } from '../kv/key-parameters.ts';
 import { flag, json, leader, text, texts } from '../schemas/fields.ts';
 import { readHeaders, writeHeaders } from '../schemas/headers.ts';
 import type { RouteGroup } from './definition.ts';
@@ -50,6 +51,7 @@ export const accessGroup = {
       summary: "Get the caller's user, roles and grants",
       isEssential: true,
       permission: 'authenticated',
+      query: readQuery({}),
       responses: ({ expiry }) => ({
         200: z.object({ id: text, user: text, roles: texts, grants: texts, expires_at: expiry }),
       }),

@@ -1,7 +1,6 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { accessGroup } from '../../api/routes/access.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { leaseReadOptions } from '../../common/read-options.ts';
 import { formatGrant } from '../../machines/auth/grant.ts';
 import { fetchTokens, formatTime } from '../../requests/auth/token-list.ts';
 import { createToken, parseToken } from '../../security/token.ts';
@@ -45,28 +44,27 @@ export const tokenRoutes: readonly Route[] = [
     },
   ),
 
-  route(accessGroup, 'GET /v1/auth/whoami', async (ctx, { client, ownToken }, { deadlineMs }) => {
-    const id = parseToken(client.token ?? ownToken ?? '')?.id;
-    if (id === undefined) {
-      throw new ClusterError('unauthenticated', 'the request has no token, or security is off');
-    }
-    const { answer, view } = await client.query(
-      'auth.whoami',
-      { id },
-      leaseReadOptions,
-      deadlineMs,
-    );
-    if (answer.found === undefined) {
-      throw new ClusterError('unauthenticated', `token ${id} has been revoked`);
-    }
-    const { user, roles, grants, expiresAtMs } = answer.found;
-    setReadHeaders(ctx, view);
-    ctx.body = {
-      id,
-      user,
-      roles,
-      grants: grants.map(formatGrant),
-      expires_at: formatTime(expiresAtMs),
-    };
-  }),
+  route(
+    accessGroup,
+    'GET /v1/auth/whoami',
+    async (ctx, { client, ownToken }, { query, deadlineMs }) => {
+      const id = parseToken(client.token ?? ownToken ?? '')?.id;
+      if (id === undefined) {
+        throw new ClusterError('unauthenticated', 'the request has no token, or security is off');
+      }
+      const { answer, view } = await client.query('auth.whoami', { id }, query, deadlineMs);
+      if (answer.found === undefined) {
+        throw new ClusterError('unauthenticated', `token ${id} has been revoked`);
+      }
+      const { user, roles, grants, expiresAtMs } = answer.found;
+      setReadHeaders(ctx, view);
+      ctx.body = {
+        id,
+        user,
+        roles,
+        grants: grants.map(formatGrant),
+        expires_at: formatTime(expiresAtMs),
+      };
+    },
+  ),
 ];
