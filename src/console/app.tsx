@@ -1,7 +1,7 @@
 import type { ComponentType } from 'preact';
-import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { routeRequest } from '../api/calls/route-request.ts';
-import { get, isConnected } from './api/http.ts';
+import { call, get, isConnected, toApiError } from './api/http.ts';
 import { type ClusterHistory, useCluster } from './api/use-cluster.ts';
 import { type Resource, useResource } from './api/use-resource.ts';
 import { Header } from './header.tsx';
@@ -25,7 +25,14 @@ import { TokensPage } from './pages/tokens-page.tsx';
 import { findFirstPage, sections } from './sections.ts';
 import { securityMode } from './state/environment.ts';
 import { linkTo, useLocation } from './state/location.ts';
-import { identity, signInReason, token, useAccess } from './state/session.ts';
+import {
+  currentSignIn,
+  identity,
+  session,
+  signInReason,
+  useAccess,
+  useIsUnconfirmed,
+} from './state/session.ts';
 import { useStore } from './state/store.ts';
 import { DialogHost } from './ui/dialog.tsx';
 import { Empty, ErrorNotice, Loading } from './ui/states.tsx';
@@ -61,25 +68,30 @@ const identityIntervalMs = 15_000;
 const unconfirmedIdentityIntervalMs = 2000;
 
 export function App() {
-  const currentToken = useStore(token);
+  const signInId = useStore(currentSignIn)?.id;
   const reason = useStore(signInReason);
-  if (reason !== undefined || (securityMode === 'require' && currentToken === undefined)) {
+  if (reason !== undefined || (securityMode === 'require' && signInId === undefined)) {
     return <SignInPage reason={reason ?? ''} />;
   }
-  return currentToken === undefined ? <Console /> : <SignedIn key={currentToken} />;
+  return signInId === undefined ? <Console /> : <SignedIn key={signInId} />;
 }
 
 /**
- * Shows the console once the token's grants are known. Only the leader reports them, so without one
- * the console opens anyway: that is when an operator needs it most.
+ * Shows the console once the token's grants are known. Without a leader, any server reports them. If
+ * none does, the cluster's status opens anyway: that is when an operator needs it most.
  */
 function SignedIn() {
   const isConfirmed = useStore(identity) !== undefined;
   const { data, error } = useResource(routeRequest('GET /v1/auth/whoami', {}), {
     intervalMs: isConfirmed ? identityIntervalMs : unconfirmedIdentityIntervalMs,
     async load(request) {
-      identity.set(await get(request));
-      return identity.value;
+      const signedOut = session.value.signal;
+      const user = await get(request).catch(failure => {
+        if (signedOut.aborted || !toApiError(failure).isTransient) throw failure;
+        return call('GET /v1/auth/whoami', { query: { consistency: 'local' } });
+      });
+      identity.set(user);
+      return user;
     },
   });
   if ((data ?? error) !== undefined) return <Console />;
@@ -93,14 +105,19 @@ function SignedIn() {
 function Console() {
   const history = useCluster();
   const firstPath = findFirstPage(useAccess()) ?? '/cluster';
-  const path = useLocation().path || firstPath;
+  const isUnconfirmed = useIsUnconfirmed();
+  const requestedPath = useLocation().path || firstPath;
+  const path = isUnconfirmed ? '/cluster' : requestedPath;
   const isOnline = useStore(isConnected);
   const main = useRef<HTMLElement>(null);
   const section = sections.find(candidate => path.startsWith(candidate.path));
   const title = section?.label ?? 'Not found';
   const clusterName = history.data?.cluster.cluster ?? 'Gossip-Raft';
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = `${title} · ${clusterName}`;
+    return () => {
+      document.title = 'Gossip-Raft';
+    };
   }, [title, clusterName]);
   return (
     <>
@@ -109,6 +126,12 @@ function Console() {
         {!isOnline && (
           <p class="notice warn banner" role="alert">
             <strong>Disconnected from the gateway.</strong> The data below is out of date. Retrying…
+          </p>
+        )}
+        {isUnconfirmed && (
+          <p class="notice warn banner" role="alert">
+            <strong>No server has confirmed your token.</strong> Actions and other pages are
+            unavailable. Retrying…
           </p>
         )}
         <div class={section?.tabs.length === 1 ? 'offscreen' : 'page-head'}>

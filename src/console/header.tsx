@@ -4,7 +4,14 @@ import { healthStyles } from './pages/cluster/health.tsx';
 import { findFirstPage, type Section, sections } from './sections.ts';
 import { securityMode } from './state/environment.ts';
 import { linkTo } from './state/location.ts';
-import { identity, signInReason, signOut, token, useAccess } from './state/session.ts';
+import {
+  currentSignIn,
+  identity,
+  signInReason,
+  signOut,
+  useAccess,
+  useIsUnconfirmed,
+} from './state/session.ts';
 import { useStore } from './state/store.ts';
 import { ThemeButton } from './ui/theme-button.tsx';
 
@@ -32,9 +39,12 @@ export const Header = (props: {
 
 function SectionLinks({ current }: { readonly current: Section | undefined }) {
   const access = useAccess();
+  const offered = useIsUnconfirmed()
+    ? sections.filter(({ path }) => path === '/cluster')
+    : sections;
   return (
     <nav class="sections" aria-label="Main">
-      {sections.map(section => (
+      {offered.map(section => (
         <a
           key={section.path}
           class="section-link"
@@ -62,7 +72,7 @@ function HealthLink({ history: { data, error } }: { readonly history: Resource<C
 
 function Account() {
   const user = useStore(identity);
-  if (useStore(token) !== undefined) {
+  if (useStore(currentSignIn) !== undefined) {
     return (
       <>
         <bdi class="optional" title={`Roles: ${user?.roles.join(', ') ?? 'unknown'}`}>

@@ -8,7 +8,7 @@ import {
 import { protectUrl } from '../../api/calls/sent-path.ts';
 import type { ProblemCode } from '../../api/core/problem.ts';
 import { type Members, parseKeepingText } from '../model/json-text.ts';
-import { session, signOut, token } from '../state/session.ts';
+import { currentSignIn, session, signOut } from '../state/session.ts';
 import { Store } from '../state/store.ts';
 
 /** The gateway's error codes, and those that only the console uses. */
@@ -71,7 +71,7 @@ export async function send(
   options: RequestOptions = {},
 ): Promise<Response> {
   const { accept = 'application/json', lastEventId, idempotencyKey, signal } = options;
-  const sentToken = token.value;
+  const sentToken = currentSignIn.value?.token;
   const signedOut = session.value.signal;
   const headers = {
     Accept: accept,

@@ -1,7 +1,7 @@
 import { type ResponseBody, routeRequest } from '../../api/calls/route-request.ts';
 import { useResource } from '../api/use-resource.ts';
 import { pluralize } from '../model/format.ts';
-import { token, useAccess } from '../state/session.ts';
+import { currentSignIn, useAccess } from '../state/session.ts';
 import { useStore } from '../state/store.ts';
 import { Panel } from '../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../ui/states.tsx';
@@ -31,7 +31,7 @@ const columns: Column<Token>[] = [
 ];
 
 export function TokensPage() {
-  const isSignedIn = useStore(token) !== undefined;
+  const isSignedIn = useStore(currentSignIn) !== undefined;
   const isAdmin = useAccess().can('cluster:admin');
   return isSignedIn && isAdmin ? <TokenList /> : <Forbidden permission="cluster:admin" />;
 }

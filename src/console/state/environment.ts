@@ -18,19 +18,14 @@ document.addEventListener('visibilitychange', () => isVisible.set(!document.hidd
 export const clockMs = new Store(Date.now());
 setInterval(() => clockMs.set(Date.now()), 1000);
 
-type StorageName = 'localStorage' | 'sessionStorage';
-
 /** Creates a store whose value survives a reload, unless the browser blocks storage. */
-export function createPersistentStore(
-  storage: StorageName,
-  name: string,
-): Store<string | undefined> {
+export function createPersistentStore(name: string): Store<string | undefined> {
   const key = `gossip-raft.${name}`;
   try {
-    const store = new Store(window[storage].getItem(key) ?? undefined);
+    const store = new Store(localStorage.getItem(key) ?? undefined);
     store.subscribe(() => {
-      if (store.value === undefined) window[storage].removeItem(key);
-      else window[storage].setItem(key, store.value);
+      if (store.value === undefined) localStorage.removeItem(key);
+      else localStorage.setItem(key, store.value);
     });
     return store;
   } catch {

@@ -1,4 +1,5 @@
 import { type QueryParameters, withQuery } from '../../api/calls/route-request.ts';
+import { currentSignIn, identity } from './session.ts';
 import { Store, useStore } from './store.ts';
 
 /** Returns the link to a page of the console. Users' names go in the query, never in the path. */
@@ -10,6 +11,26 @@ export function navigate(path: string, query?: QueryParameters): void {
 }
 
 const hash = new Store(location.hash);
+
+/**
+ * The address and state of a history entry name keys and jobs. Marks the current entry with the
+ * sign-in that uses it, and clears it if it belongs to another.
+ */
+function claimEntry(): void {
+  const id = currentSignIn.value?.id;
+  const owner: unknown = history.state?.signIn;
+  if (owner === id) return;
+  if (owner !== undefined) {
+    history.replaceState(null, '', '#');
+    hash.set(location.hash);
+  }
+  if (identity.value !== undefined) history.replaceState({ ...history.state, signIn: id }, '');
+}
+claimEntry();
+currentSignIn.subscribe(claimEntry);
+identity.subscribe(claimEntry);
+addEventListener('popstate', claimEntry);
+
 addEventListener('hashchange', () => {
   const [before, after] = [hash.value, location.hash].map(text =>
     text.replaceAll(/&(state|type)=[^&]*/g, ''),

@@ -1,12 +1,12 @@
 import type { ResponseBody } from '../../api/calls/route-request.ts';
 import { isGranted, listPrefixes, type Permission } from '../model/grants.ts';
-import { createPersistentStore } from './environment.ts';
+import { deleteSignIn, endsSignIn, loadSignIn, type SignIn, saveSignIn } from './saved-sign-in.ts';
 import { Store, useStore } from './store.ts';
 
 export type Identity = ResponseBody<'GET /v1/auth/whoami'>;
 
 /** The token stays in this tab, and is gone when the tab closes. */
-export const token = createPersistentStore('sessionStorage', 'token');
+export const currentSignIn = new Store(loadSignIn());
 /** Undefined without a token, and until a server has confirmed it. */
 export const identity = new Store<Identity | undefined>(undefined);
 /** Set while the console asks for a token: the reason, or '' if there is none. */
@@ -18,23 +18,30 @@ export const signInReason = new Store<string | undefined>(undefined);
  */
 export const session = new Store(new AbortController());
 
-export function signIn(newToken: string): void {
-  switchUser(newToken);
+export function signIn(token: string): void {
+  switchUser(saveSignIn(token));
   signInReason.set(undefined);
 }
 
 export function signOut(reason: string | undefined): void {
-  // The address names keys and jobs. It stays for the next attempt if the token was never accepted.
-  if (reason === undefined || identity.value !== undefined) location.replace('#');
+  // The address stays for the next attempt if the token was never accepted.
+  if (reason === undefined) location.replace('#');
+  if (currentSignIn.value !== undefined) deleteSignIn(currentSignIn.value);
   switchUser(undefined);
   signInReason.set(reason);
 }
 
-function switchUser(newToken: string | undefined): void {
+// A duplicated tab shares its sign-in with the original.
+addEventListener('storage', event => {
+  if (currentSignIn.value !== undefined && endsSignIn(event, currentSignIn.value))
+    signOut(undefined);
+});
+
+function switchUser(next: SignIn | undefined): void {
   session.value.abort();
   session.set(new AbortController());
-  token.set(newToken);
   identity.set(undefined);
+  currentSignIn.set(next);
 }
 
 export type Access = {
@@ -42,9 +49,19 @@ export type Access = {
   prefixes(permission: Permission): readonly string[];
 };
 
-/** Returns the caller's permissions. While they are unknown, the console offers everything. */
+/** Whether there is a token whose grants no server has reported yet. */
+export function useIsUnconfirmed(): boolean {
+  const [hasToken, user] = [useStore(currentSignIn) !== undefined, useStore(identity)];
+  return hasToken && user === undefined;
+}
+
+/**
+ * Returns the caller's permissions. With an unconfirmed token, the console only tries to show the
+ * cluster's status. Without a token, it offers everything.
+ */
 export function useAccess(): Access {
-  const grants = useStore(identity)?.grants ?? ['cluster:admin'];
+  const assumedGrant = useIsUnconfirmed() ? 'cluster:monitor' : 'cluster:admin';
+  const grants = useStore(identity)?.grants ?? [assumedGrant];
   return {
     can: (permission, name) => isGranted(grants, permission, name),
     prefixes: permission => listPrefixes(grants, permission),

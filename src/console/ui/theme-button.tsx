@@ -8,7 +8,7 @@ const themes = [
   { name: 'dark', icon: 'moon' },
 ] as const;
 
-const theme = createPersistentStore('localStorage', 'theme');
+const theme = createPersistentStore('theme');
 const applyTheme = (): void => {
   document.documentElement.dataset['theme'] = theme.value ?? 'system';
 };

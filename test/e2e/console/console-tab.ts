@@ -16,6 +16,8 @@ const screenshotFolder = process.env['CONSOLE_SCREENSHOTS'];
 export const launchChromium = (): Promise<Browser> =>
   chromium.launch({
     executablePath: execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).trim(),
+    // Users' browsers keep the pages that they leave.
+    ignoreDefaultArgs: ['--disable-back-forward-cache'],
     args: [
       ...['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-sync'],
       ...['--disable-background-networking', '--disable-component-update', '--no-proxy-server'],

@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { until } from '../../fixtures/until.ts';
 import { consoleSuite } from './console-suite.ts';
 import type { ConsoleTab } from './console-tab.ts';
 import { machineFile } from './machine-files.ts';
 
-const { consoleTest, getRunning } = consoleSuite(1, '--secure', '--machine', machineFile);
+const { consoleTest, getRunning } = consoleSuite(2, '--secure', '--machine', machineFile);
 
 const readAdminToken = (): string =>
   readFileSync(join(getRunning().cluster.folder, 'secure/admin.token'), 'utf8');
@@ -180,4 +181,101 @@ consoleTest('an admin sees when each token was last used', async (tab, t) => {
   await listTimes(used.id).nth(1).waitFor({ timeout: 40_000 });
   t.is(await listTimes(unused.id).count(), 1);
   await tab.review('tokens');
+});
+
+consoleTest('a page from the back/forward cache has no access after a sign-out', async (tab, t) => {
+  const { page } = tab;
+  await page.addInitScript(`addEventListener('pageshow', ({ persisted }) => {
+    if (persisted) localStorage.restoredText = document.body.innerText;
+  })`);
+  await page.reload();
+  await tab.lookUp('Token', readAdminToken());
+  await tab.see('Accepts and commits');
+  await page.goto(new URL('/livez', page.url()).href);
+  await page.goto(getRunning().url);
+  await tab.button('Sign out').click();
+  await tab.see('Sign in to Gossip-Raft');
+  // `goBack` would wait for a load event, which a restored page does not have.
+  await Promise.all([page.waitForEvent('load'), page.evaluate('history.go(-2)')]);
+  await tab.see('Sign in to Gossip-Raft');
+  t.is(await page.evaluate('localStorage.restoredText'), '', 'the page was restored, and empty');
+});
+
+consoleTest('a copy of the session storage has no access after a sign-out', async (tab, t) => {
+  const { page } = tab;
+  await tab.lookUp('Token', readAdminToken());
+  await tab.see('Accepts and commits');
+  const copy = await page.evaluate<string>('JSON.stringify(sessionStorage)');
+  t.false(copy.includes(readAdminToken().trim()));
+  // The new tab gets a copy too.
+  const [duplicate] = await Promise.all([
+    page.waitForEvent('popup'),
+    page.evaluate('void open(location.href)'),
+  ]);
+  await tab.see('Accepts and commits', duplicate);
+  await tab.button('Sign out').click();
+  await tab.see('Sign in to Gossip-Raft', duplicate);
+  await page.evaluate(`void Object.assign(sessionStorage, ${copy})`);
+  await page.reload();
+  await tab.see('Sign in to Gossip-Raft');
+  t.is(await page.evaluate('sessionStorage.length'), 0);
+});
+
+consoleTest('Back shows no address or title of the previous user', async (tab, t) => {
+  const { page } = tab;
+  const { token } = await createToken(tab, 'visitor', ['keys:read:shop/']);
+  for (const key of ['plan-a', 'plan-b'])
+    await send(tab, readAdminToken(), `PUT /v1/kv/${key}`, { key });
+  await tab.lookUp('Token', readAdminToken());
+  await tab.follow('Data', 'plan-a', 'plan-b', 'Leases');
+  await tab.button('Sign out').click();
+  await tab.see('Sign in to Gossip-Raft');
+  t.is(await page.title(), 'Gossip-Raft');
+  const readTraces = () => page.evaluate<string>('location.href + JSON.stringify(history.state)');
+  await page.goBack();
+  t.notRegex(await readTraces(), /plan|data/);
+  await tab.lookUp('Token', token);
+  await tab.see('Your token can read');
+  await page.goBack();
+  t.notRegex((await readTraces()) + (await page.content()), /plan-/);
+  await tab.follow('Queues');
+  await page.reload();
+  await tab.see('It needs the grant');
+  t.regex(page.url(), /#\/queues$/, "the user's own address stays");
+});
+
+consoleTest('an unconfirmed token gets no action, and keeps its address', async (tab, t) => {
+  tab.expectFailedRequests(/503/);
+  const json = { code: 'noLeader', detail: 'there is no leader' };
+  await tab.page.route(/whoami/, route => route.fulfill({ status: 503, json }));
+  await tab.visit('/tokens');
+  await tab.lookUp('Token', readAdminToken());
+  await tab.see('No server has confirmed your token');
+  t.true(await tab.button('Restart n0').isDisabled());
+  const links = tab.page.getByRole('navigation', { name: 'Main' }).getByRole('link');
+  t.deepEqual(await links.allTextContents(), ['Cluster']);
+  await tab.page.unroute(/whoami/);
+  await tab.row('Tokens', 'admin').waitFor();
+});
+
+consoleTest('without a leader, each token gets only its own actions', async (tab, t) => {
+  const { token } = await createToken(tab, 'observer', ['cluster:monitor']);
+  const admin = (request: string) => send(tab, readAdminToken(), request);
+  await admin('PUT /v1/dev/faults/cuts/n0/n1');
+  await until('the leader to step down', async () => {
+    return (await admin('GET /v1/auth/whoami')).status() >= 500;
+  });
+  tab.expectFailedRequests(/50\d|401/);
+  await tab.lookUp('Token', token.replace(/.{8}$/, 'AAAAAAAA'));
+  await tab.page.getByRole('alert').waitFor();
+  t.is(await tab.page.locator('main button:enabled', { hasText: /Heal|Cut/ }).count(), 0);
+  await tab.page.evaluate('sessionStorage.clear()');
+  await tab.page.reload();
+  await tab.lookUp('Token', token);
+  await tab.page.getByTitle('Roles: observer').waitFor();
+  t.true(await tab.button('Heal all').isDisabled());
+  await tab.button('Sign out').click();
+  await tab.lookUp('Token', readAdminToken());
+  await tab.button('Heal all').click();
+  await tab.see('Accepts and commits');
 });
