@@ -58,3 +58,9 @@ test('a project with a secret from a local file has no document', t => {
   const file = `${web('secrets: [key]')}\nsecrets: {key: {file: key.txt}}`;
   t.is(convert(t, { 'compose.yaml': file, 'key.txt': 'secret' }).text, undefined);
 });
+
+test('a document never names another deployment than the requested one', t => {
+  const file = `ServiceType: Docker\nname: production\n${web('restart: always')}`;
+  const { text = '' } = convert(t, { 'compose.yaml': file });
+  t.is(readDeployment({ from: Buffer.from(text) }, rules).name, 'shop');
+});

@@ -16,14 +16,13 @@ type ProjectDocument = { readonly text: string; readonly warnings: readonly stri
 export function toDocument({ desired, input }: ProjectRequest): ProjectDocument | undefined {
   const { name, source, units } = desired;
   const accept = (text: string): ProjectDocument | undefined => {
-    const { deployment, failure, warnings } = inspectDeployment(
-      { from: Buffer.from(text), name },
-      { takenPorts: new Set(), allow: undefined },
-    );
+    const [from, rules] = [Buffer.from(text), { takenPorts: new Set<number>(), allow: undefined }];
+    const { deployment, failure, warnings } = inspectDeployment({ from, name }, rules);
     const isSame =
       failure === undefined &&
-      deployment?.name === name &&
-      isDeepStrictEqual(deployment.units, units);
+      isDeepStrictEqual(deployment?.units, units) &&
+      // A gateway of the previous release can prefer the document's name, and replace that deployment.
+      (inspectDeployment({ from }, rules).deployment?.name ?? name) === name;
     return isSame ? { text, warnings: warnings.map(({ message }) => message) } : undefined;
   };
   return (

@@ -24,7 +24,8 @@ export function flattenProject(input: ProjectInput): string {
     };
     return [name, fields];
   });
-  return JSON.stringify({ ...root, services: Object.fromEntries(services) }, (_, value) =>
+  const document = { ...root, name: project.name, services: Object.fromEntries(services) };
+  return JSON.stringify(document, (_, value) =>
     // The variables are already replaced, so a remaining dollar sign is text.
     typeof value === 'string' ? value.split('$').join('$$') : value,
   );

@@ -21,7 +21,7 @@ import { json } from './arguments/json-checks.ts';
 import type { ClientSession, DeploymentBody, DeploymentChange } from './transport/transport.ts';
 
 export type DeployOptions = WriteOptions & {
-  /** The name of the deployment. In a file with `ServiceType`, the file's own `name` wins. */
+  /** The name of the deployment. Defaults to the file's `name`. */
   readonly name?: string;
   /**
    * Accepts that it replaces all services of the deployment, or removes those of an inactive profile.

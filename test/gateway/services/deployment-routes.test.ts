@@ -232,7 +232,7 @@ test('only one deployment can publish a given port, and the API lists the nodes 
   ]);
 });
 
-test('POST /v1/deployments takes the deployment name from the Compose file, and from the "name" query parameter if the file has none', async t => {
+test('POST /v1/deployments takes the deployment name from the "name" query parameter, and without it from the Compose file', async t => {
   const app = appWithNodes();
   const text = 'ServiceType: Process\n\nversion: 3\nservices:\n  web:\n    command: node web.js\n';
   const namedByQuery = await app.post('/v1/deployments?name=mine', text, yaml);
@@ -240,8 +240,9 @@ test('POST /v1/deployments takes the deployment name from the Compose file, and 
   t.deepEqual(namedByQuery.body['warnings'], [
     '"version" is ignored: the Compose format is no longer versioned',
   ]);
-  const namedByFile = await app.post('/v1/deployments?name=mine', `name: own\n${text}`, yaml);
-  t.like(namedByFile.body, { name: 'own' });
+  const named = `name: own\n${text}`;
+  t.like((await app.post('/v1/deployments?name=other', named, yaml)).body, { name: 'other' });
+  t.like((await app.post('/v1/deployments', named, yaml)).body, { name: 'own' });
 });
 
 test('a change records the author in "by", and rejects an invalid one', async t => {

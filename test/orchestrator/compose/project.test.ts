@@ -61,8 +61,7 @@ test('a project is named after its folder, and with ServiceType after its file',
   t.is(readFiles(t, files, { paths: ['My Wiki'] }).name, 'mywiki');
   t.is(readName('name: Mine'), 'mine');
   t.regex(readFiles(t, web('', 'name: Café')).warnings, /is named "caf"/);
-  t.is(readName('name: Mine', { name: 'flag' }), 'flag');
-  t.is(readName(`name: Mine\n${serviceType}`, { name: 'flag' }), 'Mine');
+  t.is(readName(`name: Mine\n${serviceType}`), 'Mine');
   const old = readFiles(t, web('', serviceType));
   t.is(old.name, 'compose');
   t.regex(old.warnings, /replaces any other project with that file name/);
@@ -71,24 +70,27 @@ test('a project is named after its folder, and with ServiceType after its file',
   t.regex(other.warnings, /where Docker Compose uses the folder/);
 });
 
-test('variables come from the environment, then from .env, and ServiceType warns that it ignores them', t => {
+test('--name wins over COMPOSE_PROJECT_NAME and that over the file, with and without ServiceType', t => {
+  for (const top of ['', serviceType]) {
+    const files = { ...web('', `name: shop\n${top}`), '.env': 'COMPOSE_PROJECT_NAME=test' };
+    t.like(readFiles(t, files, { name: 'staging' }), { name: 'staging', warnings: '' });
+    const { name, warnings } = readFiles(t, files);
+    t.is(name, 'test');
+    t.regex(warnings, top === '' ? /^$/ : /after COMPOSE_PROJECT_NAME, and not "shop"/);
+  }
+});
+
+test('variables come from the environment, then from .env, with and without ServiceType', t => {
   const keys = 'environment: ["WORD=%{WORD:-placeholder}", "PRICE=%{PRICE:-$$5}"]';
-  const read = (top: string, variables = {}) =>
-    readFiles(t, { ...web(keys, top), '.env': 'WORD=mine' }, { variables });
-  t.deepEqual(read('').services['web']?.environment, { WORD: 'mine', PRICE: '$5' });
-  t.is(read('', { WORD: 'shell' }).services['web']?.environment['WORD'], 'shell');
-  const old = read(serviceType, { PRICE: '6' });
-  t.deepEqual(old.services['web']?.environment, { WORD: 'placeholder', PRICE: '$$5' });
-  t.regex(
-    old.warnings,
-    /line 5, column 19: the variable WORD is set but ignored.*\n.*PRICE is set but/,
-  );
-  t.regex(readFiles(t, web('user: $WHO')).warnings, /the variable WHO is not set/);
-  t.regex(readFiles(t, web('user: $WHO', serviceType)).errors.join(), /WHO has no value/);
-  t.regex(
-    readFiles(t, web('user: "%{WHO:?name one}"')).errors.join(),
-    /WHO has no value: name one/,
-  );
+  for (const top of ['', serviceType]) {
+    const read = (variables = {}) =>
+      readFiles(t, { ...web(keys, top), '.env': 'WORD=mine' }, { variables }).services['web'];
+    t.deepEqual(read()?.environment, { WORD: 'mine', PRICE: '$5' });
+    t.is(read({ WORD: 'shell' })?.environment['WORD'], 'shell');
+    t.regex(readFiles(t, web('user: $WHO', top)).warnings, /the variable WHO is not set/);
+    const { errors } = readFiles(t, web('user: "%{WHO:?name one}"', top));
+    t.regex(errors.join(), /WHO has no value: name one/);
+  }
 });
 
 test('env_file is read in its short and long form, with and without ServiceType', t => {
@@ -331,35 +333,18 @@ test('with ServiceType, services in separate units get a warning that they canno
   t.regex(warnings, /"services.web" cannot reach db by name/);
 });
 
-test('with ServiceType, a key that the operator has not allowed is ignored with a warning', t => {
-  const keys =
-    'hostname: www\n    ulimits: {memlock: -1}\n    cap_drop: [ALL]\n    networks: [default]';
-  const { errors, warnings } = readFiles(t, web(keys, serviceType), { allow: { images: ['web'] } });
-  t.deepEqual(errors, []);
-  t.regex(warnings, /"services.web.ulimits" is ignored unless workloads.allow.ulimits/);
+test('with ServiceType, a key that the operator has not allowed is an error', t => {
+  const files = web('ulimits: {memlock: -1}', serviceType);
+  t.regex(readFiles(t, files, { allow: { images: ['web'] } }).errors.join(), /allow\.ulimits/);
 });
 
-test('with ServiceType, the default of a variable is used as written', t => {
-  const keys = 'command: ["%{A:-a$$b}", "%{A-pa$word}", "%{A:-5$}", "$$%{A:-%{B:-c}}"]';
-  const { services } = readFiles(t, web(keys, serviceType));
-  t.deepEqual(services['web']?.command, ['a$$b', 'pa$word', '5$', '$c']);
-});
-
-test('with ServiceType, only the mode of a secret, config or tmpfs is octal', t => {
-  const keys = [
-    'environment: {mode: 0755}',
-    'labels: {mode: 0755}',
-    'secrets: [{source: a, mode: 0440}]',
-    'configs: [{source: a, mode: 0400}]',
-    'volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 0700}}]',
-  ].join('\n    ');
-  const top = `${serviceType}\nsecrets: {a: {file: a}}\nconfigs: {a: {file: a}}`;
-  const service = readFiles(t, { ...web(keys, top), a: 'a' }).services['web'];
-  t.like(service, {
-    ...{ environment: { mode: '755' }, labels: { mode: '755' } },
-    inlineFiles: [{ mode: 0o440 }, { mode: 0o400 }],
-  });
-  t.regex(JSON.stringify(service?.tmpfsOptions), /mode=0?700/);
+test('a number with a leading zero is octal, with a warning unless it is a file mode', t => {
+  const keys = 'scale: 010\n    secrets: [{source: a, mode: 0440}]';
+  const top = `name: shop\n${serviceType}\nsecrets: {a: {file: a}}`;
+  const { units, services, warnings } = readFiles(t, { ...web(keys, top), a: 'a' });
+  t.is(units[0]?.replicas, 8);
+  t.like(services['web'], { inlineFiles: [{ mode: 0o440 }] });
+  t.regex(warnings, /^[^\n]*"services.web.scale" is the octal number 8[^\n]*$/);
 });
 
 test('with ServiceType, a service gets extra start time if the health check of its image applies', t => {

@@ -1,15 +1,11 @@
 import type { Diagnostics } from '../diagnostics.ts';
-import type { Dialect } from '../dialect.ts';
 import type { Position, ScalarNode, TreeNode } from '../syntax/tree.ts';
 import type { Variables } from './variables.ts';
 
 export type ExpansionContext = {
   readonly variables: Variables;
-  readonly dialect: Dialect;
   readonly diagnostics: Diagnostics;
 };
-
-const fileModeKeys = new Set(['secrets.[].mode', 'configs.[].mode', 'volumes.[].tmpfs.mode']);
 
 /** Replaces the variables in the values of one file, and reads its unquoted numbers. */
 export function expandValues(
@@ -28,34 +24,29 @@ export function expandValues(
 
 function expandScalar(
   node: ScalarNode,
-  { variables, dialect, diagnostics }: ExpansionContext,
+  { variables, diagnostics }: ExpansionContext,
   path: readonly string[],
 ): ScalarNode['value'] {
   const { position, plainText } = node;
   if (node.tag === 'reset') return null;
   const [section, , key, name] = path;
   const serviceKey = section === 'services' && path.length === 4 ? key : undefined;
-  const readsOctal = dialect.readsOctalNumbers || isFileMode(path);
-  const literal = (readsOctal ? parseYaml11Integer(plainText) : undefined) ?? node.value;
+  const literal = parseYaml11Integer(plainText) ?? node.value;
   if (
     (serviceKey === 'environment' || serviceKey === 'labels') &&
     isRewritten(literal, plainText)
   ) {
     const advice = 'is an unquoted number or date, which YAML may rewrite: put it in quotes';
     diagnostics.warn(position, `"${path.join('.')}" ${advice}`);
+  } else if (typeof node.value === 'number' && literal !== node.value && path.at(-1) !== 'mode') {
+    const advice = `is the octal number ${literal}; for a decimal one, remove the leading zeros`;
+    diagnostics.warn(position, `"${path.join('.')}" ${advice}`);
   }
-  const { hasLiteralDefaults } = dialect;
-  const value =
-    typeof literal === 'string'
-      ? variables.expand(literal, position, { hasLiteralDefaults })
-      : literal;
+  const value = typeof literal === 'string' ? variables.expand(literal, position) : literal;
   if (serviceKey !== 'environment' || name === undefined) return value;
   if (name !== '[]') return value ?? variables.inherit(name, position) ?? null;
   return typeof value === 'string' ? completeAssignment(value, variables, position) : value;
 }
-
-const isFileMode = (path: readonly string[]): boolean =>
-  path[0] === 'services' && path.at(-1) === 'mode' && fileModeKeys.has(path.slice(2).join('.'));
 
 /** Turns the list item `NAME` into `NAME=value`, if the user has that variable. */
 function completeAssignment(item: string, variables: Variables, position: Position): string {

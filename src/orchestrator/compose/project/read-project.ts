@@ -2,8 +2,8 @@ import { basename } from 'node:path';
 import { describeValue } from '../../../common/errors/validation-message.ts';
 import { quoteForShell } from '../../../common/shell-quote.ts';
 import { composeNameSchema } from '../../spec/field-rules.ts';
-import { createFatalError, Diagnostics } from '../diagnostics.ts';
-import { type Dialect, selectDialect } from '../dialect.ts';
+import { createFatalError, type Diagnostics } from '../diagnostics.ts';
+import { chooseName, type Dialect, selectDialect } from '../dialect.ts';
 import type { ComposeDocument } from '../keys/document-keys.ts';
 import { parseYaml } from '../syntax/parse-yaml.ts';
 import { getChild, getEntries, getString, type TreeNode, toItems } from '../syntax/tree.ts';
@@ -64,14 +64,13 @@ export function readProject(input: ProjectInput, diagnostics: Diagnostics): Proj
       : readComposeFiles(from, diagnostics);
   const [{ bytes: source, source: firstFile }] = files as [ComposeFile];
   const { folder } = firstFile;
-  const { documents, dialect } = parseFiles(files);
-  const userVariables = createVariables(local, folder, dialect, diagnostics);
-  const name = chooseName(input, documents, { dialect, variables: userVariables, diagnostics });
-  const hasNameVariable = name !== undefined && dialect.ignoresVariables === undefined;
-  const variables = hasNameVariable
-    ? userVariables.with('COMPOSE_PROJECT_NAME', name)
-    : userVariables;
-  const context = { dialect, variables, diagnostics, workspace: local?.workspace };
+  const documents = files.flatMap(file => parseYaml(file.source));
+  const dialect = selectDialect(documents);
+  const userVariables = createVariables(local, folder, diagnostics);
+  const name = readName(input, documents, { dialect, variables: userVariables, diagnostics });
+  const variables =
+    name === undefined ? userVariables : userVariables.with('COMPOSE_PROJECT_NAME', name);
+  const context = { variables, diagnostics, workspace: local?.workspace };
   const usage = { files: 0, weight: 0 };
   const merged = loadDocuments(documents, { ...context, includeChain: [], usage }) as TreeNode;
   const profiles = local?.profiles ?? variables.values.get('COMPOSE_PROFILES')?.split(',') ?? [];
@@ -80,48 +79,43 @@ export function readProject(input: ProjectInput, diagnostics: Diagnostics): Proj
   if (document.ServiceType !== undefined && document['x-service-type'] !== undefined)
     report.error(['ServiceType'], 'conflicts with "x-service-type"; remove one');
   const driver = drivers[document.ServiceType ?? document['x-service-type'] ?? 'Docker'];
-  return { ...context, name, source, folder, tree, document, driver, inactiveServices, report };
-}
-
-function parseFiles(files: readonly ComposeFile[]): { documents: TreeNode[]; dialect: Dialect } {
-  const documentsByFile = files.map(({ source }) => parseYaml(source));
-  const documents = documentsByFile.flat();
-  const dialect = selectDialect(documents);
-  const [, second] = documentsByFile.find(({ length }) => length > 1) ?? [];
-  if (second === undefined || dialect.allowsSeveralDocuments) return { documents, dialect };
-  const message = 'found a second YAML document; send one at a time';
-  throw createFatalError('unreadable', second.position, message);
+  return {
+    ...context,
+    dialect,
+    name,
+    source,
+    folder,
+    tree,
+    document,
+    driver,
+    inactiveServices,
+    report,
+  };
 }
 
 function createVariables(
   local: LocalProject | undefined,
   folder: string,
-  { ignoresVariables: reason }: Dialect,
   diagnostics: Diagnostics,
 ): Variables {
-  const advice = 'inline the value, or escape $ as $$';
-  if (local === undefined) {
-    // The sender may have the variable, so an empty value could be wrong: an empty password, say.
-    const unsetError = `a document sent over the network has no environment; use "gossip-raft deploy", ${advice}`;
-    return new Variables(new Map(), { unsetError }, diagnostics);
-  }
-  if (reason === undefined)
+  if (local !== undefined)
     return new Variables(readUserVariables(local, folder, diagnostics), {}, diagnostics);
-  // An unused `.env` may be invalid.
-  const ignored = { variables: readUserVariables(local, folder, new Diagnostics()), reason };
-  return new Variables(new Map(), { unsetError: `${reason}, ${advice}`, ignored }, diagnostics);
+  // The sender may have the variable, so an empty value could be wrong: an empty password, say.
+  const unsetError =
+    'a document sent over the network has no environment; use "gossip-raft deploy", inline the value, or escape $ as $$';
+  return new Variables(new Map(), { unsetError }, diagnostics);
 }
 
-function chooseName(
+function readName(
   input: ProjectInput,
   documents: readonly TreeNode[],
   { dialect, variables, diagnostics }: Pick<Project, 'dialect' | 'variables' | 'diagnostics'>,
 ): string | undefined {
   const node = documents.map(document => getChild(document, 'name')).findLast(Boolean);
   const text = node?.kind === 'scalar' && node.value !== null ? String(node.value) : '';
-  const declared = (node && variables.expand(text, node.position, dialect)) || undefined;
+  const declared = (node && variables.expand(text, node.position)) || undefined;
   const { name: file, folder = '' } = documents[0]?.position.source ?? {};
-  const { name, warning } = dialect.chooseName({
+  const { name, warning } = chooseName(dialect, {
     requested: input.name,
     declared,
     variable: variables.values.get('COMPOSE_PROJECT_NAME') || undefined,

@@ -8,14 +8,6 @@ type VariableMap = ReadonlyMap<string, string>;
 export type VariablePolicy = {
   /** If set, a variable without a value is an error with this explanation, and not a warning. */
   readonly unsetError?: string;
-  /** The user's variables that are not used, and the explanation for the warning. */
-  readonly ignored?: { readonly variables: VariableMap; readonly reason: string };
-};
-
-type ExpandOptions = {
-  /** Consulted for names that are not set. */
-  readonly fallback?: VariableMap;
-  readonly hasLiteralDefaults?: boolean;
 };
 
 /** The variables that a project's files can refer to. */
@@ -39,13 +31,10 @@ export class Variables {
     return new Variables(new Map([...defaults, ...this.values]), this.#policy, this.#diagnostics);
   }
 
-  /** Replaces the variables in `text`. */
-  expand(text: string, position: Position, options: ExpandOptions = {}): string {
-    const { fallback, hasLiteralDefaults = false } = options;
+  /** Replaces the variables in `text`. `fallback` is consulted for names that are not set. */
+  expand(text: string, position: Position, fallback?: VariableMap): string {
     return interpolate(text, {
-      hasLiteralDefaults,
-      lookUp: name =>
-        this.values.get(name) ?? fallback?.get(name) ?? this.#noteIgnored(name, position),
+      lookUp: name => this.values.get(name) ?? fallback?.get(name),
       onUnset: name => this.#reportUnset(name, position, 'an empty string is used'),
       onError: message => this.#diagnostics.error(position, message),
     });
@@ -75,23 +64,11 @@ export class Variables {
       const assignments = parse(source, (at, message) => this.#diagnostics.error(at, message));
       for (const { name, template, position } of assignments) {
         const value =
-          template === undefined
-            ? (this.values.get(name) ?? this.#noteIgnored(name, position))
-            : this.expand(template, position, { fallback: values });
+          template === undefined ? this.values.get(name) : this.expand(template, position, values);
         if (value !== undefined) values.set(name, value);
       }
     }
     return values;
-  }
-
-  #noteIgnored(name: string, position: Position): undefined {
-    const { ignored } = this.#policy;
-    if (ignored?.variables.has(name))
-      this.#diagnostics.warn(
-        position,
-        `the variable ${name} is set but ignored: ${ignored.reason}`,
-      );
-    return undefined;
   }
 
   #reportUnset(name: string, position: Position, consequence: string): void {

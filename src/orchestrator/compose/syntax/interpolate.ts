@@ -1,8 +1,6 @@
 /* Compose's variable syntax: `$NAME`, `${NAME}`, `${NAME:-default}` and its relatives, and `$$`. */
 
 export type InterpolationContext = {
-  /** Whether a default without braces is used as it is written. */
-  readonly hasLiteralDefaults: boolean;
   lookUp(name: string): string | undefined;
   /** Called for a variable that has neither a value nor a default. It expands to nothing. */
   onUnset(name: string): void;
@@ -32,11 +30,7 @@ export function interpolate(text: string, context: InterpolationContext, depth =
       context.onError(syntaxMessage);
       return result;
     }
-    const operand = text.slice(start, end - 1);
-    const isLiteral =
-      context.hasLiteralDefaults && operator.endsWith('-') && !operand.includes('{');
-    const expandOperand = (): string =>
-      isLiteral ? operand : interpolate(operand, context, depth + 1);
+    const expandOperand = (): string => interpolate(text.slice(start, end - 1), context, depth + 1);
     result += name === undefined ? '$' : substitute(name, operator, expandOperand, context);
     if (result.length > valueMaxLength) {
       context.onError(`variables expand to more than ${valueMaxLength} characters`);

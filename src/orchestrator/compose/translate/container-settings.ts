@@ -1,7 +1,6 @@
 import type { z } from 'zod';
 import type { containerSettingsShape } from '../../spec/container-settings.ts';
-import { type AllowList, listRefusals } from '../../spec/requirements.ts';
-import { serviceSpecSchema, unitSpecSchema } from '../../spec/unit-spec.ts';
+import type { serviceSpecSchema } from '../../spec/unit-spec.ts';
 import type { ComposeService } from '../keys/service-keys.ts';
 import type { Project } from '../project/read-project.ts';
 import { findNamespaceOwner } from './dependencies.ts';
@@ -25,12 +24,11 @@ export function omitUnset<Value extends object>(value: Value): Partial<Value> {
 export function translateContainerSettings(
   project: Project,
   [name, service]: readonly [string, ComposeService],
-  allow: AllowList | undefined,
 ): Settings {
   const warn: Warn = (key, problem) => project.report.warn(['services', name, key], problem);
   const { cap_add: add = [], cap_drop: drop = [] } = service;
   const { limits, reservations } = service.deploy?.resources ?? {};
-  const settings: Settings = omitUnset({
+  return omitUnset({
     isStandard: project.dialect.hasEngineDefaults,
     usesImageStopSignal: service.stop_signal === undefined,
     pullPolicy: translatePullPolicy(service.pull_policy, warn),
@@ -63,7 +61,6 @@ export function translateContainerSettings(
       ),
     ) as Record<string, string>,
   });
-  return dropDeniedOptionalKeys(project, settings, allow ?? {}, warn);
 }
 
 export function listTmpfsMounts({ tmpfs, volumes }: ComposeService): ComposeService['tmpfs'] {
@@ -126,31 +123,4 @@ function translateDevices(service: ComposeService): Settings {
       ...(cdiIds.length > 0 ? [{ driver: 'cdi', ids: cdiIds, capabilities: [] }] : []),
     ],
   };
-}
-
-const fieldByOptionalKey = {
-  pull_policy: 'pullPolicy',
-  runtime: 'runtime',
-  ulimits: 'ulimits',
-  pids_limit: 'pidsMax',
-} as const;
-
-function dropDeniedOptionalKeys(
-  { dialect, driver }: Project,
-  settings: Settings,
-  allow: AllowList,
-  warn: Warn,
-): Settings {
-  const result = { ...settings };
-  for (const key of dialect.optionalKeys) {
-    const field = fieldByOptionalKey[key];
-    if (settings[field] === undefined) continue;
-    const service = serviceSpecSchema.parse({ name: 'probe', [field]: settings[field] });
-    const spec = unitSpecSchema.parse({ services: [service] });
-    const [refusal] = listRefusals({ driver, spec }, allow);
-    if (refusal === undefined) continue;
-    delete result[field];
-    warn(key, `is ignored unless workloads.allow.${refusal.setting} allows it`);
-  }
-  return result;
 }

@@ -6,10 +6,12 @@ import { omitUnset, type ServiceSpecInput } from './container-settings.ts';
 
 /** Keys that a process would need in order to work, or to be confined, as the user expects. */
 const refusedKeys: readonly string[] = [
-  ...['image', 'volumes', 'volumes_from', 'networks', 'tmpfs', 'secrets', 'configs'],
+  ...['volumes', 'volumes_from', 'networks', 'tmpfs', 'secrets', 'configs'],
   ...['user', 'read_only', 'init'],
 ];
 const ignoredKeys: readonly string[] = [
+  // Docker Compose requires an image.
+  'image',
   'build',
   'container_name',
   'links',
@@ -18,16 +20,16 @@ const ignoredKeys: readonly string[] = [
 
 /** Validates a service that runs as a process, and reports settings that need a container. */
 export function checkProcess(
-  { report, dialect }: Project,
+  { report }: Project,
   [name, service]: readonly [string, ComposeService],
   { command = [], environment = {} }: ServiceSpecInput,
 ): void {
   const pathTo = (...path: readonly string[]): string[] => ['services', name, ...path];
   for (const key of Object.keys(omitUnset(service))) {
-    if (ignoredKeys.includes(key) || (key === 'image' && dialect.allowsUnusedImage)) {
+    if (ignoredKeys.includes(key)) {
       report.warn(pathTo(key), 'is ignored: it applies only to containers');
     } else if (refusedKeys.includes(key)) {
-      const reason = 'a process has no image, mounts, networks or user of its own';
+      const reason = 'a process has no mounts, networks or user of its own';
       report.error(pathTo(key), `is only for containers: ${reason}`);
     }
   }

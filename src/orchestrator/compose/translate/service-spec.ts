@@ -61,7 +61,7 @@ export function translateService(
     cpuMille: limits?.cpus ?? service.cpus ?? 0,
     memoryMib: limits?.memory ?? service.mem_limit ?? 0,
     ...omitUnset({ udpPorts: ports.udp, inlineFiles }),
-    ...(!isProcess && translateContainerSettings(project, entry, allow)),
+    ...(!isProcess && translateContainerSettings(project, entry)),
     ...(!isProcess && translateImageHealth(service)),
   };
   if (isProcess) checkProcess(project, entry, spec);
