@@ -27,4 +27,12 @@ export const removals: readonly Removal[] = [
       upgradeStep: 'With `untilCaughtUp`, `consume` resolves only once it has caught up',
     },
   })),
+  {
+    reason: 'Every error has the name of its class.',
+    names: ['KeyValueError.name'],
+    breaks: {
+      entryPoint: 'gossip-raft/client',
+      upgradeStep: 'Compare `error.name` with `KeyValueError`, or use `instanceof`',
+    },
+  },
 ];
