@@ -1,4 +1,6 @@
 import type { Queue as BullQueue } from 'bullmq';
+import { Worker } from '../../../src/sdk/jobs/index.ts';
+import { until } from '../../fixtures/until.ts';
 import { type Row, row, type Scene } from './row.ts';
 
 /* A job's ID is the name of the run and the job's type. Each `prepare` returns that name. */
@@ -115,5 +117,32 @@ export const jobRows: readonly Row[] = [
     bullmq: async (queue, name) => (await getBullJob(queue, `${name}-total`)).retry(),
     refusal: { code: 'wrongState', reason: /removed|not in the failed state/ },
     remains: ['total dead'],
+  }),
+  row({
+    title: 'a cleaning of done jobs spares those that the retry of a dead one needs',
+    prepare: failAfterPrerequisite,
+    ...cleanDone,
+    remains: ['price done', 'total dead'],
+  }),
+  row({
+    title: 'a cleaning of delayed jobs spares one that has run a step and waits',
+    ...jobRow,
+    async prepare(scene) {
+      const { url, name, queue } = scene;
+      await queue.add('reminder', {}, { delayMs: 86_400_000 });
+      const { id } = await add(scene, 'order');
+      const worker = new Worker(url, name, async (_, { step, receive }) => {
+        await step('charge', () => 'charged');
+        await receive('approval', { timeoutMs: 86_400_000 });
+      });
+      const isWaiting = async () => (await queue.get(id))?.state === 'scheduled';
+      await until('the wait', isWaiting).finally(() => worker.close());
+      return name;
+    },
+    http: name => ['POST', `/v1/queues/${name}/clean`, { state: 'scheduled' }],
+    sdk: ({ queue }) => queue.clean({ state: 'scheduled' }),
+    cli: { skip: 'it cleans only jobs that have ended' },
+    bullmq: queue => queue.clean(0, 1000, 'delayed'),
+    remains: ['order scheduled'],
   }),
 ];
