@@ -38,6 +38,7 @@ export type TestCluster = {
   logs(server: string): string;
   /** Kills all servers and deletes the directory. It can be called more than once. */
   stop(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 };
 
 type Status = ReturnType<typeof toStatusBody>;
@@ -141,6 +142,10 @@ class ProcessCluster implements TestCluster {
   stop(): Promise<void> {
     this.#stopping ??= this.#cleanUp();
     return this.#stopping;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 
   async #cleanUp(): Promise<void> {

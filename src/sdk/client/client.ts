@@ -108,6 +108,10 @@ export class Client {
   close(): Promise<void> {
     return this.#session.close();
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
 }
 guardMethods(Client.prototype, 'client', { transaction: 2, lock: 3, machine: 1, election: 1 }, [
   'machine',

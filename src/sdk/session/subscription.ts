@@ -12,6 +12,7 @@ export type Subscription<Item> = AsyncIterableIterator<Item> & {
   readonly ready: Promise<void>;
   /** Ends the stream, also while the loop is waiting. */
   close(): void;
+  [Symbol.dispose](): void;
 };
 
 export type StreamOptions = {
@@ -60,6 +61,7 @@ export function subscribe<Item>(
   const subscription: Subscription<Item> = {
     ready,
     close: () => scope.abort(),
+    [Symbol.dispose]: () => scope.abort(),
     next: () => items.next(),
     return() {
       // A generator finishes its pending `next` first, which could take forever.

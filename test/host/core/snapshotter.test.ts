@@ -29,6 +29,7 @@ async function collectSnapshotIndexes(lastSizeBytes: number, sizeBytes: number):
   });
   const state = createReplicatedState();
   for (let index = 1; index <= 60; index += 1) {
+    state.appliedIndex = index;
     const payload = new Uint8Array(entryBytes);
     snapshotter.onApplied(state, { ...entry(index, 1), kind: 'command', payload } as Entry);
     await new Promise(resolve => setImmediate(resolve));

@@ -22,6 +22,7 @@ import type { HeldLock } from './locks.ts';
 export type Leadership = HeldLock & {
   /** Steps down, so that the next candidate becomes leader. */
   resign(options?: CallOptions): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 };
 
 const checkCampaign = object<AcquireOptions>(acquireFields);
@@ -60,6 +61,9 @@ export class Election {
       name,
       token,
       signal: keeper.signal,
+      [Symbol.asyncDispose]() {
+        return this.resign();
+      },
       async resign(...args) {
         await getLockOwner().track(
           keeper.revoke(selectCallOptions(args, 'leadership.resign: options')),

@@ -29,6 +29,7 @@ export type Lease = {
   readonly signal: AbortSignal;
   /** Ends the lease and deletes its keys. */
   revoke(options?: CallOptions): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 };
 
 export type LeaseStatus = {
@@ -65,6 +66,9 @@ export class Leases {
       id: keeper.id,
       ttlMs,
       signal: keeper.signal,
+      [Symbol.asyncDispose]() {
+        return this.revoke();
+      },
       async revoke(...args) {
         await getLockOwner().track(keeper.revoke(selectCallOptions(args, 'lease.revoke: options')));
       },

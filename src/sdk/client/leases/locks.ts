@@ -35,6 +35,7 @@ export type HeldLock = {
 export type AcquiredLock = HeldLock & {
   /** Releases the lock, if it is still held. */
   release(options?: CallOptions): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 };
 
 const checkOptions = object<LockOptions>(
@@ -105,6 +106,9 @@ export class Locks {
       name,
       token,
       signal: keeper.signal,
+      [Symbol.asyncDispose]() {
+        return this.release();
+      },
       async release(...args) {
         await getLockOwner().track(keeper.revoke(selectCallOptions(args, 'lock.release: options')));
       },

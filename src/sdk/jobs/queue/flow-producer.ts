@@ -109,6 +109,10 @@ export class FlowProducer {
   close(): void {
     this.#backend.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 guardMethods(FlowProducer.prototype, 'FlowProducer', { add: variadic, addBulk: 1 }, ['close']);
 shareIdentity(FlowProducer, 'FlowProducer');

@@ -416,6 +416,10 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
   close(): void {
     this.#backend.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 guardMethods(
   Queue.prototype,

@@ -172,6 +172,10 @@ export class Worker<
     await Promise.all([this.#backend.queue(this.#queues[0] ?? ''), this.#pool.started]);
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   /**
    * Stops claiming and waits up to `graceMs` (default 30000) for running jobs. It then aborts their
    * handlers and requeues the jobs without counting the attempt; a started job with
