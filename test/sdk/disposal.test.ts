@@ -21,7 +21,7 @@ test('await using ends each resource of the SDK with its block', async t => {
       await using client = createClient({ endpoints });
       {
         await using _lock = await client.locks.acquire('lock');
-        await using _leadership = await client.election('boss').campaign();
+        await using _leadership = await client.election('boss').campaign('me');
         await using lease = await client.leases.grant();
         await client.kv.put('presence', 'here', { lease: lease.id });
         await using tail = client.log.tail();

@@ -327,7 +327,7 @@ const cluster: Table<Sdk.ClusterInfo> = {
   status: ({ client }) => read(async () => (await client.cluster.status()).leader, 'n0'),
 };
 
-export const clientRows: Record<keyof Sdk.Client, Entry> = {
+export const clientRows: Record<Exclude<keyof Sdk.Client, symbol>, Entry> = {
   kv,
   log,
   leases: { ...leases, lease },

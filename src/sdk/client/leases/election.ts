@@ -61,9 +61,7 @@ export class Election {
       name,
       token,
       signal: keeper.signal,
-      [Symbol.asyncDispose]() {
-        return this.resign();
-      },
+      [Symbol.asyncDispose]: () => getLockOwner().track(keeper.revoke({})),
       async resign(...args) {
         await getLockOwner().track(
           keeper.revoke(selectCallOptions(args, 'leadership.resign: options')),

@@ -66,9 +66,7 @@ export class Leases {
       id: keeper.id,
       ttlMs,
       signal: keeper.signal,
-      [Symbol.asyncDispose]() {
-        return this.revoke();
-      },
+      [Symbol.asyncDispose]: () => getLockOwner().track(keeper.revoke({})),
       async revoke(...args) {
         await getLockOwner().track(keeper.revoke(selectCallOptions(args, 'lease.revoke: options')));
       },

@@ -106,9 +106,7 @@ export class Locks {
       name,
       token,
       signal: keeper.signal,
-      [Symbol.asyncDispose]() {
-        return this.release();
-      },
+      [Symbol.asyncDispose]: () => getLockOwner().track(keeper.revoke({})),
       async release(...args) {
         await getLockOwner().track(keeper.revoke(selectCallOptions(args, 'lock.release: options')));
       },
