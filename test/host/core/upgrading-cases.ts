@@ -197,7 +197,9 @@ export const upgradingCases: readonly Case[] = [
         startWhenServed(context, [{ start: () => startCount++, stop: () => undefined }]).start();
         apply(openSession);
         assert.equal(startCount, 0);
-        if (isDownload) applyLoop.replace({ ...createOldState(), level: servedLevelMin });
+        const { appliedIndex } = applyLoop.state;
+        if (isDownload)
+          applyLoop.replace({ ...createOldState(), appliedIndex, level: servedLevelMin });
         else apply(raise(servedLevelMin));
         assert.equal(startCount, 1);
         apply(openSession);
