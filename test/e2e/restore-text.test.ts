@@ -103,10 +103,11 @@ test('restore --from-text rebuilds keys and journal entries from the text copy o
   t.deepEqual(await readContent(cluster), contentBefore);
 });
 
-test('restore --from-text names a line that fails, replays the rest and exits with 1', async t => {
+test('restore --from-text names a line that fails, replays the rest, skips the lost numbers and exits with 1', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const [file, config] = [join(cluster.folder, 'logs.txt'), join(cluster.folder, 'n0.json')];
-  writeFileSync(file, 'NO-OP 1\nSET a text 1\nINCR a 1 1\nSET b kept 1\n');
+  const trimmed = 'PUT_STREAM s [{}] 1\nDELETE_STREAM s 1\n';
+  writeFileSync(file, `NO-OP 1\nSET a text 1\nINCR a 1 1\nSET b kept 1\n${trimmed}`);
   const { code, stdout, stderr } = await runCli([
     'restore',
     '--from-text',
@@ -116,6 +117,8 @@ test('restore --from-text names a line that fails, replays the rest and exits wi
   ]);
   t.is(code, 1);
   t.regex(stderr, /line 3 failed: notANumber/);
-  t.regex(stdout, /^1 of 3 lines of .* failed/);
-  t.like((await readContent(cluster)).keys, [{ value: 'text' }, { value: 'kept' }]);
+  t.regex(stdout, /^1 of 5 lines of .* failed/);
+  const { body } = await cluster.get<Keys>('/v1/kv?prefix=');
+  t.like(body.keys, [{ value: 'text' }, { value: 'kept' }]);
+  t.true(JSON.parse((await cluster.send('POST', '/put_all', '[{}]')).body).first > 10 ** 15);
 });

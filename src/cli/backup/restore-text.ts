@@ -75,7 +75,7 @@ export async function restoreText(path: string, options: ClientOptions): Promise
 
 /** The lost cluster may have issued numbers after the file's last line. */
 async function skipLostNumbers(client: ClusterClient): Promise<void> {
-  const { lastSeq } = await client.readEntries({ from: 1, limit: 0 }, requestTimeoutMs);
+  const lastSeq = await readLastSeq(client);
   const skip = singleOperation({
     op: 'journal.skipNumbers',
     through: chooseFloor(lastSeq, Date.now()),
@@ -85,6 +85,11 @@ async function skipLostNumbers(client: ClusterClient): Promise<void> {
     printNotice(
       `warning: the cluster cannot skip journal numbers below feature level ${featureLevels.skippedNumbers}, so new entries use the lost numbers after ${lastSeq} again`,
     );
+}
+
+async function readLastSeq(client: ClusterClient): Promise<number> {
+  const range = { from: 1, limit: 0, allowTruncated: true };
+  return (await client.readEntries(range, requestTimeoutMs)).lastSeq;
 }
 
 function readLogText(path: string): string {
@@ -105,10 +110,7 @@ async function requireEmptyCluster(client: ClusterClient, machines: Machines): P
     { consistency: 'lease' },
     requestTimeoutMs,
   );
-  const { lastSeq } = await client.readEntries(
-    { from: 1, limit: 1, allowTruncated: true },
-    requestTimeoutMs,
-  );
+  const lastSeq = await readLastSeq(client);
   const hasMachineData = machines.some(({ revision }) => revision > 0);
   if (answer.count === 0 && lastSeq === 0 && !hasMachineData) return;
   throw new StartupError(
