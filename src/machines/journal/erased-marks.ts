@@ -81,21 +81,24 @@ export function listErased(
 
 /**
  * Returns the part of a key that a stream still uses, and one more character, unless that would
- * complete the name. The first character always stays, because an empty key covers every stream.
+ * complete a level of the name. The first character always stays, because an empty key covers every stream.
  */
 function shortenKey(journal: StreamTable, key: string): string {
   const characters = [...key];
   const take = (length: number): string => characters.slice(0, length).join('');
   const isUnused = (length: number): boolean => !hasStreams(journal, fromFloorKey(take(length)));
   const unusedLength = binarySearch(1, characters.length + 1, isUnused);
-  const completesName = key.endsWith('\0') && unusedLength >= characters.length - 1;
-  return take(Math.max(1, completesName ? unusedLength - 1 : unusedLength));
+  const completesLevel = characters.slice(unusedLength - 1, unusedLength + 1).some(endsLevel);
+  return take(Math.max(1, completesLevel ? unusedLength - 1 : unusedLength));
 }
+
+const endsLevel = (character: string | undefined): boolean =>
+  character === '/' || character === '\0';
 
 /** Hashes each start of a key that ends with a slash or the name, and is longer than `start`. */
 function listDigests(key: string, start: string): number[] {
   const digests: number[] = [];
   for (let at = start.length; at < key.length; at += 1)
-    if (key[at] === '/' || key[at] === '\0') digests.push(murmur3(key.slice(0, at + 1))[0] >>> 0);
+    if (endsLevel(key[at])) digests.push(murmur3(key.slice(0, at + 1))[0] >>> 0);
   return digests;
 }

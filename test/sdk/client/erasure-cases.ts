@@ -100,6 +100,15 @@ export const erasureCases: readonly Case[] = [
     },
   })),
   {
+    title: 'an erasure leaves no whole ID although the remaining ones share its start',
+    async run() {
+      const server = await createServer('c/170/a', 'c/17/a', 'c/18/a');
+      server.run(deleteStream('c/17/a'), deleteStream('c/18/a'));
+      server.erase();
+      assert.deepEqual([holdsText(server, 'c/17/'), holdsText(server, 'c/18')], [false, false]);
+    },
+  },
+  {
     title: 'the erasure of a trim from before the marks stops no other reader',
     async run() {
       const server = await JournalFixture.create();
