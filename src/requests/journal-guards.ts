@@ -33,20 +33,21 @@ export class JournalGuards {
 
   async checkRule({ prefix, maxAgeMs, maxBytes }: RetentionRule): Promise<string[]> {
     const covered = await this.#planTrim({ prefix });
-    if (!hasEntries(covered)) return [];
+    if (!hasEntries(covered) && !endsInsideName(prefix)) return [];
     const list = await listRetention(this.#client, this.#timeLeftMs());
     const current = findLongest(list.rules, prefix);
     const isNew = current?.prefix !== prefix;
+    const otherNames =
+      isNew && endsInsideName(prefix)
+        ? ((await this.#describeOtherNames(prefix)) ?? describeLaterNames(prefix))
+        : undefined;
     // An application may set its rules at each start, while some entries are always about to expire.
     const isShorter = maxAgeMs < (current?.max_age_ms ?? Infinity);
     const isSmaller = maxBytes !== undefined && maxBytes < (current?.max_bytes ?? Infinity);
     const loss =
       (isShorter ? await this.#describeAge(prefix, maxAgeMs) : undefined) ??
       (isSmaller ? describeSize(list, prefix, covered, maxBytes) : undefined);
-    return [
-      isNew ? await this.#describeOtherNames(prefix) : undefined,
-      loss && `${loss} at once`,
-    ].filter(text => text !== undefined);
+    return [otherNames, loss && `${loss} at once`].filter(text => text !== undefined);
   }
 
   async checkRuleRemoval(prefix: string): Promise<string[]> {
@@ -109,6 +110,10 @@ export class JournalGuards {
     return (await this.#client.query(name, fields, linearizable, this.#timeLeftMs())).answer;
   }
 }
+
+/** A rule also applies to the streams that are created later. */
+const describeLaterNames = (prefix: string): string =>
+  `"${prefix}" will also cover other names, such as "${prefix}0" (for only the streams below that name, write "${prefix}/")`;
 
 const hasEntries = ({ entryCount, hasMore }: TrimPlan): boolean => entryCount > 0 || hasMore;
 

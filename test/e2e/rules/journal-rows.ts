@@ -201,6 +201,13 @@ const ruleRows: readonly Row[] = [
     remains: ['log/web', 'logistics/7'],
   }),
   row({
+    title: 'a rule whose prefix would cover later names is refused',
+    prepare: fill(['logs/web']),
+    ...setRule({ prefix: 'tenants/1', maxAgeMs: dayMs }),
+    refusal: unconfirmed(/such as "tenants\/10"/),
+    remains: ['logs/web'],
+  }),
+  row({
     title: 'a confirmed rule covers the other names too',
     prepare: fill(['logistics/7']),
     ...setRule({ prefix: 'log', maxAgeMs: dayMs }, true),
