@@ -2,14 +2,20 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { encode } from '../../common/codec/codec.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { requireText, toLineFeeds } from '../../common/platform/decode-text.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { hasCalls } from '../../machines/runtime/apply/machine-calls.ts';
 import { chooseFloor } from '../../machines/runtime/apply/restore-jump.ts';
+import { isAlwaysCheap } from '../../machines/runtime/quota/write-cost.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
+import {
+  singleOperation,
+  type Transaction,
+  transactionCodec,
+} from '../../machines/runtime/transaction.ts';
 import { orOlder } from '../../requests/or-older.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printNotice, printResult } from '../support/print.ts';
@@ -19,10 +25,7 @@ import { parseTextLog } from './parse-text-log.ts';
 type Machines = QueryResult<'custom.status'>['machines'];
 
 const requestTimeoutMs = 30_000;
-/**
- * Maximum number of transactions in flight. The client session preserves their order, except for
- * calls of custom state machines.
- */
+/** Maximum number of cheap transactions in flight. The client's session keeps their order. */
 const inFlightMax = 100;
 const reportedFailuresMax = 20;
 
@@ -49,13 +52,15 @@ export async function restoreText(path: string, options: ClientOptions): Promise
     progressBar.start(commands.length, 0);
     const pendingReplays = new Set<Promise<void>>();
     for (const { line, transaction } of commands) {
+      const runsAlone = !keepsOrder(transaction);
+      if (runsAlone) await Promise.all(pendingReplays);
       const replayPromise: Promise<void> = replayTransaction(client, transaction).then(failure => {
         if (failure !== undefined) failures.push(`line ${line} failed: ${failure}`);
         pendingReplays.delete(replayPromise);
         progressBar.increment();
       });
       pendingReplays.add(replayPromise);
-      if (hasCalls(transaction)) await replayPromise;
+      if (runsAlone) await replayPromise;
       else if (pendingReplays.size >= inFlightMax) await Promise.race(pendingReplays);
     }
     await Promise.all(pendingReplays);
@@ -72,6 +77,11 @@ export async function restoreText(path: string, options: ClientOptions): Promise
   );
   if (failures.length > 0) process.exitCode = 1;
 }
+
+/** Expensive writes take another lane, and calls of custom state machines wait for their code. */
+const keepsOrder = (transaction: Transaction): boolean =>
+  !hasCalls(transaction) &&
+  isAlwaysCheap(transaction, encode(transactionCodec, transaction).length);
 
 /** The lost cluster may have issued numbers after the file's last line. */
 async function skipLostNumbers(client: ClusterClient): Promise<void> {

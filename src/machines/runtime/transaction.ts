@@ -14,7 +14,7 @@ import {
 import { featureLevels } from '../../common/feature-levels.ts';
 import { isSteps, type Steps } from '../../common/steps.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
-import type { ConditionRule, OperationRule } from '../contract/machine.ts';
+import { type ConditionRule, type OperationRule, unitCost } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { estimateLeaseEnds } from '../kv/costs.ts';
 import { type Condition, machines, type Operation, type OperationResult } from './registry.ts';
@@ -179,6 +179,10 @@ export function transactionCost(
     rows += Math.max(1, getRule(conditionRules, comparison.on).cost(comparison, states));
   return rows;
 }
+
+/** Whether the operation costs one row in every state. */
+export const hasUnitCost = (operation: Operation): boolean =>
+  getOperationRule(operation).cost === unitCost;
 
 function branchCost(states: States, operations: readonly Operation[]): number {
   let rows = 0;

@@ -1,5 +1,5 @@
 import { cheapMaxRows } from '../../../common/scheduling/cost-limiter.ts';
-import type { Transaction } from '../transaction.ts';
+import { hasUnitCost, type Transaction } from '../transaction.ts';
 import { isRemedyTransaction } from './remedies.ts';
 
 /* Which writes are expensive. Clients, gateways and the leader must agree on it. */
@@ -15,6 +15,16 @@ export const bytesToRows = (sizeBytes: number): number => Math.floor(sizeBytes /
 
 export const isExpensiveWrite = (transaction: Transaction, rows: number): boolean =>
   rows > cheapMaxRows && (rows > cheapRemedyMaxRows || !isRemedyTransaction(transaction));
+
+/** Whether no state can make the write expensive, so that it keeps its place among a client's writes. */
+export const isAlwaysCheap = (
+  { compare, success, failure }: Transaction,
+  sizeBytes: number,
+): boolean =>
+  compare.length + failure.length === 0 &&
+  success.length <= cheapMaxRows &&
+  success.every(hasUnitCost) &&
+  sizeBytes <= cheapWriteMaxBytes;
 
 /** False for one operation without a list of jobs or steps, such as the revocation of a lease. */
 export function isDivisible({ compare, success, failure }: Transaction): boolean {
