@@ -189,16 +189,21 @@ consoleTest('a page from the back/forward cache has no access after a sign-out',
     if (persisted) localStorage.restoredText = document.body.innerText;
   })`);
   await page.reload();
-  await tab.lookUp('Token', readAdminToken());
-  await tab.see('Accepts and commits');
-  await page.goto(new URL('/livez', page.url()).href);
-  await page.goto(getRunning().url);
-  await tab.button('Sign out').click();
-  await tab.see('Sign in to Gossip-Raft');
-  // `goBack` would wait for a load event, which a restored page does not have.
-  await Promise.all([page.waitForEvent('load'), page.evaluate('history.go(-2)')]);
-  await tab.see('Sign in to Gossip-Raft');
-  t.is(await page.evaluate('localStorage.restoredText'), '', 'the page was restored, and empty');
+  let restoredText: unknown;
+  // The browser may evict a page, for example while its requests are slow to end.
+  for (let attempt = 0; attempt < 10 && restoredText === undefined; attempt += 1) {
+    await tab.lookUp('Token', readAdminToken());
+    await tab.see('Accepts and commits');
+    await page.goto(new URL('/livez', page.url()).href);
+    await page.goto(getRunning().url);
+    await tab.button('Sign out').click();
+    await tab.see('Sign in to Gossip-Raft');
+    // `goBack` would wait for a load event, which a restored page does not have.
+    await Promise.all([page.waitForEvent('load'), page.evaluate('history.go(-2)')]);
+    await tab.see('Sign in to Gossip-Raft');
+    restoredText = await page.evaluate('localStorage.restoredText');
+  }
+  t.is(restoredText, '', 'the page was restored, and empty');
 });
 
 consoleTest('a copy of the session storage has no access after a sign-out', async (tab, t) => {
