@@ -29,6 +29,12 @@ export function startPolling(intervalMs: number, run: () => void): () => void {
   };
 }
 
+/** For the end of a simulation, whose servers would leave their polls to the next one. */
+export function stopAllPolls(): void {
+  polls.clear();
+  setTimer(Number.POSITIVE_INFINITY);
+}
+
 function setTimer(dueAtMs: number): void {
   system.clearTimeout(timer);
   timerDueAtMs = dueAtMs;

@@ -1,5 +1,6 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import pLimit from 'p-limit';
+import { stopAllPolls } from '../../common/platform/polling.ts';
 import { replaceSystem, type System, type Timer } from '../../common/platform/system.ts';
 import type { Environment } from '../cluster/environment.ts';
 import { Random } from '../core/random.ts';
@@ -27,6 +28,7 @@ export const withVirtualSystem = <Result>(
         for (const immediate of [...immediates]) immediate();
         await yieldToEventLoop();
       } while (immediates.size > 0);
+      stopAllPolls();
       restore();
     }
   });
