@@ -6,7 +6,7 @@ import { eraseJournalCopies } from '../../machines/journal/trims.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { Coverage } from '../core/coverage.ts';
 import { assertInvariant } from '../core/failure.ts';
-import type { ModelJournalEntry } from '../models/journal-data.ts';
+import type { ModelJournalEntry, ModelTrim } from '../models/journal-data.ts';
 import { getJournalData, isTrimmed } from '../models/journal-model.ts';
 import type { StateChecker } from './state-checker.ts';
 
@@ -42,6 +42,7 @@ export class LossChecker {
     if (erased.erasedMarks.length > 0) coverage.increment('readers checked after an erasure');
     for (const filter of listFilters([removed, entries].flatMap(list => list.slice(-samplesMax)))) {
       const last = removed.findLast(({ stream }) => matchesStream(filter, stream))?.seq;
+      if (last === undefined && enclosesLostRange(filter, entries, trims)) continue;
       for (const [erasureCount, each] of states.entries()) {
         const loss = findLoss(each, { ...filter, from: last ?? 1 }, firstKept);
         assertInvariant(
@@ -52,6 +53,20 @@ export class LossChecker {
       }
     }
   }
+}
+
+/** The state cannot know whether such a stream had entries in the range, as the manual says. */
+function enclosesLostRange(
+  filter: StreamFilter,
+  entries: readonly ModelJournalEntry[],
+  trims: readonly ModelTrim[],
+): boolean {
+  const own = entries.filter(({ stream }) => matchesStream(filter, stream));
+  return [...Map.groupBy(own, ({ stream }) => stream).values()].some(list =>
+    trims.some(
+      ({ from = 0, before }) => (list[0]?.seq ?? 0) < from && (list.at(-1)?.seq ?? 0) >= before,
+    ),
+  );
 }
 
 /** Lists the entries' streams and their levels, with neighbours that never had an entry. */
