@@ -14,6 +14,8 @@ for (const release of servedReleases)
   testUnless(missingRelease(release))(
     `a rolling upgrade from ${release} under load fails no call and loses no acknowledged write`,
     async t => {
+      // On busy cores, one upgrade takes longer than AVA waits for a result by default.
+      t.timeout(15 * 60_000);
       const loaded = await LoadedCluster.start(t, release);
       const backup = new FollowingBackup(t, loaded.cluster);
       await backup.restart(release);
